@@ -7,7 +7,7 @@ import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../core/trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import { listIssuedInvites } from './drafts/invite.ts'
-import type { KnownInvite } from './drafts/keep-invites.ts'
+import type { KnownInvite } from './drafts/trust-rotation.ts'
 import { readKnownNodes } from './fleet/known-nodes.ts'
 
 /** From key records, the nodes that it has seen and the invites that it issued; those with nodes first. */

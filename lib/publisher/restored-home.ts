@@ -28,7 +28,8 @@ export async function recoverRestoredHome(publisher: PublisherContext): Promise<
   if (!isCopy && !(await hasLostStore(publisher))) return
   await markUnsynced(publisher, 'statements')
   await markUnsynced(publisher, 'feeds')
-  if (isCopy) await adoptCopiedStore(disk, paths.store)
+  // This lets a copy open in its new location. The marker prevents appends to outdated feeds.
+  if (isCopy) await disk.remove(deviceFile(paths.store))
   else await disk.makeFolder(`${paths.store}/cores`)
 }
 
@@ -48,9 +49,4 @@ async function isCopiedStore(disk: Disk, folder: string): Promise<boolean> {
   const { default: DeviceFile } = await import('device-file')
   // An unreadable file is reported when the store is opened.
   return !(await DeviceFile.validate(deviceFile(folder)).catch(() => true))
-}
-
-/** Lets a copy open in its new location. The caller must prevent appends to outdated feeds. */
-async function adoptCopiedStore(disk: Disk, folder: string): Promise<void> {
-  await disk.remove(deviceFile(folder))
 }

@@ -225,7 +225,13 @@ async function reviewArtifact(
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
     isComparedOtaJson: otaJson !== null && oldJson !== null,
     params: now.params && reviewParams(previous?.params ?? null, now.params),
-    stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
+    stateFaults:
+      otaJson === null || oldJson === null
+        ? []
+        : stateIncompatibilities(
+            { schema: oldJson.state.schema, rules: oldJson.state },
+            otaJson.state
+          ),
     assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
@@ -266,10 +272,6 @@ async function packBuild(
     await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)
   }
   return pack
-}
-
-function findStateErrors({ state }: OtaJson, next: OtaJson): readonly string[] {
-  return stateIncompatibilities({ schema: state.schema, rules: state }, next.state)
 }
 
 /** The default policy with this policy's plan, which is displayed separately. */

@@ -1,7 +1,7 @@
 import type { Manifest, TreeEntry } from '../core/artifact/manifest.ts'
 import { cacheKey, noCache, type WorkCache } from '../core/artifact/work-cache.ts'
 import { alloc, equal, fromChars, fromText, toChars, type Bytes } from '../core/base/bytes.ts'
-import { isOtaError } from '../core/base/errors.ts'
+import { orNull } from '../core/base/errors.ts'
 import type { Disk } from '../core/base/ports.ts'
 import { KIB } from '../core/base/units.ts'
 import { hash } from '../core/trust/hash.ts'
@@ -106,15 +106,10 @@ async function matchContent(
     return null
   }
   const path = `${folder}/${entry.path}`
-  try {
-    const bytes = await disk.readAt(path, 0, entry.size, buffer.subarray(0, entry.size))
-    if (!equal(hash([bytes]), entry.hash)) return null
-    const kind = match(contentRules, toChars(bytes))
-    if (kind === null) clean.add(id)
-    return kind
-  } catch (error) {
-    // A review does not need the folder, which may have become unreadable since it was packed.
-    if (isOtaError(error)) return null
-    throw error
-  }
+  // A review does not need the folder, which may have become unreadable since it was packed.
+  const bytes = await orNull(() => disk.readAt(path, 0, entry.size, buffer.subarray(0, entry.size)))
+  if (bytes === null || !equal(hash([bytes]), entry.hash)) return null
+  const kind = match(contentRules, toChars(bytes))
+  if (kind === null) clean.add(id)
+  return kind
 }

@@ -2,7 +2,6 @@
 import { equal, type Bytes } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
 import { encodeEntry } from '../core/records/authority/signature-entries.ts'
-import type { Member } from '../core/records/authority/roles.ts'
 import { encodeStatement, type Entry } from '../core/records/authority/statement.ts'
 import type { Trust } from '../core/records/authority/trust.ts'
 import { buildAnchor, drawValues, proofAt } from '../core/trust/draw.ts'
@@ -33,7 +32,10 @@ export async function selectSigningKeys(
   const eligible = candidates.filter((key) => isEligibleSigner(draft, options.trust, key.key))
   if (eligible.length > 0) return eligible
   if (draft.body.tag === 'release' && candidates.length === 1) return candidates
-  throw ineligibleKeyError(draft, signers, options.label)
+  const subject = options.label === null ? 'no local key may' : `key "${options.label}" may not`
+  throw new OtaError('BAD_KEY', `${subject} sign ${draftName(draft)}`, {
+    hint: `eligible signers: ${signers.map((member) => member.label).join(', ')}`
+  })
 }
 
 /** The keys with which a command signs by itself: that of `label`, or else all local ones. */
@@ -75,7 +77,11 @@ export async function signDraft(
   const proof = proofFor(draft, key, trust)
   const places = signingSlots(draft.network, draft.body)
   await journalSignature(publisher, key.label, { id: draft.id, slots: places })
-  if (draft.body.tag === 'trust') await saveTrustDraft(publisher, draft)
+  if (body.tag === 'trust') {
+    const { disk, paths } = publisher
+    await disk.makeFolder(paths.drafts, 0o700)
+    await disk.writeDurable(`${paths.drafts}/${toZ32(draft.id)}`, encodeStatement(draft.statement))
+  }
   const signature = await key.sign(draft.statement.canonical)
   return encodeEntry({ key: key.key, signature, proof })
 }
@@ -97,12 +103,6 @@ export async function listTrustDrafts(publisher: PublisherContext): Promise<read
     if (bytes !== null && !name.endsWith('.tmp')) found.push(bytes)
   }
   return found
-}
-
-async function saveTrustDraft(publisher: PublisherContext, draft: Draft): Promise<void> {
-  await publisher.disk.makeFolder(publisher.paths.drafts, 0o700)
-  const bytes = encodeStatement(draft.statement)
-  await publisher.disk.writeDurable(`${publisher.paths.drafts}/${toZ32(draft.id)}`, bytes)
 }
 
 function proofFor(draft: Draft, key: SigningKey, trust: Trust | null): Bytes | null {
@@ -137,19 +137,6 @@ function anchorOf(key: SigningKey, trust: Trust | null): { root: Bytes; first: n
     'DRAW_INVALID',
     `"${key.label}" is a draw signer, but trust ${trust.version} lists no anchor for it`
   )
-}
-
-function ineligibleKeyError(
-  draft: Draft,
-  signers: readonly Member[],
-  label: string | null
-): OtaError {
-  const name = draftName(draft)
-  const message =
-    label === null ? `no local key may sign ${name}` : `key "${label}" may not sign ${name}`
-  return new OtaError('BAD_KEY', message, {
-    hint: `eligible signers: ${signers.map((member) => member.label).join(', ')}`
-  })
 }
 
 function requireSingleKey(keys: readonly KeyInfo[]): readonly KeyInfo[] {

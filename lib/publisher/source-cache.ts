@@ -29,14 +29,6 @@ export async function cacheSource(
   await disk.rename(`${stored}.new`, stored)
 }
 
-/** Removes the bundle. The recipe is kept for comparison. */
-export async function removeCachedSource(
-  publisher: PublisherContext,
-  source: Source
-): Promise<void> {
-  await publisher.disk.remove(bundlePath(publisher, source))
-}
-
 export async function cachedRecipe(
   publisher: PublisherContext,
   source: Source

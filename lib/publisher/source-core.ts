@@ -29,8 +29,9 @@ export async function packSource(
 ): Promise<{ readonly source: Source; readonly opened: VerifiedSource }> {
   const { bundle, folder, jail } = workspace
   const opened = await openSource({ disk: publisher.disk, jail, folder }, bundle, null)
-  const core = await bundleCore(publisher.disk, bundle)
-  return { source: { core, ...opened.facts }, opened }
+  const hasher = new CoreHasher()
+  for await (const block of blocksOf(publisher.disk, bundle)) hasher.push(block)
+  return { source: { core: hasher.core(), ...opened.facts }, opened }
 }
 
 /** Returns the cached bundle's path if its hash still matches. */
@@ -51,12 +52,6 @@ export async function sourceCore(
   const bundle = await cachedBundle(publisher, source)
   if (bundle === null) return null
   return { core: source.core, blocks: () => blocksOf(publisher.disk, bundle) }
-}
-
-async function bundleCore(disk: Disk, bundle: string): Promise<CoreRef> {
-  const hasher = new CoreHasher()
-  for await (const block of blocksOf(disk, bundle)) hasher.push(block)
-  return hasher.core()
 }
 
 async function* blocksOf(disk: Disk, bundle: string): AsyncGenerator<Bytes> {

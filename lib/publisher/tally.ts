@@ -1,5 +1,5 @@
 /** Counts a draft's signatures against the quorums it needs. */
-import { equal, toHex, type Bytes } from '../core/base/bytes.ts'
+import { equal, toHex, type Bytes, compareText } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../core/records/authority/signature-entries.ts'
 import type { Member, RoleName } from '../core/records/authority/roles.ts'
@@ -46,7 +46,7 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
   const required = requiredQuorums(draft, trust)
   const sides = required.map(({ of, need, members }) => {
     const signed = new Set(signatures.map(hexKey))
-    const sorted = members.toSorted(byLabel)
+    const sorted = members.toSorted((a, b) => compareText(a.label, b.label))
     const signers = sorted.filter((member) => signed.has(hexKey(member)))
     const missing = sorted.filter((member) => !signed.has(hexKey(member)))
     return { of, need, have: signers.length, signers, missing }
@@ -54,8 +54,11 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
   const drawSigners = namedDrawSigners(draft, options.named ?? trust)
   const members = [...required.flatMap((quorum) => quorum.members), ...drawSigners]
   const eligible = new Set(members.map(hexKey))
-  const counted =
-    trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
+  const isEligible = (entry: Entry): boolean => {
+    const signature = decodeEntry(entry)
+    return signature !== null && eligible.has(hexKey(signature))
+  }
+  const counted = trust === null && sides.length === 0 ? valid : valid.filter(isEligible)
   return {
     quorums: sides,
     entries: normaliseEntries(counted),
@@ -167,19 +170,8 @@ function hasValue(draft: Draft, drawSigner: Member, signatures: readonly Signatu
   return checkProof(local.proof, { key: drawSigner.key, ...drawSigner.draw, drawNumber }) !== null
 }
 
-function isSignedByAny(eligible: ReadonlySet<string>): (entry: Entry) => boolean {
-  return (entry) => {
-    const signature = decodeEntry(entry)
-    return signature !== null && eligible.has(toHex(signature.key))
-  }
-}
-
 function hexKey({ key }: Pick<Member, 'key'>): string {
   return toHex(key)
-}
-
-function byLabel(a: Member, b: Member): number {
-  return a.label < b.label ? -1 : Number(a.label > b.label)
 }
 
 function labels(members: readonly Member[], separator: string): string {

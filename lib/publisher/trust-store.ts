@@ -13,7 +13,7 @@ import { formatJoin, parseJoin, type Join } from '../core/trust/join-string.ts'
 import { findByIdPrefix } from '../core/trust/find-by-id-prefix.ts'
 import { toShortZ32, toZ32 } from '../core/trust/z32.ts'
 import { DelegatingError } from '../core/base/delegating-error.ts'
-import { heldReleases } from './drafts/control.ts'
+import { heldReleases } from '../core/trust/state/derive-state.ts'
 
 /** A home that has joined a network, with its statements. */
 export interface PublisherHome {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { equal } from '../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { readMembership } from '../../daemon/identity/key-backup.ts'
 import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
@@ -52,15 +52,12 @@ export async function readJoinRequest(
 
 /** The argument may also be a mistyped file name, so the error mentions both. */
 function parseJoinArgument(argument: string): Join {
-  try {
-    return parseJoin(argument)
-  } catch (cause) {
-    if (!isOtaError(cause, 'USAGE')) throw cause
-    throw new OtaError('USAGE', `"${argument}" is neither a file nor a join string`, {
-      hint: 'ota-publish invite writes an invite; ota-publish join prints the join string',
-      cause
-    })
-  }
+  const parsed = attempt(() => parseJoin(argument), 'USAGE')
+  if (!isOtaError(parsed)) return parsed
+  throw new OtaError('USAGE', `"${argument}" is neither a file nor a join string`, {
+    hint: 'ota-publish invite writes an invite; ota-publish join prints the join string',
+    cause: parsed
+  })
 }
 
 /**

@@ -18,7 +18,7 @@ export async function nodeMain(): Promise<void> {
       if (code === 143) process.exitCode = 0
     })
   }
-  await runMain(nodeProgram(), { graceMs })
+  await runMain(nodeProgram(), graceMs)
 }
 
 /** Where the command of `exec` begins, if no `--` marks that. The flags after it are its own. */

@@ -1,7 +1,7 @@
 /** Saves the flags of `run --invite`, so that a plain `run` starts the same node. */
 import { dirname, join } from 'node:path'
 import { equal, fromText, toText } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { editToml } from '../../host/config/edit-toml.ts'
 import { isTable, type ConfigLayer } from '../../host/config/layers.ts'
@@ -27,12 +27,9 @@ interface Invocation {
  */
 export async function saveFlags(home: string, invocation: Invocation, log: Log): Promise<void> {
   const file = join(home, 'ota-node.toml')
-  try {
-    await save(realDisk(), file, invocation)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    log('config-not-saved', { text: `the flags were not saved in ${file}: ${error.message}` })
-  }
+  const error = await attempt(() => save(realDisk(), file, invocation))
+  if (!isOtaError(error)) return
+  log('config-not-saved', { text: `the flags were not saved in ${file}: ${error.message}` })
 }
 
 async function save(disk: Disk, file: string, { flags, invite, command }: Invocation) {

@@ -63,7 +63,7 @@ export async function commitDraft(
   const committed = await publishCommit(context, publisher, verified, online)
   await afterCommit?.()
   const { trustState } = afterCommit === undefined ? committed : await requireAuthority(publisher)
-  return report(context, { ...committed, trustState, draft, counted })
+  return report(context, draft, counted, { ...committed, trustState })
 }
 
 /** Writes the requests that the error's hint names, beside the trust's own. */
@@ -80,11 +80,6 @@ async function writeOrphanRequests(
     await writeRequest(context, publisher, path, draftFromStatement(statement))
     context.out.note(`${wroteMessage(context, path)}: send it to the signers named below`)
   }
-}
-
-interface CommitResult extends Committed {
-  readonly draft: Draft
-  readonly counted: ReturnType<typeof tallyData>
 }
 
 function noteRekey({ out }: CommandContext, trustState: TrustState): void {
@@ -104,7 +99,9 @@ function noteRekey({ out }: CommandContext, trustState: TrustState): void {
 
 function report(
   context: CommandContext,
-  { draft, feeds, copies, trustState, counted }: CommitResult
+  draft: Draft,
+  counted: ReturnType<typeof tallyData>,
+  { feeds, copies, trustState }: Committed
 ): CommandResult {
   const { network, trust } = trustState
   const joinString = formatJoin(network, trust && { version: trust.body.version, id: trust.id })

@@ -6,7 +6,7 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { resolveRelease, type PublisherHome } from '../../publisher/trust-store.ts'
-import { syncUntil, withPeer } from '../../publisher/network/with-peer.ts'
+import { syncUntil, withPeer } from '../../publisher/network/peer-session.ts'
 import { online } from './network-options.ts'
 
 /** How long to query peers for a release that is not stored locally. */

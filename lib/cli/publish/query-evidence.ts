@@ -1,6 +1,6 @@
 import type { Pool } from '../../core/evidence/pool.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { withPeer } from '../../publisher/network/with-peer.ts'
+import { withPeer } from '../../publisher/network/peer-session.ts'
 import { loadStoredEvidence } from '../../publisher/stored-evidence.ts'
 import { waitForInitialSync, syncUntilStable } from '../../publisher/network/evidence-sync.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'

@@ -1,22 +1,20 @@
 /** Key selection, confirmation and wait flags shared by commands that sign. */
 import { OtaError } from '../../core/base/errors.ts'
-import { selectKeyForRole } from '../../publisher/keys/select-key.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
-import type { SigningKey } from '../../publisher/keys/key-store.ts'
+import { requireKeys, type SigningKey } from '../../publisher/keys/key-store.ts'
+import { equal } from '../../core/base/bytes.ts'
 import type { RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { Passphrases, openKey } from './open-key.ts'
 
-/** Returns the key named by `--key`, or the only local key with the role. */
-export async function selectRoleKey(
-  { flags }: CommandContext,
-  publisher: PublisherContext,
-  trust: Trust,
-  role: RoleName
-): Promise<KeyInfo> {
-  return await selectKeyForRole(publisher, trust, { role, label: flags.text('key') })
+const ROLE_ACTIONS: Readonly<Partial<Record<RoleName, string>>> = {
+  brake: 'brake',
+  beacon: 'be a beacon',
+  build: 'attest',
+  enrol: 'invite'
 }
 
 /** Asks for confirmation. Throws `USAGE` if the user declines. */
@@ -44,4 +42,40 @@ export async function openRoleKey(
   } finally {
     passphrases.wipe()
   }
+}
+
+/**
+ * Selects the local key for a single-signature action: that of `--key`, or the only one with the
+ * role. Needs no passphrase. Throws `USAGE` if the key is missing or ambiguous, and `BAD_KEY` if it
+ * lacks the role.
+ */
+export async function selectRoleKey(
+  { flags }: CommandContext,
+  publisher: PublisherContext,
+  trust: Trust,
+  role: RoleName
+): Promise<KeyInfo> {
+  const label = flags.text('key')
+  const candidates = await requireKeys(publisher, label)
+  const members = roleMembers(trust, role)
+  const eligible = candidates.filter(({ key }) => members.some((member) => equal(member.key, key)))
+  const [first] = eligible
+  if (first !== undefined && eligible.length === 1) return first
+  if (first === undefined) {
+    const action = ROLE_ACTIONS[role] ?? `act as ${role}`
+    const message =
+      label === null ? `no local key may ${action}` : `key "${label}" may not ${action}`
+    const card = role === 'build' ? 'ORGANISATION=CARD' : 'CARD'
+    const memberLabels = members.map((member) => member.label).join(', ')
+    throw new OtaError('BAD_KEY', message, {
+      hint:
+        memberLabels === ''
+          ? `trust ${trust.version} has no role ${role}: add it with ota-publish trust propose --add ${role}=${card}`
+          : `role ${role} of trust ${trust.version} is ${memberLabels}`
+    })
+  }
+  const labels = eligible.map((key) => key.label).join(', ')
+  throw new OtaError('USAGE', `${eligible.length} local keys have role ${role}: ${labels}`, {
+    hint: 'select one with --key LABEL'
+  })
 }

@@ -103,7 +103,7 @@ export function parseFlags(argv: readonly string[], table: FlagTable, help: stri
     rejectRepeats(own, all)
     return { flags: new Flags(all, parsed.values, help), args: parsed.positionals, rest }
   } catch (cause) {
-    throw toUsageError(cause, { argv: own, table: all, help })
+    throw toUsageError(cause, own, all, help)
   }
 }
 
@@ -142,29 +142,23 @@ function rejectRepeats(argv: readonly string[], table: FlagTable): void {
   }
 }
 
-interface ParseInput {
-  readonly argv: readonly string[]
-  readonly table: FlagTable
-  readonly help: string
-}
-
-function toUsageError(cause: unknown, input: ParseInput): unknown {
-  const { table, help: hint } = input
+function toUsageError(
+  cause: unknown,
+  argv: readonly string[],
+  table: FlagTable,
+  help: string
+): unknown {
   if (!(cause instanceof TypeError) || !('code' in cause)) return cause
-  if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') return unknownFlag(cause, input)
+  if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') {
+    const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
+    const known = Object.keys(table).map((name) => `--${name}`)
+    const suggestion = suggest(flag, known)
+    const hint = suggestion === null ? help : `did you mean ${suggestion}?`
+    return new OtaError('USAGE', `unknown flag ${flag}`, { hint, cause })
+  }
   if (cause.code !== 'ERR_PARSE_ARGS_INVALID_OPTION_VALUE') return cause
   const name = /--([a-z-]+)/.exec(cause.message)?.[1] ?? ''
   const message =
     table[name]?.type === 'switch' ? `--${name} takes no value` : `--${name} needs a value`
-  return new OtaError('USAGE', message, { hint, cause })
-}
-
-function unknownFlag(cause: Error, { argv, table, help }: ParseInput): OtaError {
-  const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
-  const suggestion = suggest(
-    flag,
-    Object.keys(table).map((name) => `--${name}`)
-  )
-  const hint = suggestion === null ? help : `did you mean ${suggestion}?`
-  return new OtaError('USAGE', `unknown flag ${flag}`, { hint, cause })
+  return new OtaError('USAGE', message, { hint: help, cause })
 }

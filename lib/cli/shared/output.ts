@@ -66,7 +66,7 @@ export class Output {
   result(tag: string, data: OutputValue, text: string | readonly string[] | null): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag, data })}\n`)
-    else if (text !== null) for (const line of asLines(text)) this.#out.write(`${line}\n`)
+    else if (text !== null) for (const line of [text].flat()) this.#out.write(`${line}\n`)
   }
 
   /** Prints a result, and returns it as that of the command. */
@@ -157,10 +157,6 @@ export class Output {
     }
     if (json) this.#out.write(`${stringify({ tag: 'final', ...final })}\n`)
   }
-}
-
-function asLines(text: string | readonly string[]): readonly string[] {
-  return typeof text === 'string' ? [text] : text
 }
 
 /** Encodes bytes up front, because `Buffer.toJSON` would run before a replacer. */

@@ -1,21 +1,16 @@
 import { Console } from 'node:console'
 import { runProgram, type Program } from './program.ts'
 
-/** Time a command gets to shut down after a signal before the process exits. */
+/** Time a command gets to shut down after a signal; a daemon needs longer to drain connections. */
 const GRACE_MS = 10_000
 const KEEP_ALIVE_MS = 60_000
-
-export interface MainOptions {
-  /** Milliseconds; longer for a daemon that drains connections. */
-  readonly graceMs?: number
-}
 
 /**
  * Runs a program with this process's arguments, streams and signals. The first SIGINT or SIGTERM
  * aborts `context.signal` so that the command can clean up. A second signal, or the end of
  * `graceMs`, exits immediately with the same code (130 or 143).
  */
-export async function runMain(program: Program, options: MainOptions = {}): Promise<void> {
+export async function runMain(program: Program, graceMs = GRACE_MS): Promise<void> {
   // hypercore reports conflicts with console.log, which would corrupt JSON on stdout.
   globalThis.console = new Console({ stdout: process.stderr, stderr: process.stderr })
   const stop = new AbortController()
@@ -23,7 +18,7 @@ export async function runMain(program: Program, options: MainOptions = {}): Prom
     const exit = name === 'SIGTERM' ? 143 : 130
     if (stop.signal.aborted) process.exit(exit)
     stop.abort(name)
-    setTimeout(() => process.exit(exit), options.graceMs ?? GRACE_MS).unref()
+    setTimeout(() => process.exit(exit), graceMs).unref()
   }
   process.on('SIGINT', onSignal)
   process.on('SIGTERM', onSignal)

@@ -1,7 +1,7 @@
 /** Implements `upswell/publish` with the operations that `ota-publish` runs. */
 import { resolve } from 'node:path'
 import { noop } from '../../core/base/noop.ts'
-import { equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { equal, fromText, toText, copy, type Bytes } from '../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../core/base/units.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { decodeAnswer, decodeRequest, encodeAnswer } from '../../core/records/signer-exchange.ts'
@@ -11,6 +11,8 @@ import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { assert } from '../../core/base/assert.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
 import { sleep } from '../../core/base/sleep.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import type { BoxPair } from '../../core/trust/private/box.ts'
 import type { Operation } from '../operation.ts'
 import { withSession } from '../network/peer-session.ts'
 import type { PublisherContext } from '../context.ts'
@@ -48,6 +50,8 @@ import { stageImage } from '../image/input.ts'
 import { requireRelease } from '../drafts/release.ts'
 import { withObserver } from '../fleet/with-observer.ts'
 import { rolloutVerdict, timeoutMessage } from '../release/rollout-result.ts'
+import { openExternalKey, unlockKey, wipeKey, type SigningKey } from '../keys/key-store.ts'
+import { readerPairOf, selectReaderKey } from '../keys/reader-key.ts'
 import type {
   CommitOptions,
   FileText,
@@ -64,7 +68,6 @@ import type {
   FinishedRollout,
   WaitOptions
 } from './types.ts'
-import { openKey, openReader } from './open-key.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
 
@@ -329,4 +332,41 @@ async function waitForRollout(
     }
     throw new OtaError('TIMEOUT', timeoutMessage(release))
   })
+}
+
+/** The caller wipes the key. */
+async function openKey(
+  publisher: PublisherContext,
+  label: string,
+  { passphrase, signWith }: SignOptions
+): Promise<SigningKey> {
+  const secret =
+    passphrase === undefined
+      ? null
+      : typeof passphrase === 'string'
+        ? fromText(passphrase)
+        : copy(passphrase)
+  try {
+    if (signWith !== undefined)
+      return await openExternalKey(publisher, label, { sign: signWith, passphrase: secret })
+    if (secret !== null) return await unlockKey(publisher, label, secret)
+    throw new OtaError('USAGE', 'sign needs the passphrase or signWith option')
+  } finally {
+    secret?.fill(0)
+  }
+}
+
+async function openReader(
+  publisher: PublisherContext,
+  trust: Trust,
+  options: SignOptions
+): Promise<BoxPair> {
+  const wanted = { label: options.key ?? null, isExternal: options.signWith !== undefined }
+  const { label } = await selectReaderKey(publisher, trust, wanted)
+  const key = await openKey(publisher, label, options)
+  try {
+    return await readerPairOf(trust, key)
+  } finally {
+    wipeKey(key)
+  }
 }

@@ -8,6 +8,7 @@ import type { KnownRelease, KnownTrust } from '../../core/trust/state/known-stat
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { isLifted, refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import { createDraft, type Draft } from './request.ts'
+import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
 
 export interface ControlOptions {
   readonly action: Control['action']
@@ -41,19 +42,8 @@ export interface ReleaseBlocker {
 
 /** Locally known brakes and disputes of a release. */
 export interface ReleaseObjections {
-  readonly brakes: readonly {
-    readonly id: Bytes
-    readonly label: string
-    readonly reason: string
-    readonly note: string
-    readonly untilMs: number
-  }[]
-  readonly disputes: readonly {
-    readonly id: Bytes
-    readonly label: string
-    readonly organisation: string
-    readonly treeDigest: Bytes
-  }[]
+  readonly brakes: Brakes['live']
+  readonly disputes: readonly Dispute[]
 }
 
 /**
@@ -68,7 +58,10 @@ export function draftControl(
 ): Draft {
   const { action } = options
   const number = resumeNumber(trustState, release.id)
-  if (action === 'resume') checkLifts(release, options)
+  for (const lift of action === 'resume' ? options.lifts : []) {
+    if (options.inForce.some(({ id }) => equal(id, lift))) continue
+    throw new OtaError('USAGE', `${toShortZ32(lift)} is not in force on ${toShortZ32(release.id)}`)
+  }
   const stage = action === 'widen' ? widenTarget(release, options.stage) : 0
   const control: Control = {
     head: statementHead(currentTrust(trustState), options.nowMs),
@@ -143,20 +136,9 @@ export function currentTrust({ trust }: TrustState): KnownTrust {
   })
 }
 
-/** Every stored release, with or without a quorum. */
-export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
-  return [...held.values()].flatMap(({ parsed }) => (parsed.tag === 'release' ? parsed.known : []))
-}
-
 /** Builds the header shared by statement types 2 to 5. */
 export function statementHead(trust: KnownTrust, nowMs: number): Head {
   return { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
-}
-
-function checkLifts({ id }: KnownRelease, { lifts, inForce: known }: ControlOptions): void {
-  const unknownId = lifts.find((lift) => !known.some((blocker) => equal(blocker.id, lift)))
-  if (unknownId === undefined) return
-  throw new OtaError('USAGE', `${toShortZ32(unknownId)} is not in force on ${toShortZ32(id)}`)
 }
 
 /** A widen targets stage 2 up to the last, or the only stage of a small plan. Returns the target. */

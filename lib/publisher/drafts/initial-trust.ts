@@ -1,15 +1,20 @@
 /** Drafts a network's first trust, and validates and describes trust thresholds. */
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { toHex, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY } from '../../core/base/units.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
-import { createDraft, type Draft } from './request.ts'
-import { withPrivacy } from './privacy.ts'
 import { pluralize } from '../../core/base/format-text.ts'
-import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { roleMembers, trustKeys } from '../../core/trust/state/quorum.ts'
+import {
+  externalReadersOf,
+  isPrivate,
+  privacyExtension,
+  privacyTag
+} from '../../core/records/authority/privacy.ts'
+import { createDraft, type Draft } from './request.ts'
 
 /** A party that builds from source and attests the result. */
 export interface Builder {
@@ -232,4 +237,24 @@ function describeKeyLoss(release: Quorum, root: Quorum): string {
 function feedsOf(cards: readonly Card[]): readonly Bytes[] {
   const feeds = new Map(cards.map(({ feed }) => [toHex(feed), feed]))
   return [...feeds.values()].slice(0, FEEDS_MAX)
+}
+
+/**
+ * Makes a drafted trust private if it is asked to be or already is, and lists the reader keys on
+ * `cards`. Those of removed signers are dropped.
+ */
+export function withPrivacy(trust: Trust, isWanted: boolean, cards: readonly Card[]): Trust {
+  if (!isWanted && !isPrivate(trust)) return trust
+  if (trust.membership === 'open') {
+    throw new OtaError('USAGE', 'an open network cannot be private', {
+      hint: 'nodes get their keys from an invite'
+    })
+  }
+  const given = cards.flatMap(({ key, reader }) => (reader ? [{ signer: key, reader }] : []))
+  const all = [...given, ...externalReadersOf(trust)]
+  const readers = trustKeys(trust).flatMap(
+    (key) => all.find(({ signer }) => equal(signer, key)) ?? []
+  )
+  const others = trust.ext.filter(({ tag }) => tag !== privacyTag)
+  return { ...trust, ext: [...others, privacyExtension(readers)] }
 }

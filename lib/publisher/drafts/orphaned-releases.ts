@@ -64,7 +64,9 @@ export function checkNoOrphans(
 ): void {
   const orphaned = findOrphans(trustState, next, carryover)
   if (orphaned.length === 0) return
-  const names = orphaned.map(({ release }) => nameOfRelease(release)).join(', ')
+  const names = orphaned
+    .map(({ release }) => `${toShortZ32(release.id)} (${release.body.channel})`)
+    .join(', ')
   const instructions = orphaned.map((orphan) => `have ${signingHint(next, orphan)}`).join('; ')
   const drops = orphaned.map(({ release }) => `--drop ${toShortZ32(release.id)}`).join(' ')
   const message = `trust ${next.version} leaves ${names} without quorum`
@@ -89,9 +91,8 @@ export function mergeReleaseSignatures(
       .filter(({ release, entry }) => equal(release.id, id) && isListed(next, entry))
       .map(({ entry }) => entry)
     if (added.length === 0) return []
-    const { network, type, body } = statement
     const entries = normaliseEntries([...statement.entries, ...added])
-    return [encodeStatement({ network, type, body, entries })]
+    return [encodeStatement({ ...statement, entries })]
   })
 }
 
@@ -139,10 +140,6 @@ function signingHint(next: Trust, { release, count }: Orphan): string {
   const signers =
     all || needed === 1 ? names.join(all ? ' and ' : ' or ') : `${needed} of ${names.join(', ')}`
   return `${signers} run: ota-publish sign ${toShortZ32(release.id)}.req`
-}
-
-function nameOfRelease({ id, body }: KnownRelease): string {
-  return `${toShortZ32(id)} (${body.channel})`
 }
 
 function isListed(next: Trust, entry: Entry): boolean {

@@ -13,7 +13,7 @@ import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
 import { checkPolicy } from '../../core/rollout/plan/validate-policy.ts'
-import { currentTrust, statementHead, heldReleases } from './control.ts'
+import { currentTrust, statementHead } from './control.ts'
 import { withOldestVersion } from '../older-nodes.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
@@ -24,7 +24,7 @@ import {
   inServiceExtension,
   type NamedOutcomes
 } from '../../core/records/authority/in-service-extension.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]

@@ -94,8 +94,15 @@ export async function readAnswers(
       continue
     }
     const release = knownReleases.find(({ id }) => equal(id, statement))
-    if (draft.body.tag !== 'trust' || release === undefined)
-      throw wrongStatementError(path, statement, draft)
+    const isTrust = draft.body.tag === 'trust'
+    if (!isTrust || release === undefined) {
+      const text = `${path} signs ${toShortZ32(statement)}, not ${toShortZ32(draft.id)}`
+      throw new OtaError('BAD_SIGNATURE', text, {
+        hint: isTrust
+          ? 'answers must sign this trust or a known release: see ota-publish log'
+          : 'ask the signer to sign the request being committed'
+      })
+    }
     if (!isValidEntry(release.statement, entry)) {
       const text = `${path} is not a valid signature of release ${toShortZ32(release.id)}`
       throw new OtaError('BAD_SIGNATURE', text)
@@ -103,16 +110,6 @@ export async function readAnswers(
     releases.push({ release, entry })
   }
   return { own, releases }
-}
-
-function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaError {
-  const text = `${path} signs ${toShortZ32(signed)}, not ${toShortZ32(draft.id)}`
-  const isTrust = draft.body.tag === 'trust'
-  return new OtaError('BAD_SIGNATURE', text, {
-    hint: isTrust
-      ? 'answers must sign this trust or a known release: see ota-publish log'
-      : 'ask the signer to sign the request being committed'
-  })
 }
 
 export function isValidEntry({ canonical }: Statement, entry: Entry): boolean {

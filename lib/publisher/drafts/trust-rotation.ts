@@ -1,17 +1,24 @@
-/** Drafts the next trust from changes to members, thresholds and feeds. */
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
+/** Drafts the next trust from changes to members, thresholds and feeds, with the invites it keeps. */
+import { toHex, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { currentTrust } from './control.ts'
-import { builderOf, checkThresholds, drawSignerOf, memberOf } from './initial-trust.ts'
-import { createDraft, type Draft } from './request.ts'
 import { listedReaderKey } from '../../core/records/authority/privacy.ts'
-import { keepInvites, type KeptInvites } from './keep-invites.ts'
-import { withPrivacy } from './privacy.ts'
+import {
+  rotatedKeysOf,
+  withRotatedKeys,
+  type KeptInvite,
+  type RotatedKey
+} from '../../core/records/authority/kept-invites.ts'
+import { revokedClaimsOf } from '../../core/records/authority/revoked-claims.ts'
+import { isAmong, keptInvitesOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
+import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
+import { currentTrust } from './control.ts'
+import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
+import { createDraft, type Draft } from './request.ts'
 
 export interface NewRoleMember {
   readonly role: RoleName
@@ -159,11 +166,8 @@ function asMember({ role, card, organisation }: NewRoleMember): Member {
 }
 
 function nameOfRole(role: number): RoleName | null {
-  for (const [name, number] of Object.entries(ROLE)) {
-    // Cast: the keys of ROLE are the role names.
-    if (number === role) return name as RoleName
-  }
-  return null
+  // Cast: the keys of ROLE are the role names.
+  return (Object.keys(ROLE) as RoleName[]).find((name) => ROLE[name] === role) ?? null
 }
 
 function highestVersion({ trusts, held, trust }: TrustState): number {
@@ -195,4 +199,57 @@ function roleAssignments(trust: Trust): Map<string, string> {
     })
   )
   return new Map(assignments)
+}
+
+export interface KnownInvite {
+  readonly invite: Bytes
+  /** Null if it is not known which key signed it. */
+  readonly enrol: Bytes | null
+}
+
+/** The invites that outlast the enrol key which a trust replaces. */
+interface KeptInvites {
+  /** The last ones end if the trust has no room. */
+  readonly invites: readonly KnownInvite[]
+  readonly isPlanned: boolean
+}
+
+/** Only listed invites are kept, so that the old key cannot issue backdated ones. */
+export function keepInvites(trustState: TrustState, next: Trust, keep: KeptInvites | null): Trust {
+  const before = currentTrust(trustState).body
+  const carry = ({ invite }: { readonly invite: Bytes }) => keptInvite(trustState, invite) ?? []
+  const earlier = rotatedKeysOf(before)
+    .filter(({ enrol }) => !hasKey(before, 'enrol', enrol))
+    .map((entry) => ({ ...entry, invites: entry.invites.flatMap(carry) }))
+  const removed = roleMembers(before, 'enrol').find(({ key }) => !hasKey(next, 'enrol', key))
+  let keys: readonly RotatedKey[] = earlier
+  if (keep !== null && removed !== undefined) {
+    const taken = new Set(keptInvitesOf(before).map(({ invite }) => toHex(invite)))
+    const own = keep.invites.filter(
+      ({ invite, enrol }) => equal(enrol ?? removed.key, removed.key) && !taken.has(toHex(invite))
+    )
+    keys = [
+      ...earlier,
+      { enrol: removed.key, isPlanned: keep.isPlanned, invites: own.flatMap(carry) }
+    ]
+  }
+  for (;;) {
+    const needed = keys.filter(({ isPlanned, invites }) => isPlanned || invites.length > 0)
+    const trust = withRotatedKeys(next, needed)
+    if (trust !== null) return trust
+    const last = needed.at(-1)
+    const shortened = last?.invites.length ? [{ ...last, invites: last.invites.slice(0, -1) }] : []
+    keys = [...needed.slice(0, -1), ...shortened]
+  }
+}
+
+/** Null if the whole invite is revoked. */
+function keptInvite(trustState: TrustState, invite: Bytes): KeptInvite | null {
+  const revoked = revokedSlotsOf(trustState, invite)
+  if (revoked === null) return null
+  const claims = [
+    ...keptInvitesOf(trustState.trust?.body).flatMap((kept) => kept.claims),
+    ...trustState.revokes.flatMap(({ body }) => revokedClaimsOf(body))
+  ].filter((claim) => equal(claim.invite, invite))
+  return { invite, revoked, claims: claims.filter((one, i) => !isAmong(claims.slice(0, i), one)) }
 }

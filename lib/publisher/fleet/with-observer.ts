@@ -5,7 +5,7 @@ import type { PublisherContext } from '../context.ts'
 import { tryHomeLock } from '../home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { RolloutObserver } from '../network/rollout-observer.ts'
-import { withPeer } from '../network/with-peer.ts'
+import { withPeer } from '../network/peer-session.ts'
 import type { OperationOptions } from '../operation.ts'
 import type { PublisherHome } from '../trust-store.ts'
 

@@ -52,11 +52,17 @@ export async function waitForPeers(
     context.out.progress(`sending ${what}`, pluralize(ready(), 'peer'))
     return ready() >= reach && localPeer.isSettled(sinceSteadyMs)
   }
-  await waitUntil(publisher, isDelivered, {
-    withinMs: context.timeoutMs ?? WAIT_MS,
-    signal: context.signal,
-    late: () => noPeersError(what, ready(), reach)
-  })
+  const late = (): OtaError => {
+    const have = ready()
+    const status =
+      have === 0 ? 'no peer responded' : `${pluralize(have, 'peer')} of ${reach} may have it`
+    return new OtaError('NO_PEERS', `${what} is signed and stored locally, but ${status}`, {
+      hint: 'keep "ota-publish seed" running to relay it; check --bootstrap and --peers',
+      facts: { have, need: reach }
+    })
+  }
+  const withinMs = context.timeoutMs ?? WAIT_MS
+  await waitUntil(publisher, isDelivered, { withinMs, signal: context.signal, late })
   checkClockSkew(what, readyPeers())
   return ready()
 }
@@ -71,14 +77,5 @@ function checkClockSkew(what: string, peers: readonly { readonly skewMs: number 
   const text = `${what} has no effect yet: this clock is ${skew} ahead of the peers`
   throw new OtaError('CLOCK_SKEW', text, {
     hint: `correct this clock and retry; nodes will accept this one in ${delay}`
-  })
-}
-
-function noPeersError(what: string, have: number, need: number): OtaError {
-  const status =
-    have === 0 ? 'no peer responded' : `${pluralize(have, 'peer')} of ${need} may have it`
-  return new OtaError('NO_PEERS', `${what} is signed and stored locally, but ${status}`, {
-    hint: 'keep "ota-publish seed" running to relay it; check --bootstrap and --peers',
-    facts: { have, need }
   })
 }

@@ -9,7 +9,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { wipe } from '../../core/trust/secretbox.ts'
 import type { OperationOptions } from '../operation.ts'
 import { requireAuthority } from '../trust-store.ts'
-import { withPeer } from './with-peer.ts'
+import { withPeer } from './peer-session.ts'
 
 /** Appends a statement to the local feeds, even without a quorum. */
 export async function appendAnswer(
@@ -19,8 +19,7 @@ export async function appendAnswer(
   entries: readonly Entry[]
 ): Promise<number> {
   const authority = await requireAuthority(publisher)
-  const { network, type, body } = draft.statement
-  const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
+  const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
   return await withPeer(context, { publisher, authority, network: null }, async (peer) => {
     await authority.intake(bytes, 'sign')
     return await peer.append(bytes, 0)

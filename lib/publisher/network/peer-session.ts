@@ -6,19 +6,18 @@ import { inBackground } from '../../core/base/resource.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { formatPeer, parsePeer } from '../../net/gossip/discovery/peer-address.ts'
+import type { FileLock } from '../../host/system/file-lock.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 import type { PublisherContext } from '../context.ts'
 import { isLockWanted, requestHomeLock, tryHomeLock } from '../home-locks.ts'
+import type { OperationOptions } from '../operation.ts'
+import { reloadStatements, type PublisherHome } from '../trust-store.ts'
 import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
 import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
 import { formatBootstrap } from './settings.ts'
-import type { OperationOptions } from '../operation.ts'
-import { reloadStatements } from '../trust-store.ts'
-import type { FileLock } from '../../host/system/file-lock.ts'
 
-export interface SessionOptions {
-  readonly publisher: PublisherContext
-  readonly authority: Authority
+export interface SessionOptions extends PublisherHome {
   /** Null stays offline. */
   readonly network: PublisherNetworkOptions | null
   /** Limit for trees and patches; unlimited by default. */
@@ -245,4 +244,36 @@ export async function withSession<T>(
 
 function localHost({ host }: PublisherNetworkOptions): string {
   return host === null || host === '0.0.0.0' ? '127.0.0.1' : host
+}
+
+interface WithPeerOptions extends SessionOptions {
+  /** False leaves the store closed, so that the home's seeder need not pause. */
+  readonly feeds?: boolean
+}
+
+/** Runs `work` with an open publisher peer and always closes it. */
+export async function withPeer<T>(
+  operation: OperationOptions,
+  { feeds = true, ...options }: WithPeerOptions,
+  work: (peer: PublisherPeer) => Promise<T>
+): Promise<T> {
+  return await withSession(operation, options, async (session) => {
+    if (feeds) return await session.withStore('online', () => work(session.peer))
+    await session.connect(null)
+    return await work(session.peer)
+  })
+}
+
+/** Waits until `isDone` is true. A timeout is not an error. */
+export async function syncUntil(
+  { out, signal }: OperationOptions,
+  { publisher, peer }: { readonly publisher: PublisherContext; readonly peer: PublisherPeer },
+  request: { readonly what: string; readonly withinMs: number; readonly isDone: () => boolean }
+): Promise<void> {
+  const endMs = publisher.clock.steadyMs() + request.withinMs
+  while (!request.isDone() && publisher.clock.steadyMs() < endMs) {
+    signal.throwIfAborted()
+    out.progress(request.what, pluralize(peer.gossip?.peers().length ?? 0, 'peer'))
+    await sleep(publisher.clock, SECOND / 4, signal)
+  }
 }

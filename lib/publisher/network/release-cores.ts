@@ -3,9 +3,9 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
-import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
+import { cachedPatches, patchFile } from '../patches/cache.ts'
 import { sourceCore } from '../source-core.ts'
-import { removeCachedSource } from '../source-cache.ts'
+import { bundlePath } from '../source-cache.ts'
 import type { Artifact, CoreRef, Release, Source } from '../../core/records/authority/release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -66,8 +66,9 @@ export async function buildPatches(
     const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
     await peer.store.buildPatchCore({ core: patch, blocks })
   }
-  // The plaintext of a private core has another key and stays, for proposing the pack again.
-  await dropPatchFile(publisher, patch)
+  // The store has the blocks now. The index stays, as does the plaintext of a private core, which
+  // has another key, for proposing the pack again.
+  await publisher.disk.remove(patchFile(publisher, patch.key))
   return true
 }
 
@@ -189,7 +190,9 @@ export async function pruneOldCores(
       dropped += 1
     }
     await removeCipher(publisher, source.core)
-    if (!keep.has(toHex(source.bundleHash))) await removeCachedSource(publisher, source)
+    // The recipe is kept for comparison.
+    if (!keep.has(toHex(source.bundleHash)))
+      await publisher.disk.remove(bundlePath(publisher, source))
   }
   return dropped
 }

@@ -7,21 +7,30 @@ import type {
   Freshness
 } from '../../core/evidence/roles/types.ts'
 import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
-import type { PublisherContext } from '../context.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../core/rollout/decide/decision.ts'
 import type { DecideInput } from '../../core/rollout/decide/input.ts'
-import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/decide/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
 import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
-import { followFleet } from '../fleet/follow-fleet.ts'
+import { evictOldest } from '../../net/gossip/collections.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import {
+  survivingOutcome,
+  releaseInService,
+  type FleetKnowledge
+} from '../../core/rollout/decide/in-service.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { newRun } from '../../core/rollout/stages/context.ts'
+import type { PublisherContext } from '../context.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { combineRates } from '../fleet/node-rows.ts'
 import {
@@ -36,14 +45,9 @@ import {
 } from '../fleet/rollout-state.ts'
 import { StepTimes } from '../fleet/step-times.ts'
 import { stageProgress } from '../fleet/stage-progress.ts'
-import { findInService } from '../fleet/in-service.ts'
-import { evictOldest } from '../../net/gossip/collections.ts'
-import { analysisCodes } from '../../core/records/status-report.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
-import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
-import { survivingOutcome } from '../../core/rollout/decide/in-service.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -328,4 +332,62 @@ function describeProgress(
 /** Organisations that must attest before a node installs; 0 without the role. */
 function attestNeeded({ trust }: TrustState): number {
   return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
+}
+
+/**
+ * The release in service by the fleet's verdicts. If no node runs that one, as before the first
+ * verdict or after a rollback by hand, it is the earlier release that most nodes run.
+ */
+function findInService(
+  fleet: FleetKnowledge,
+  current: ReleaseFacts,
+  observed: ObservedRollout,
+  state: RolloutState
+): NonNullable<RolloutSummary['inService']> | null {
+  const { channel } = current.known.body
+  const describe = ({ id, known }: ReleaseFacts) => ({
+    release: toZ32(id),
+    label: known.body.label || toShortZ32(id),
+    running: adoption({ ...observed, release: toZ32(id) }).running
+  })
+  const decided = state === 'completed' ? current : releaseInService(fleet, channel)
+  if (decided !== null && describe(decided).running > 0) return describe(decided)
+  const others = channelReleases(fleet.trustState, channel).filter(({ hex }) => hex !== current.hex)
+  const used = others.filter(({ id }) =>
+    observed.nodes.some(({ release }) => release === toZ32(id))
+  )
+  const [commonest] = used.map(describe).toSorted((a, b) => b.running - a.running)
+  return commonest ?? (decided === null || decided.first ? null : describe(decided))
+}
+
+/**
+ * Moves an observer to the release and stage that the fleet has reached. Its own timers start when
+ * it joins, and without a run `decide` gives no figures for a rollout that has ended.
+ */
+function followFleet(
+  memory: RolloutMemory,
+  releases: readonly ReleaseFacts[],
+  pool: PoolView,
+  nowMs: number
+): RolloutMemory {
+  const index = releases.findLastIndex(
+    ({ hex, first }) => !first && (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0)
+  )
+  const started = releases[index]
+  if (started === undefined) return memory
+  const { resume } = started.rollout
+  const runs = { ...memory.runs }
+  const known = runs[started.hex]
+  // Later releases seemed live only because this one's evidence had not arrived.
+  if (known === undefined) for (const { hex } of releases.slice(index)) delete runs[hex]
+  const run: Run = known?.resume === resume ? known : newRun(resume, nowMs)
+  const verdict = pool.verdicts(started.hex)
+  // Reports prove that the first stage has opened.
+  const stage = Math.max(1, run.stage, 'stage' in verdict ? verdict.stage : 0)
+  if (verdict.tag === 'halted' || verdict.tag === 'completed') {
+    runs[started.hex] = { ...run, phase: verdict.tag, stage }
+  } else if (stage > run.stage) {
+    runs[started.hex] = { ...newRun(resume, nowMs), phase: 'filling', stage }
+  } else runs[started.hex] = run
+  return { ...memory, runs }
 }

@@ -5,23 +5,17 @@ import type { PublisherContext } from '../context.ts'
 import { tryHomeLock } from '../home-locks.ts'
 import { DelegatingError } from '../../core/base/delegating-error.ts'
 
-export interface SeederRecord {
+const format = json.struct({
   /** `HOST:PORT#KEY`, reachable from this machine. */
-  readonly address: string
+  address: json.string,
   /** The settings it was started with. */
-  readonly peers: readonly string[]
-  readonly bootstrap: string
-  readonly host: string | null
-  readonly port: number | null
-}
-
-const format = json.object<SeederRecord>({
-  address: ['address', json.string],
-  peers: ['peers', json.array(json.string)],
-  bootstrap: ['bootstrap', json.string],
-  host: ['host', json.nullable(json.string)],
-  port: ['port', json.nullable(json.count)]
+  peers: json.array(json.string),
+  bootstrap: json.string,
+  host: json.nullable(json.string),
+  port: json.nullable(json.count)
 })
+
+export type SeederRecord = json.Infer<typeof format>
 
 /** The caller must hold the `seeder` lock. */
 export async function writeSeederRecord(

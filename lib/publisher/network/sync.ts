@@ -12,7 +12,7 @@ import type { OperationOptions } from '../operation.ts'
 import { isUnsynced, markSynced, markUnsynced } from '../restored-home.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from './publisher-peer.ts'
-import { withPeer } from './with-peer.ts'
+import { withPeer } from './peer-session.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 

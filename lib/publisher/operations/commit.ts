@@ -18,16 +18,11 @@ import { warnOfEnrolChanges } from './enrol-warnings.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
-import { withPeer } from '../network/with-peer.ts'
+import { withPeer } from '../network/peer-session.ts'
 import type { Operation } from '../operation.ts'
 import { requireQuorum, tally, type Tally } from '../tally.ts'
 import { loadTrusts } from './sign.ts'
-import {
-  openAuthorityFor,
-  refuseOtherNetwork,
-  requireAuthority,
-  writeJoin
-} from '../trust-store.ts'
+import { openAuthorityFor, requireAuthority, writeJoin } from '../trust-store.ts'
 import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
@@ -121,8 +116,7 @@ export async function commitWithPeer(
   commit: Commit
 ): Promise<Committed> {
   const { draft, entries } = commit
-  const { network, type, body } = draft.statement
-  const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
+  const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
   if (commit.isSynced === true) refuseTakenNumber(authority.trustState, draft)
   else await prepareCommit(operation, publisher, { peer, authority }, draft)
@@ -211,7 +205,6 @@ function requireAdmitted(draft: Draft, verdict: AdmissionVerdict): void {
 
 /** Makes this home follow the network created by a first trust. */
 async function joinNewNetwork(publisher: PublisherContext, draft: Draft): Promise<Authority> {
-  await refuseOtherNetwork(publisher, draft.id)
   const join = { network: draft.id, checkpoint: { version: 1, id: draft.id } }
   await writeJoin(publisher, join)
   return await openAuthorityFor(publisher, join)

@@ -146,7 +146,11 @@ export async function finishPack(
     await cachePack(publisher, file, scanned.pack)
     await saveExcludePatterns(publisher, file.artifact.treeDigest, scanned.exclude)
   }
-  for (const item of missing) reportMissing(operation, item)
+  for (const { base, why } of missing) {
+    const subject = `no patch from ${operation.out.id(base.release.id)}`
+    if (why === 'gone') operation.out.note(`${subject}: its tree is not on this machine`)
+    else operation.out.warn(`${subject}: ${why === 'locked' ? STORE_BUSY : NO_KEY}`)
+  }
   return { file, patches, missing }
 }
 
@@ -203,12 +207,6 @@ function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree
   return new OtaError('INCOMPLETE', `the tree of release ${name} is not on this machine`, {
     hint: 'leave it out of --patch-from, or pack where it was released'
   })
-}
-
-function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): void {
-  const subject = `no patch from ${out.id(base.release.id)}`
-  if (reason === 'gone') out.note(`${subject}: its tree is not on this machine`)
-  else out.warn(`${subject}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`)
 }
 
 /** Extensions that identify an argument as a script. */

@@ -1,12 +1,14 @@
 /** Serves a home's releases to peers. */
-import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError, isOtaError, attempt } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { inBackground } from '../../core/base/resource.ts'
+import { inBackground, type Closable } from '../../core/base/resource.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
-import { createMirrorUpdater, type MirrorUpdater } from '../network/mirror-updater.ts'
-import { whileFetchingMissingTrees } from '../network/missing-cores.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { exportMirror } from '../../net/offline/export-mirror.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import {
   buildPatches,
@@ -18,11 +20,12 @@ import {
   servedReleases,
   tryBuildTree
 } from '../network/release-cores.ts'
-import type { Operation } from '../operation.ts'
+import type { Operation, OperationOptions } from '../operation.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
-import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { packedFolder } from '../pack.ts'
+import { createExportDeps } from '../network/export-deps.ts'
 
+const CHECK_MS = 2 * SECOND
 const POLL_MS = SECOND
 
 export interface SeedSettings {
@@ -109,4 +112,90 @@ function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly
   const found = served.filter(({ id }) => wanted.some((wantedId) => equal(wantedId, id)))
   if (found.length === wanted.length) return found
   throw new OtaError('USAGE', 'only the last ten admitted releases of a channel can be seeded')
+}
+
+interface SeedingHome extends Pick<PeerSession, 'publisher' | 'peer' | 'authority'> {
+  /** The releases to seed; empty selects the default. */
+  readonly wanted: readonly Bytes[]
+}
+
+/**
+ * Runs `seed` while downloading the trees that the store lacks. By default these are the ones
+ * packed in this home and those of each channel's newest release.
+ */
+async function whileFetchingMissingTrees(
+  context: OperationOptions,
+  home: SeedingHome,
+  seed: () => Promise<void>
+): Promise<void> {
+  const stop = new AbortController()
+  const { signal } = stop
+  const complete = new Set<string>()
+  const fetchLoop = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await fetchMissingTrees({ ...context, signal }, home, complete)
+      await sleep(home.publisher.clock, CHECK_MS, signal)
+    }
+  }
+  await Promise.all([fetchLoop(), seed().finally(() => stop.abort())])
+}
+
+async function fetchMissingTrees(
+  { out, signal }: OperationOptions,
+  { publisher, peer: { store }, authority: { trustState }, wanted }: SeedingHome,
+  complete: Set<string>
+): Promise<void> {
+  for (const release of servedReleases(trustState)) {
+    const { channel, label, artifacts } = release.body
+    if (wanted.length > 0 && !wanted.some((id) => equal(id, release.id))) continue
+    const isRequired = wanted.length > 0 || admittedReleases(trustState, channel)[0] === release
+    for (const { tree, treeDigest } of artifacts) {
+      if (complete.has(toHex(tree.key))) continue
+      if (!isRequired && (await packedFolder(publisher, treeDigest)) === null) continue
+      try {
+        if (await store.hasWhole(tree)) complete.add(toHex(tree.key))
+        else if (store.holders(tree) > 0) {
+          await store.fetchCore(tree, { signal })
+          out.detail(`downloaded the tree of ${escapeText(label)}`)
+        }
+      } catch (error) {
+        if (signal.aborted) return
+        if (!isOtaError(error)) throw error
+        out.detail(`cannot download the tree of ${escapeText(label)}: ${error.message}`)
+      }
+    }
+  }
+}
+
+interface MirrorUpdater extends Closable {
+  /** Exports pending changes. A failure is reported once and retried on the next call. */
+  update(): Promise<void>
+}
+
+/** Keeps a mirror current, so that mirror-only nodes also receive brakes. */
+function createMirrorUpdater(
+  { signal, out }: OperationOptions,
+  { publisher, peer, authority }: Pick<PeerSession, 'publisher' | 'peer' | 'authority'>,
+  folder: string
+): MirrorUpdater {
+  let isStale = true
+  let lastError = ''
+  const markStale = (): void => void (isStale = true)
+  peer.gossip?.onChange(markStale)
+  return {
+    close: authority.onChange(markStale),
+    async update() {
+      if (!isStale) return
+      isStale = false
+      const releases = servedReleases(authority.trustState)
+      const storage = createExportDeps(publisher, peer, authority)
+      const result = await attempt(() =>
+        exportMirror(storage, { folder, releases, kept: releases, signal })
+      )
+      const error = isOtaError(result) ? result.message : ''
+      if (error !== '') markStale()
+      if (error !== '' && error !== lastError) out.warn(`the mirror is not up to date: ${error}`)
+      lastError = error
+    }
+  }
 }

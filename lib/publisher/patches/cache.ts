@@ -45,35 +45,23 @@ export async function cachePatches(
   const before = (await readLedger(publisher)).filter(({ name }) => name !== added.name)
   const all = [...before, added]
   const old = all.filter((entry) => entry.platform === platform).slice(0, -CORES_KEPT)
-  for (const { name } of old) await removeFiles(publisher, name)
+  for (const { name } of old) {
+    await publisher.disk.remove(`${publisher.paths.packs}/${name}.patches`)
+    await publisher.disk.remove(`${publisher.paths.packs}/${name}.index`)
+  }
   const kept = all.filter((entry) => !old.includes(entry))
   const text = kept.map((entry) => `${entry.platform} ${entry.name}\n`).join('')
   await publisher.disk.writeDurable(`${publisher.paths.packs}/patches`, fromText(text))
 }
 
-/** Removes the blocks once the store has them. The index stays. */
-export async function dropPatchFile(publisher: PublisherContext, core: CoreRef): Promise<void> {
-  await publisher.disk.remove(patchFile(publisher, core.key))
-}
-
-interface LedgerEntry {
-  readonly platform: string
-  readonly name: string
-}
-
 /** Lists cached cores, oldest first. */
-async function readLedger({ disk, paths }: PublisherContext): Promise<readonly LedgerEntry[]> {
+async function readLedger({ disk, paths }: PublisherContext) {
   const bytes = await disk.read(`${paths.packs}/patches`)
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
     const [platform, name] = line.split(' ')
     return platform === undefined || name === undefined ? [] : [{ platform, name }]
   })
-}
-
-async function removeFiles({ disk, paths }: PublisherContext, name: string): Promise<void> {
-  await disk.remove(`${paths.packs}/${name}.patches`)
-  await disk.remove(`${paths.packs}/${name}.index`)
 }
 
 function indexFile({ paths }: PublisherContext, key: Bytes): string {

@@ -1,24 +1,25 @@
-/** Recovers the files of published releases from the home's store or from peers. */
+/** Recovers the files of published releases from the home's store or from peers, and their cores. */
 import { scanTree } from '../../core/artifact/scan.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { OtaError, errorMessage, isOtaError, attempt } from '../../core/base/errors.ts'
 import { SECOND, formatSize } from '../../core/base/units.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
-import type { PeerSession } from '../network/peer-session.ts'
-import { syncUntil } from '../network/with-peer.ts'
+import type { Artifact, CoreRef, Source } from '../../core/records/authority/release.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { releaseCores } from '../../core/records/authority/privacy.ts'
+import { syncUntil, type PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../operation.ts'
 import { finishPack } from '../operations/pack.ts'
 import type { ReleaseContent } from '../operations/propose.ts'
 import { cachePack, cachedOtaJson, packFolder, readOtaJson } from '../pack.ts'
 import { findBaseTrees } from '../patches/base-trees.ts'
-import { releaseName } from './select.ts'
 import { withWorkFolder } from '../work-folder.ts'
-import type { Artifact, CoreRef, Source } from '../../core/records/authority/release.ts'
-import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { cacheSource } from '../source-cache.ts'
+import { buildPublished } from '../network/release-cores.ts'
+import { releaseName, treesKey } from './select.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const CONNECT_MS = 15 * SECOND
@@ -190,4 +191,49 @@ async function missingCores(
 ): Promise<readonly CoreRef[]> {
   const stored = await Promise.all(cores.map((core) => store.hasWhole(core)))
   return cores.filter((_, index) => stored[index] !== true)
+}
+
+/**
+ * Builds the cores of a published release that the store lacks, so that a repeated command can seed
+ * it, even from another home. `pack` puts its files and patches into the home's cache; by default
+ * they come from another release with the same files. Failures are only reported, since the nodes
+ * may have the release already.
+ */
+export async function restoreCores(
+  operation: Operation,
+  session: PeerSession,
+  release: KnownRelease,
+  pack: () => Promise<unknown> = async () => await packFromTwin(operation, session, release)
+): Promise<void> {
+  const { publisher, peer } = session
+  const cores = releaseCores(release.body)
+  const name = releaseName(release)
+  const report = (error: unknown): void => {
+    operation.signal.throwIfAborted()
+    if (!isOtaError(error)) throw error
+    operation.out.warn(`cannot restore the files of ${name}: ${error.message}`)
+  }
+  const stored = await session.withStore('offline', () =>
+    Promise.all(cores.map((core) => peer.store.hasWhole(core)))
+  )
+  if (!stored.includes(false)) return
+  await pack().catch(report)
+  const build = async (): Promise<void> => {
+    for (const { platform } of await buildPublished(publisher, peer, release.body))
+      operation.out.warn(
+        `this home lacks the ${platform} files of ${name}: nodes need another source`
+      )
+  }
+  await session.withStore('offline', build).catch(report)
+}
+
+async function packFromTwin(
+  operation: Operation,
+  session: PeerSession,
+  { id, body }: KnownRelease
+): Promise<void> {
+  const twin = session.authority.trustState.releases.find(
+    (other) => !equal(other.id, id) && treesKey(other.body.artifacts) === treesKey(body.artifacts)
+  )
+  if (twin !== undefined) await publishedContent(operation, session, twin)
 }

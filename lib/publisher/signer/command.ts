@@ -55,7 +55,8 @@ function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<
       child.kill('SIGKILL')
       action()
     }
-    const onAbort = (): void => settle(() => reject(abortError(name)))
+    const onAbort = (): void =>
+      settle(() => reject(new OtaError('SIGNER_FAILED', `stopped while ${name} was signing`)))
     const timer = setTimeout(() => settle(() => reject(timeoutError(name, timeoutMs))), timeoutMs)
     signal.addEventListener('abort', onAbort, { once: true })
     child.once('error', (cause) => settle(() => reject(spawnError(name, cause))))
@@ -92,8 +93,4 @@ function spawnError(name: string, cause: unknown): OtaError {
 function timeoutError(name: string, timeoutMs: number): OtaError {
   const text = `the signing program ${name} timed out after ${timeoutMs / 1_000} s`
   return new OtaError('TIMEOUT', text, { hint: 'increase --timeout' })
-}
-
-function abortError(name: string): OtaError {
-  return new OtaError('SIGNER_FAILED', `stopped while ${name} was signing`)
 }

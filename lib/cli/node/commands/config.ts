@@ -32,7 +32,9 @@ export async function show(context: CommandContext): Promise<CommandResult> {
   for (const [key, value] of flatten(maskEnv(values))) {
     const origin = originOf(key, origins) ?? 'default'
     const text =
-      key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, redactCredentials)
+      key === 'policy.windows'
+        ? `[${values.policy.windows.map(windowText).join(', ')}]`
+        : JSON.stringify(value, redactCredentials)
     const isDuration = durations.has(key) && typeof value === 'number'
     const line = `${key} = ${text}${isDuration ? ` = ${formatDuration(value)}` : ''}  (${origin})`
     context.out.result('config', { key, value: text, origin }, line)
@@ -49,10 +51,6 @@ function maskEnv(config: NodeConfig): NodeConfig {
 /** Strips credentials from URLs, because this output is often shared. */
 function redactCredentials(_: string, value: unknown): unknown {
   return typeof value === 'string' ? withoutLogin(value) : value
-}
-
-function windowsText({ policy }: NodeConfig): string {
-  return `[${policy.windows.map(windowText).join(', ')}]`
 }
 
 export async function check(context: CommandContext): Promise<CommandResult> {

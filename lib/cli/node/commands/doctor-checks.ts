@@ -3,7 +3,7 @@ import { inspectMachine } from '../../../daemon/doctor/inspect-machine.ts'
 import { diagnoseMachine } from '../../../daemon/doctor/machine-checks.ts'
 import { checkJailedNode } from '../../../daemon/doctor/sandbox-check.ts'
 import { SourceBuilder } from '../../../host/builder/source-builder.ts'
-import { isOtaError, orNull } from '../../../core/base/errors.ts'
+import { isOtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
@@ -57,14 +57,11 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */
 async function checkBuildTools(): Promise<Finding> {
-  try {
-    await new SourceBuilder(realDisk()).check()
+  const error = await attempt(() => new SourceBuilder(realDisk()).check(), 'CANNOT_BUILD')
+  if (!isOtaError(error))
     return finding('build', 'ok', 'releases that include their source are built on this machine')
-  } catch (error) {
-    if (!isOtaError(error, 'CANNOT_BUILD')) throw error
-    const next = 'install git and bubblewrap, or allow user namespaces'
-    return finding('build', 'fail', `[policy] build is not possible: ${error.message}`, next)
-  }
+  const next = 'install git and bubblewrap, or allow user namespaces'
+  return finding('build', 'fail', `[policy] build is not possible: ${error.message}`, next)
 }
 
 async function queryDaemon(context: CommandContext) {

@@ -12,7 +12,9 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     : [...(await (await import('./doctor-checks.ts')).runChecks(context)), ...packages]
   for (const { forOthers, ...finding } of findings) {
     const next = finding.next && context.out.completeHints(finding.next, forOthers)
-    context.out.result('finding', { ...finding, next }, formatFinding({ ...finding, next }))
+    const line = `${finding.state.padEnd(4)}  ${finding.id.padEnd(10)}  ${escapeText(finding.text)}`
+    const remedy = next === null ? [] : [`${' '.repeat(18)}${escapeText(next)}`]
+    context.out.result('finding', { ...finding, next }, [line, ...remedy])
   }
   const countByState = (state: Finding['state']): number =>
     findings.filter((finding) => finding.state === state).length
@@ -23,9 +25,4 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     code: 'FAULTS_FOUND',
     message: `${pluralize(data.fail, 'check')} failed, see above`
   }
-}
-
-function formatFinding({ id, state, text, next }: Finding): readonly string[] {
-  const line = `${state.padEnd(4)}  ${id.padEnd(10)}  ${escapeText(text)}`
-  return next === null ? [line] : [line, `${' '.repeat(18)}${escapeText(next)}`]
 }

@@ -54,13 +54,17 @@ export async function install(context: CommandContext): Promise<CommandResult> {
     sockets: context.flags.has('socket') ? await resolveSockets(config) : []
   })
   if (context.dryRun) {
-    for (const file of files) printUnit(context, folder, file)
+    for (const { file, text } of files) {
+      const path = join(folder, file)
+      context.out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
+    }
     return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }
   }
   const changed = await unitsToWrite(disk, folder, { files, force: context.flags.has('force') })
   for (const file of changed) await writeUnit(disk, folder, file)
   const units = files.map(({ file }) => file)
-  const start = startCommand(units)
+  const names = units.map((file) => file.replace('.service', '')).join(' ')
+  const start = `systemctl daemon-reload && systemctl enable --now ${names}`
   const done = changed.length === 0 ? 'is already installed' : 'is installed'
   const data = { name, folder, files: units, wrote: changed.map(({ file }) => file), next: start }
   const nextSteps = isLiveSystem ? [`start it with: ${start}`] : []
@@ -138,14 +142,4 @@ async function unitsToWrite(
     changed.push(file)
   }
   return changed
-}
-
-function printUnit({ out }: CommandContext, folder: string, { file, text }: UnitFile): void {
-  const path = join(folder, file)
-  out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
-}
-
-function startCommand(units: readonly string[]): string {
-  const names = units.map((file) => file.replace('.service', '')).join(' ')
-  return `systemctl daemon-reload && systemctl enable --now ${names}`
 }

@@ -170,18 +170,12 @@ async function startService(
   const isRunning = !isNewUnit && (await isActive(unit.file))
   if (!isRunning || !(await applySettings(context, { ...started, ...change }))) {
     out.progress(`starting ${started.unit}`, '')
-    await restart(unit.file, signal)
+    await systemctl(['restart', unit.file], signal).catch(async (error: unknown) => {
+      // A failed start is reported from the journal, which has its cause.
+      if (signal.aborted || (await isActive(unit.file))) throw error
+    })
   }
   return started
-}
-
-/** A failed start is reported from the journal, which has its cause. */
-async function restart(unit: string, signal: AbortSignal): Promise<void> {
-  try {
-    await systemctl(['restart', unit], signal)
-  } catch (error) {
-    if (signal.aborted || (await isActive(unit))) throw error
-  }
 }
 
 async function summary(

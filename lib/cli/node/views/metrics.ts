@@ -44,18 +44,16 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
       'Whether the app answers its probes.',
       health === undefined ? none : sample(health === 'well' ? 1 : 0)
     ),
-    {
-      name: 'app_restarts_total',
-      help: 'Unexpected exits of the app since it was started.',
-      type: 'counter',
-      values: app === null ? none : sample(app.restarts)
-    },
-    {
-      name: 'app_requests_cut_total',
-      help: 'Connections closed with a request in flight.',
-      type: 'counter',
-      values: app === null ? none : sample(app.lost)
-    },
+    counter(
+      'app_restarts_total',
+      'Unexpected exits of the app since it was started.',
+      app === null ? none : sample(app.restarts)
+    ),
+    counter(
+      'app_requests_cut_total',
+      'Connections closed with a request in flight.',
+      app === null ? none : sample(app.lost)
+    ),
     gauge(
       'quarantined',
       'Releases in quarantine, by reason.',

@@ -64,7 +64,7 @@ function formatConditions(conditions: WhyView['conditions']): readonly string[] 
     if (ok === null) {
       unchecked.push(id)
       if (conditions[index + 1]?.ok !== null || conditions[index + 1]?.text !== text) flush(text)
-    } else lines.push(`  ${(ok ? 'ok' : 'no').padEnd(3)} ${escapeText(text)}`)
+    } else lines.push(`  ${mark(ok).padEnd(3)} ${escapeText(text)}`)
   }
   return lines
 }

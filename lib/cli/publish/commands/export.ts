@@ -4,7 +4,7 @@ import { exportBundle, selectExportRelease } from '../../../net/offline/export-b
 import { exportMirror } from '../../../net/offline/export-mirror.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { withPeer } from '../../../publisher/network/with-peer.ts'
+import { withPeer } from '../../../publisher/network/peer-session.ts'
 import {
   tryBuildTree,
   buildPatches,

@@ -6,7 +6,7 @@ import type { Jail } from '../../../host/sandbox/jail/jail.ts'
 import { buildRelease, buildSource, openSource, packBuilt } from '../../../host/builder/build.ts'
 import { writeSource } from '../../../host/builder/source-builder.ts'
 import { makeBundle, type GitBundleSource } from '../../../host/builder/git.ts'
-import { removeWorkspace, type BuildWorkspace } from '../../../host/builder/workspace.ts'
+import { removeWorkspace } from '../../../host/builder/workspace.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { cachedBundle, requireJail, packSource } from '../../../publisher/source-core.ts'
 import { encodeSourceFile, cacheSource } from '../../../publisher/source-cache.ts'
@@ -16,7 +16,7 @@ import type { Source } from '../../../core/records/authority/release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage, withReader } from '../io.ts'
-import { withPeer } from '../../../publisher/network/with-peer.ts'
+import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publisher/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
@@ -24,7 +24,7 @@ import type { Manifest } from '../../../core/artifact/manifest.ts'
 import { needsUpswell } from '../../../core/base/package-version.ts'
 import { findNormalisedPath } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/secrets.ts'
-import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
+import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { artifactOf } from '../../../publisher/pack.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
@@ -182,30 +182,20 @@ async function buildInto(
   const bundle = `${work}/bundle`
   const first = { disk: publisher.disk, jail, folder: `${work}/first`, signal }
   context.out.progress('building', source.commit)
-  const pack = await packOnce(context, publisher, first, { bundle, source, platform })
+  let pack: Pack
+  try {
+    const folder = await buildSource(first, await openSource(first, bundle, source))
+    pack = await packBuilt(publisher.disk, folder, platform)
+    await warnOfOlderBuilders(context, publisher, folder, pack.manifest)
+  } finally {
+    await removeWorkspace(first)
+  }
   const artifact = artifactOf(pack, platform)
   context.out.progress('building again', source.commit)
   const second = { disk: publisher.disk, jail, folder: `${work}/second`, signal }
   const mismatch = (built: Pack): OtaError => unreproducibleError(pack, built, platform)
   await buildRelease(second, { source, bundle, artifact, into: resolve(into), mismatch })
   return { into, treeDigest: pack.treeDigest }
-}
-
-async function packOnce(
-  context: CommandContext,
-  publisher: PublisherContext,
-  workspace: BuildWorkspace,
-  input: { readonly bundle: string; readonly source: Source; readonly platform: string }
-): Promise<Pack> {
-  try {
-    const opened = await openSource(workspace, input.bundle, input.source)
-    const folder = await buildSource(workspace, opened)
-    const pack = await packBuilt(publisher.disk, folder, input.platform)
-    await warnOfOlderBuilders(context, publisher, folder, pack.manifest)
-    return pack
-  } finally {
-    await removeWorkspace(workspace)
-  }
 }
 
 async function warnOfOlderBuilders(

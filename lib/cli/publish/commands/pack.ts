@@ -9,8 +9,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseSize } from '../../../core/base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
 import { resolveTrees } from '../input-trees.ts'
-import { lintText, packData, packLines } from '../output/pack.ts'
-import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
+import { lintText, packData, packLines, noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import { finishPack, scanFolder, type PatchSettings } from '../../../publisher/operations/pack.ts'
 
 /**

@@ -12,7 +12,7 @@ import { readSourceFile } from '../../../publisher/source-cache.ts'
 import { minPlanDurationMs } from '../../../core/rollout/plan/duration.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { name } from '../../../core/records/codec/primitives.ts'
-import { releaseTexts, type Release } from '../../../core/records/authority/release.ts'
+import { releaseTexts } from '../../../core/records/authority/release.ts'
 import { checkText, wroteMessage, readUserFile, writeRequest } from '../io.ts'
 import { planSentence, planSummary } from '../output/plan.ts'
 import {
@@ -22,8 +22,6 @@ import {
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
 import { syncIfConfigured, openHome } from '../home.ts'
-import type { Bytes } from '../../../core/base/bytes.ts'
-import type { Output } from '../../shared/output.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 
 /** A sequence number is a u32. */
@@ -42,21 +40,23 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
   await writeRequest(context, publisher, path, draft)
   const preceding = precedingRollout(trustState, release)
+  const { channel, epoch, seq, label, kind, head } = release
   const data = {
     request: path,
     release: draft.id,
-    channel: release.channel,
-    epoch: release.epoch,
-    seq: release.seq,
-    label: release.label,
+    channel,
+    epoch,
+    seq,
+    label,
     census: nodes,
     plan: planSummary(release.policy),
     leastMs: minPlanDurationMs(release.policy),
     waitsFor: preceding?.id ?? null
   }
+  const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
-    headLine(out, draft.id, release),
+    `release ${out.id(draft.id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`,
     `plan for ${planSentence(release.policy)}`,
     ...overrides,
     preceding === null
@@ -68,12 +68,6 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     ['sign']
   )
   return { data }
-}
-
-function headLine(out: Output, id: Bytes, release: Release): string {
-  const { channel, epoch, seq, label, kind, head } = release
-  const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
-  return `release ${out.id(id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`
 }
 
 export async function readReleaseSettings(

@@ -8,7 +8,11 @@ import { currentTrust } from '../../../publisher/drafts/control.ts'
 import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../../publisher/keys/reader-key.ts'
 import { syncStatements } from '../../../publisher/network/sync.ts'
-import { syncUntil, withPeer } from '../../../publisher/network/with-peer.ts'
+import {
+  syncUntil,
+  withPeer,
+  type SessionOptions
+} from '../../../publisher/network/peer-session.ts'
 import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
@@ -24,7 +28,6 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
-import type { SessionOptions } from '../../../publisher/network/peer-session.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import { readFileOfKind } from '../../../publisher/drafts/request.ts'

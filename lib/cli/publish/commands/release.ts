@@ -5,7 +5,7 @@ import { MIB } from '../../../core/base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
 import { resolveTrees, type InputTree } from '../input-trees.ts'
-import { noteExcluded } from '../output/secret-warnings.ts'
+import { noteExcluded } from '../output/pack.ts'
 import { offerForImage, offerOtaJson } from '../release/offer-ota-json.ts'
 import {
   asPending,

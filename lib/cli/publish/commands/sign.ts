@@ -24,7 +24,7 @@ import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { isPrivate, listedReaderKey } from '../../../core/records/authority/privacy.ts'
-import { heldReleases } from '../../../publisher/drafts/control.ts'
+import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -49,9 +49,9 @@ export async function sign(context: CommandContext) {
   }
   warnOfUnlistedReaders(context, draft, keys)
   await confirmSigning(context, `sign ${reviewed.sentence}?`)
-  const files = keys.map(
-    ({ label }) => output ?? `${requestBaseName(context.args[0] ?? '')}.${label}.sig`
-  )
+  const [request = ''] = context.args
+  const baseName = request === '-' ? 'request' : request.replace(/\.req$/, '')
+  const files = keys.map(({ label }) => output ?? `${baseName}.${label}.sig`)
   const data = { [draft.body.tag]: draft.id, files }
   if (context.dryRun) return { data }
   const entries = await signAll(context, loaded, { keys, files })
@@ -60,7 +60,6 @@ export async function sign(context: CommandContext) {
     const feeds = await appendAnswer(context, publisher, draft, entries)
     context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
   } else if (loaded.trustState?.held.has(toHex(draft.id)) !== true) {
-    const [request = ''] = context.args
     const args = shellJoin([request, ...files])
     context.out.note(`not published yet; with enough signatures, run: ota-publish commit ${args}`)
   }
@@ -187,8 +186,4 @@ async function readAnswerArgs({ args }: CommandContext, loaded: LoadedDraft): Pr
     draft,
     trustState ? heldReleases(trustState) : []
   )
-}
-
-function requestBaseName(arg: string): string {
-  return arg === '-' ? 'request' : arg.replace(/\.req$/, '')
 }

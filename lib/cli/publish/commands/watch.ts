@@ -1,9 +1,9 @@
 import { equal, toHex } from '../../../core/base/bytes.ts'
-import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { draftControl } from '../../../publisher/drafts/control.ts'
-import { draftName, readAnswers, type Draft } from '../../../publisher/drafts/request.ts'
+import { draftName, readAnswers } from '../../../publisher/drafts/request.ts'
 import { weakestQuorum, tally } from '../../../publisher/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
@@ -182,41 +182,25 @@ export async function offerAbort(
   out.note(wroteMessage(context, path))
   const files = await signLocally(context, path)
   out.result('abort', { release: release.id, control: draft.id, request: path, files }, null)
-  await printNextSteps(context, { publisher, authority }, { draft, path, files })
+  const trust = authority.trustState.trust?.body ?? null
+  const { own: entries } = await readAnswers(publisher, context.dryRun ? [] : files, draft, [])
+  const quorum = weakestQuorum(tally(draft, entries, { trust }))
+  if (quorum === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
+  const count = `${quorum.have} of ${quorum.need} signatures`
+  const commit = `ota-publish commit ${path} ${files.length === 0 ? 'SIG...' : files.join(' ')}`
+  if (quorum.have >= quorum.need) return out.note(`${count}; publish it with: ${commit}`)
+  const others = quorum.missing.map(({ label }) => escapeText(label)).join(' or ')
+  out.note(`${count}: send ${path} to ${others}`)
+  out.note(`they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`, ['sign'])
 }
 
 /** Returns the answer files written; none if the user cannot or does not sign. */
 async function signLocally(context: CommandContext, path: string): Promise<readonly string[]> {
   const { sign } = await import('./sign.ts')
-  try {
-    return (await sign({ ...context, args: [path] })).data.files
-  } catch (error) {
-    // Keep watching; the request can still be sent to other signers.
-    if (!isOtaError(error)) throw error
-    const text = error.hint === null ? error.message : `${error.message}: ${error.hint}`
-    context.out.warn(text, commandsForOthers(error))
-    return []
-  }
-}
-
-async function printNextSteps(
-  context: CommandContext,
-  { publisher, authority }: PublisherHome,
-  { draft, path, files }: { draft: Draft; path: string; files: readonly string[] }
-): Promise<void> {
-  const trust = authority.trustState.trust?.body ?? null
-  const written = context.dryRun ? [] : files
-  const { own: entries } = await readAnswers(publisher, written, draft, [])
-  const quorum = weakestQuorum(tally(draft, entries, { trust }))
-  if (quorum === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
-  const answers = files.length === 0 ? 'SIG...' : files.join(' ')
-  const commit = `ota-publish commit ${path} ${answers}`
-  if (quorum.have >= quorum.need) {
-    context.out.note(`${quorum.have} of ${quorum.need} signatures; publish it with: ${commit}`)
-    return
-  }
-  const others = quorum.missing.map(({ label }) => escapeText(label)).join(' or ')
-  context.out.note(`${quorum.have} of ${quorum.need} signatures: send ${path} to ${others}`)
-  const next = `they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`
-  context.out.note(next, ['sign'])
+  const signed = await attempt(() => sign({ ...context, args: [path] }))
+  if (!isOtaError(signed)) return signed.data.files
+  // Keep watching; the request can still be sent to other signers.
+  const text = signed.hint === null ? signed.message : `${signed.message}: ${signed.hint}`
+  context.out.warn(text, commandsForOthers(signed))
+  return []
 }

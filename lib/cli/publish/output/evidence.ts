@@ -2,9 +2,8 @@ import { unreachable } from '../../../core/base/assert.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../core/base/units.ts'
 import type { PersistedRecord } from '../../../core/evidence/roles/types.ts'
-import { signerLabels, heldReleases } from '../../../publisher/drafts/control.ts'
+import { signerLabels } from '../../../publisher/drafts/control.ts'
 import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
-import type { Evidence } from '../../../core/records/evidence/types.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { evidenceId } from '../../../core/trust/ids.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
@@ -13,6 +12,7 @@ import type { OutputValue } from '../../shared/output.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 
 /** Single-key evidence as displayed by `log` and `show`. */
 export interface EvidenceView {
@@ -57,7 +57,9 @@ function toView(
     label: signerLabels(trustState, [signer])[0] ?? toShortZ32(signer),
     issued: tsS * SECOND
   }
-  const release = findRelease(trustState, subject)
+  const isSubject = ({ id }: KnownRelease) => equal(id.subarray(0, subject.byteLength), subject)
+  const release = heldReleases(trustState).find(isSubject) ?? null
+  const releaseId = release?.id ?? null
   const releaseText = release === null ? 'an unknown release' : `release ${toShortZ32(release.id)}`
   switch (body.tag) {
     case 'brake': {
@@ -68,21 +70,20 @@ function toView(
       const standing = isLifted(trustState, common.id) ? 'lifted' : isOver ? 'over' : 'live'
       const remaining = standing === 'live' ? `, ${formatDuration(untilMs - nowMs)} left` : ''
       const text = `${releaseText}  ${reason}: "${escapeText(note)}"${remaining}`
-      const facts = {
-        release: release?.id ?? null,
-        reason,
-        note,
-        received: receivedMs,
-        until: untilMs
-      }
+      const facts = { release: releaseId, reason, note, received: receivedMs, until: untilMs }
       return { ...common, type: 'brake', standing, text, facts }
     }
-    case 'attest':
-      return {
-        ...common,
-        type: 'attest',
-        ...describeAttestation(trustState, evidence, releaseText)
-      }
+    case 'attest': {
+      const { treeDigest } = body.attest
+      const { stage } = evidence
+      const artifact = release?.body.artifacts[stage]
+      const isEqual = artifact !== undefined && equal(artifact.treeDigest, treeDigest)
+      const standing = isLifted(trustState, common.id) ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
+      const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
+      const text = `${releaseText} for ${platform}  built ${toShortZ32(treeDigest)}`
+      const facts = { release: releaseId, artifact: stage, treeDigest }
+      return { ...common, type: 'attest', standing, text, facts }
+    }
     case 'beacon': {
       const { trustVersion, trustId, digest } = body.beacon
       const text = `trust ${trustVersion}  digest ${toShortZ32(digest)}  number ${evidence.seq}`
@@ -96,7 +97,7 @@ function toView(
       const standing = given ? (isOver ? 'over' : 'given') : 'taken back'
       const remaining =
         untilMs === null || isOver ? '' : `, for ${formatDuration(untilMs - nowMs)} more`
-      const facts = { release: release?.id ?? null, given, until: untilMs }
+      const facts = { release: releaseId, given, until: untilMs }
       return { ...common, type: 'endorse', standing, text: `${releaseText}${remaining}`, facts }
     }
     case 'enrol':
@@ -110,22 +111,4 @@ function toView(
     default:
       return unreachable(body)
   }
-}
-
-function describeAttestation(trustState: TrustState, evidence: Evidence, releaseText: string) {
-  const { body, subject, stage } = evidence
-  const treeDigest = body.tag === 'attest' ? body.attest.treeDigest : evidence.subject
-  const release = findRelease(trustState, subject)
-  const artifact = release?.body.artifacts[stage]
-  const isEqual = artifact !== undefined && equal(artifact.treeDigest, treeDigest)
-  const isOver = isLifted(trustState, evidenceId(evidence))
-  const standing = isOver ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
-  const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
-  const text = `${releaseText} for ${platform}  built ${toShortZ32(treeDigest)}`
-  return { standing, text, facts: { release: release?.id ?? null, artifact: stage, treeDigest } }
-}
-
-function findRelease(trustState: TrustState, subject: Bytes): KnownRelease | null {
-  const isSubject = ({ id }: KnownRelease) => equal(id.subarray(0, subject.byteLength), subject)
-  return heldReleases(trustState).find(isSubject) ?? null
 }

@@ -1,12 +1,15 @@
-/** Formats pack results, download sizes and size warnings. */
+/** Formats pack results, download sizes, and warnings of large files and secrets. */
 import { PPM, formatSize } from '../../../core/base/units.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import type { Lint } from '../../../publisher/size-lint.ts'
 import type { Download, Downloads } from '../../../publisher/patches/download-sizes.ts'
 import type { PatchCoreResult } from '../../../publisher/patches/build-core.ts'
 import type { MissingTree } from '../../../publisher/patches/base-trees.ts'
-import type { Output, OutputValue } from '../../shared/output.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
+import type { SuspectedSecret } from '../../../publisher/secrets.ts'
+import type { Output, OutputValue } from '../../shared/output.ts'
+
+const shownMax = 20
 
 /** A first install uses the smaller of the solid stream and the tree core. */
 function firstInstall({ tree }: Artifact, solidBytes: number | null) {
@@ -116,4 +119,26 @@ function ppmOf(bytes: number, total: number): number {
 function shareText(bytes: number, total: number): string {
   const percent = ppmOf(bytes, total) / 10_000
   return percent < 0.1 ? `${percent.toFixed(3)} %` : `${percent.toFixed(1)} %`
+}
+
+/** Call it after the result is printed, so that the warning is the last thing on the screen. */
+export function warnOfSecrets(out: Output, secrets: readonly SuspectedSecret[]): void {
+  if (secrets.length === 0) return
+  const lines = secrets.map(({ path, kind }) => `${escapeText(path)} (${kind})`)
+  out.warn(
+    [
+      'POSSIBLE SECRETS in this release. Every node, seed and mirror can read them:',
+      ...shorten(out, [...new Set(lines)]).map((line) => `  ! ${line}`),
+      'Leave them out with .otaignore or --exclude and pack again. Nodes take secrets from [app] envFile.'
+    ].join('\n')
+  )
+}
+
+export function noteExcluded(out: Output, paths: readonly string[]): void {
+  if (paths.length > 0) out.note(`excluded ${shorten(out, paths.map(escapeText)).join(', ')}`)
+}
+
+function shorten(out: Output, items: readonly string[]): readonly string[] {
+  if (out.options.long || items.length <= shownMax) return items
+  return [...items.slice(0, shownMax), `and ${items.length - shownMax} more: --long lists them`]
 }

@@ -75,17 +75,8 @@ export function shadowLines({ shadows }: SimulationResult): readonly string[] {
 
 /** Returns a header and one row per opened stage, with the counts at the end of that stage. */
 export function stageRows({ moments }: SimulationResult): readonly (readonly string[])[] {
-  const rows = stagesOf(moments).map(({ stage, opened, baked, last, phases }) => [
-    String(stage),
-    hours(opened.atMs),
-    baked === undefined ? '-' : hours(baked.atMs),
-    hours(last.atMs),
-    String(last.exposed),
-    `${last.treatedFailed} of ${last.treated}`,
-    `${last.controlsFailed} of ${last.controls}`,
-    last.e < 1_000 ? last.e.toFixed(2) : String(Math.round(last.e)),
-    phases.join(', ')
-  ])
+  const numbers = new Set(moments.map(({ stage }) => stage).filter((stage) => stage > 0))
+  const rows = [...numbers].map((stage) => stageRow(moments, stage)).filter((row) => row !== null)
   const head = ['stage', 'opened', 'baked', 'ended', 'exposed', 'treated failed']
   return [[...head, 'controls failed', 'E', 'then'], ...rows]
 }
@@ -107,25 +98,24 @@ export function summaryLines(
   return lines
 }
 
-interface StageRow {
-  readonly stage: number
-  readonly opened: PhaseSnapshot
-  readonly baked: PhaseSnapshot | undefined
-  readonly last: PhaseSnapshot
-  readonly phases: readonly string[]
-}
-
-function stagesOf(moments: readonly PhaseSnapshot[]): readonly StageRow[] {
-  const numbers = new Set(moments.map(({ stage }) => stage).filter((stage) => stage > 0))
-  return [...numbers].flatMap((stage) => {
-    const snapshots = moments.filter((moment) => moment.stage === stage)
-    const [opened] = snapshots
-    const last = moments.find((moment) => moment.stage > stage) ?? snapshots[snapshots.length - 1]
-    if (opened === undefined || last === undefined) return []
-    const baked = snapshots.find(({ phase }) => phase === 'baking')
-    const after = snapshots.map(({ phase }) => phase).filter((phase) => !routinePhases.has(phase))
-    return [{ stage, opened, baked, last, phases: last.stage > stage ? [...after, 'on'] : after }]
-  })
+function stageRow(moments: readonly PhaseSnapshot[], stage: number): readonly string[] | null {
+  const snapshots = moments.filter((moment) => moment.stage === stage)
+  const [opened] = snapshots
+  const last = moments.find((moment) => moment.stage > stage) ?? snapshots.at(-1)
+  if (opened === undefined || last === undefined) return null
+  const baked = snapshots.find(({ phase }) => phase === 'baking')
+  const after = snapshots.map(({ phase }) => phase).filter((phase) => !routinePhases.has(phase))
+  return [
+    String(stage),
+    hours(opened.atMs),
+    baked === undefined ? '-' : hours(baked.atMs),
+    hours(last.atMs),
+    String(last.exposed),
+    `${last.treatedFailed} of ${last.treated}`,
+    `${last.controlsFailed} of ${last.controls}`,
+    last.e < 1_000 ? last.e.toFixed(2) : String(Math.round(last.e)),
+    (last.stage > stage ? [...after, 'on'] : after).join(', ')
+  ]
 }
 
 const routinePhases: ReadonlySet<string> = new Set(['filling', 'baking'])

@@ -1,5 +1,5 @@
 import { equal } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { openFailures, requestFailures } from '../../../publisher/fleet/fetch-failures.ts'
@@ -7,7 +7,6 @@ import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { ReportedFailure } from '../../../core/records/failure-report.ts'
-import type { BoxPair } from '../../../core/trust/private/box.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -26,63 +25,51 @@ export function expectsFailureReports({ authority, network, peer }: PeerSession)
   return isPrivate(trust.body) || statuses.some(({ report }) => report.sharesFailures === true)
 }
 
-/** Shows the output of the first node on which a release failed. It never asks for a passphrase. */
-export class FirstFailure {
-  readonly #context: CommandContext
-  readonly #session: PeerSession
-  readonly #release: KnownRelease
-  #reader: BoxPair | null = null
-  #asked = 0
+/**
+ * Returns a function that shows the output of the first node on which a release failed. It asks each
+ * node at most once, prints at most one failure in all, and never asks for a passphrase.
+ */
+export async function firstFailurePrinter(
+  context: CommandContext,
+  session: PeerSession,
+  { id }: KnownRelease
+): Promise<(failed: readonly NodeRow[]) => Promise<void>> {
+  const { out, signal } = context
+  const { publisher, authority, peer } = session
+  const reader = await openedReaderKey(context)
+  // A private network shows node names only to a peer that has proved its key.
+  if (reader !== null) peer.proveReader(reader)
 
-  constructor(context: CommandContext, session: PeerSession, release: KnownRelease) {
-    this.#context = context
-    this.#session = session
-    this.#release = release
-  }
-
-  /** Also proves the command's key to peers, so that a private network shows it the node names. */
-  async open(): Promise<void> {
-    this.#reader = await openedReaderKey(this.#context)
-    if (this.#reader !== null) this.#session.peer.proveReader(this.#reader)
-  }
-
-  /** Asks each of `failed` at most once, and prints at most one failure in all. */
-  async show(failed: readonly NodeRow[]): Promise<void> {
-    const { out } = this.#context
-    const { authority, publisher } = this.#session
-    for (const node of failed.slice(this.#asked, nodesAskedMax)) {
-      this.#asked += 1
-      const failure = await this.#fetch(node)
-      if (failure === null) continue
-      this.#asked = nodesAskedMax
-      const { key, name } = node
-      const [head, ...rest] = failureLines(failure, authority.trustState, publisher.clock.wallMs())
-      const lines = [`first failure, on ${escapeText(name)}: ${head ?? ''}`, ...rest]
-      return out.result('first-failure', { key, name, ...failureData(failure) }, lines)
-    }
-  }
-
-  async #fetch({ key, name, kind }: NodeRow): Promise<ReportedFailure | null> {
-    const { out, signal } = this.#context
-    const { publisher, peer } = this.#session
+  const fetchFailure = async ({ key, name, kind }: NodeRow): Promise<ReportedFailure | null> => {
     if (kind === 'library') return null
     const query = { node: fromZ32(key), withinMs: answerMs, signal }
     const answer = await requestFailures(publisher.clock, peer, query)
     if (answer?.sealed === null) return null
-    if (answer === null || this.#reader === null) {
-      if (answer !== null || expectsFailureReports(this.#session)) {
+    if (answer === null || reader === null) {
+      if (answer !== null || expectsFailureReports(session)) {
         out.note(`for the output of ${escapeText(name)}, run: ota-publish why ${key.slice(0, 8)}`)
       }
       return null
     }
-    try {
-      const failures = openFailures(answer.node, answer.sealed, this.#reader)
-      return failures.find(({ release }) => equal(release, this.#release.id)) ?? null
-    } catch (error) {
-      // A node's bad report must not change the result of the command.
-      if (!isOtaError(error)) throw error
-      out.warn(`cannot read the failures of ${escapeText(name)}: ${escapeText(error.message)}`)
-      return null
+    const { node, sealed } = answer
+    const failures = attempt(() => openFailures(node, sealed, reader))
+    if (!isOtaError(failures)) return failures.find(({ release }) => equal(release, id)) ?? null
+    // A node's bad report must not change the result of the command.
+    out.warn(`cannot read the failures of ${escapeText(name)}: ${escapeText(failures.message)}`)
+    return null
+  }
+
+  let asked = 0
+  return async (failed) => {
+    for (const node of failed.slice(asked, nodesAskedMax)) {
+      asked += 1
+      const failure = await fetchFailure(node)
+      if (failure === null) continue
+      asked = nodesAskedMax
+      const { key, name } = node
+      const [head, ...rest] = failureLines(failure, authority.trustState, publisher.clock.wallMs())
+      const lines = [`first failure, on ${escapeText(name)}: ${head ?? ''}`, ...rest]
+      return out.result('first-failure', { key, name, ...failureData(failure) }, lines)
     }
   }
 }

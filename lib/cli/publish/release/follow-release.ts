@@ -29,7 +29,7 @@ import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
-import { expectsFailureReports, FirstFailure } from './first-failure.ts'
+import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
 
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
@@ -67,12 +67,11 @@ export async function followRelease(
   const release = requireRelease(authority.trustState, draft.id)
   const progress = new ReleaseProgress(context, session, release, origin)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
-  const firstFailure = new FirstFailure(context, session, release)
-  await firstFailure.open()
+  const showFailure = await firstFailurePrinter(context, session, release)
   let verdict: RolloutVerdict | null = null
   while (!signal.aborted && clock.steadyMs() < endMs) {
     verdict = await progress.update()
-    if (verdict !== null && isFailure(verdict)) await firstFailure.show(progress.failedNodes)
+    if (verdict !== null && isFailure(verdict)) await showFailure(progress.failedNodes)
     if (verdict !== null && (flags.has('wait') || !session.isSeeder)) break
     await sleep(clock, POLL_MS, signal)
   }
@@ -84,7 +83,7 @@ export async function followRelease(
       const later = await progress.update()
       if (later?.result === 'halted') verdict = later
     } while (progress.failedNodes.length === 0 && clock.steadyMs() < lastMs && !signal.aborted)
-    await firstFailure.show(progress.failedNodes)
+    await showFailure(progress.failedNodes)
   }
   progress.end()
   const isUnfinished = verdict === null || verdict.result === 'stalled'

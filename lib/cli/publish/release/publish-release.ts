@@ -35,7 +35,7 @@ import {
 } from '../../../publisher/release/pending.ts'
 import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
-import { restoreCores } from '../../../publisher/release/restore-cores.ts'
+import { restoreCores } from '../../../publisher/release/published-trees.ts'
 import { releaseName, treesKey } from '../../../publisher/release/select.ts'
 import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
 import {

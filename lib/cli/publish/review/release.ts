@@ -302,14 +302,12 @@ function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
     ...endorseLines(out, policy.ext)
   ]
   const steerable = 'order can be steered by the drafter: no draw signer is named'
+  const unordered = canDraw ? warning(steerable) : detail('order', 'no draw signer is named')
   const drawn = `drawn by ${drawSigners.map(escapeText).join(', ')}: draw ${release.drawNumber}`
   return [
     detail('shadow', shadowLine(policy)),
     ...needs.map((text, i) => main(i === 0 ? 'needs' : '', text)),
-    ...(drawSigners.length > 0 ? [main('order', drawn)] : []),
-    ...(drawSigners.length > 0
-      ? []
-      : [canDraw ? warning(steerable) : detail('order', 'no draw signer is named')])
+    drawSigners.length > 0 ? main('order', drawn) : unordered
   ]
 }
 

@@ -29,8 +29,7 @@ import type { FileLine } from '../../../publisher/diff.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'
-import { warnOfSecrets } from '../output/secret-warnings.ts'
-import { downloadData } from '../output/pack.ts'
+import { warnOfSecrets, downloadData } from '../output/pack.ts'
 import { eraLines } from './era.ts'
 import { releaseLines } from './release.ts'
 import { trustChanges, trustLines, extLines } from './trust.ts'
@@ -211,14 +210,16 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
 
 /** Formats a control statement for review. */
 function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
-  const { action, head, reason, exclude, lifts } = control
+  const { action, head, reason, exclude, lifts, floor } = control
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
     `  ${EFFECTS[action]}`,
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     `  resume number ${control.resume}${action === 'resume' ? ', a new one' : ', the one in force'}`
   ]
-  lines.push(...floorLines(out, control, trustState))
+  if (floor.tag === 'self') lines.push('  floor: no node goes below the release it names')
+  if (floor.tag === 'release')
+    lines.push(`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`)
   if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
   for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, trustState)}`)
   if (action === 'resume' && lifts.length === 0)
@@ -251,12 +252,6 @@ function releaseText(out: Output, id: Bytes, trustState: TrustState | null): str
   if (known === null) return `release ${out.id(id)} (not stored locally)`
   const { channel, epoch, seq, label } = known.body
   return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
-}
-
-function floorLines(out: Output, { floor }: Control, trustState: TrustState | null): string[] {
-  if (floor.tag === 'self') return ['  floor: no node goes below the release it names']
-  if (floor.tag === 'none') return []
-  return [`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`]
 }
 
 /** Stages are numbered from 1, both in the statement and in `watch`. */

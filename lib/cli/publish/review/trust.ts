@@ -113,12 +113,24 @@ function keptLines(out: Output, trust: Trust): string[] {
 }
 
 function memberChanges(out: Output, before: Trust, next: Trust): string[] {
-  const [old, now] = [assignments(before), assignments(next)]
-  const text = ([, { role, member }]: [string, Assignment]): string =>
-    `${roleName(role)}=${memberText(out, member)}`
-  const added = [...now].filter(([id]) => !old.has(id)).map((part) => `  + ${text(part)}`)
-  const removed = [...old].filter(([id]) => !now.has(id)).map((part) => `  - ${text(part)}`)
+  const [old, now] = [assignments(out, before), assignments(out, next)]
+  const added = [...now].filter(([id]) => !old.has(id)).map(([, text]) => `  + ${text}`)
+  const removed = [...old].filter(([id]) => !now.has(id)).map(([, text]) => `  - ${text}`)
   return [...added, ...removed]
+}
+
+/** Indexes role members. A changed anchor or organisation counts as a different member. */
+function assignments(out: Output, { roles }: Trust): Map<string, string> {
+  return new Map(
+    roles.flatMap(({ role, members }) =>
+      members.map((member): [string, string] => {
+        const { key, draw, organisation } = member
+        const anchor = draw === null ? '' : `${toHex(draw.root)} ${draw.first}`
+        const text = `${roleName(role)}=${memberText(out, member)}`
+        return [`${role} ${toHex(key)} ${anchor} ${organisation ?? ''}`, text]
+      })
+    )
+  )
 }
 
 function thresholdChanges(before: Trust, next: Trust): string[] {
@@ -141,24 +153,6 @@ function range({ protoLow, protoHigh }: Trust): string {
 
 function need(role: Role | undefined): string {
   return role === undefined ? 'none' : `${role.threshold} of ${role.members.length}`
-}
-
-interface Assignment {
-  readonly role: number
-  readonly member: Member
-}
-
-/** Indexes role members. A changed anchor or organisation counts as a different member. */
-function assignments({ roles }: Trust): Map<string, Assignment> {
-  return new Map(
-    roles.flatMap(({ role, members }) =>
-      members.map((member): [string, Assignment] => {
-        const { key, draw, organisation } = member
-        const anchor = draw === null ? '' : `${toHex(draw.root)} ${draw.first}`
-        return [`${role} ${toHex(key)} ${anchor} ${organisation ?? ''}`, { role, member }]
-      })
-    )
-  )
 }
 
 function memberText(out: Output, { label, key, organisation, draw }: Member): string {

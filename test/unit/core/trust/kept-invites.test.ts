@@ -1,7 +1,7 @@
 /** The formats that keep invites across a rotation. See spec/formats.md. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { keepInvites } from '../../../../lib/publisher/drafts/keep-invites.ts'
+import { keepInvites } from '../../../../lib/publisher/drafts/trust-rotation.ts'
 import { withRotatedKeys } from '../../../../lib/core/records/authority/kept-invites.ts'
 import { withIssueVersions } from '../../../../lib/core/records/authority/key-record.ts'
 import { revokedClaimsExtension } from '../../../../lib/core/records/authority/revoked-claims.ts'
