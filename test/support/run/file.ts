@@ -101,6 +101,8 @@ async function execute(
   child.stdout?.setEncoding('utf8').on('data', (text: string) => {
     output += text
     if (echo) process.stdout.write(text)
+    // Each file of a batch gets the whole limit.
+    if (text.includes(nextFileMark)) timer.refresh()
   })
   child.stdio[3]?.on('data', (data) => (times += String(data)))
   let timer = setTimeout(() => {
