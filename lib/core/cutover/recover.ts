@@ -280,8 +280,9 @@ function stopStrayProcesses(step: StepBuilder): void {
     const slot = slots[name]
     if (slot !== null && !expected.includes(slot.release)) step.end(name, true)
   }
-  const extra = slots[otherSlot(step.state.live)]
-  if (op === null && extra !== null) step.end(otherSlot(step.state.live), true)
+  // No later edge stops the second process, and the last daemon's command may not have arrived.
+  const isOver = op === null || op.state === 'committed' || op.state === 'stuck'
+  if (isOver) step.end(otherSlot(step.state.live), true)
 }
 
 function isWarm(step: StepBuilder, op: Op): boolean {

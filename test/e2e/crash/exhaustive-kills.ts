@@ -57,6 +57,35 @@ export function killEverywhere(
   }
 }
 
+/**
+ * The journal can be ahead of the launcher. Kills the daemon at every point, with all stop commands
+ * from the first, second or later one lost. Returns the failures.
+ */
+export function killWithLostStops(scenario: UpgradeScenario): readonly string[] {
+  const whole = installed(releaseA, scenario.rules)
+  playScenario(whole, scenario)
+  const faults: string[] = []
+  for (let delivered = 0; delivered < whole.commands('end').length; delivered++) {
+    for (let kill = 1; kill <= whole.points; kill++) {
+      const sim = installed(releaseA, scenario.rules)
+      sim.killAfter = kill
+      sim.stopsDelivered = delivered
+      try {
+        playScenario(sim, scenario)
+      } catch (error) {
+        if (!(error instanceof Killed)) throw error
+      }
+      sim.killAfter = Infinity
+      sim.restart(true)
+      playScenario(sim, scenario)
+      const failure = checkFinalState(sim, scenario)
+      if (failure !== null)
+        faults.push(`${scenario.name}: killed at ${kill}, ${delivered} stops arrived: ${failure}`)
+    }
+  }
+  return faults
+}
+
 function runWithKills(
   scenario: UpgradeScenario,
   alive: boolean,

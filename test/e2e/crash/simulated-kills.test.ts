@@ -1,6 +1,11 @@
 /** Crash recovery of the cutover state machine on a simulated host. */
 import test from 'brittle'
-import { killEverywhere, countKillPoints, type CrashTally } from './exhaustive-kills.ts'
+import {
+  killEverywhere,
+  killWithLostStops,
+  countKillPoints,
+  type CrashTally
+} from './exhaustive-kills.ts'
 import { upgradeScenarios } from '../../support/core/cutover/upgrade-scenarios.ts'
 
 test('every scenario reaches its expected end without kills', (t) => {
@@ -18,4 +23,11 @@ test('a kill at any point, repeated in recovery, leaves the old or new version (
   t.comment(`${tally.runs} runs, ${tally.half} inconsistent states`)
   t.alike(tally.faults.slice(0, 20), [])
   t.ok(tally.runs > 3_000)
+})
+
+test('a process whose stop command was lost with the daemon is stopped after the restart', (t) => {
+  t.alike(
+    upgradeScenarios.flatMap((scenario) => killWithLostStops(scenario).slice(0, 1)),
+    []
+  )
 })

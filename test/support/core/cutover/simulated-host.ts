@@ -93,6 +93,8 @@ export class SimulatedHost {
   /** Journal writes and commands. */
   points = 0
   killAfter = Infinity
+  /** How many more stop commands arrive; later ones are lost when the daemon dies. */
+  stopsDelivered = Infinity
   rules: HostBehavior
   #queue: Event[] = []
   #seq = 0
@@ -125,6 +127,7 @@ export class SimulatedHost {
   restart(alive: boolean): void {
     this.#queue = []
     this.releasedOp = null
+    this.stopsDelivered = Infinity
     if (!alive) {
       this.procs.a = null
       this.procs.b = null
@@ -364,6 +367,7 @@ export class SimulatedHost {
     const { slot } = command
     const proc = this.procs[slot]
     if (command.tag === 'start') return this.#start(command, emit)
+    if (command.tag === 'end' && this.stopsDelivered-- <= 0) return
     if (proc === null || proc.role === 'down') {
       if (command.tag === 'end') this.procs[slot] = null
       return command.tag === 'end' ? emit({ tag: 'ended', slot }) : undefined

@@ -173,6 +173,13 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
     end: releaseB,
     left: 'stuck'
   },
+  {
+    name: 'crash after an irreversible migration, level 2',
+    rules: { plan: { ...oneWay, ...level2 } },
+    plot: 'crash',
+    end: releaseB,
+    left: 'stuck'
+  },
   { name: 'told', rules: { plan: paramsOnly }, plot: 'good', end: releaseB },
   {
     name: 'params, exclusive',
