@@ -34,6 +34,9 @@ export function matching(pattern: RegExp): Format<string> {
   return plain(v.pipe(v.string(), v.regex(pattern)))
 }
 
+/** 32 bytes in z-base-32, whose last character carries one bit. Safe as a file name. */
+export const id = matching(/^[a-km-uw-z13-9]{51}[yo]$/)
+
 /** A union of values that are stored as they are. */
 export function either<A extends Plain, B extends Plain>(
   a: Format<A>,

@@ -5,7 +5,6 @@ import { SerialQueue } from '../../core/base/queue.ts'
 import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
 import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
-import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import type { Receipts } from './report-receipts.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -53,12 +52,6 @@ const emptyState: SubscriptionState = {
   kept: []
 }
 
-/** `fromZ32` throws for an invalid id. */
-const release = json.converted(
-  json.string,
-  (name) => toZ32(fromZ32(name)),
-  (name) => name
-)
 const evidence = json.converted<[Bytes, number], PersistedRecord>(
   json.tuple(json.hex, json.number),
   ([wire, receivedMs]): PersistedRecord => ({ wire, receivedMs }),
@@ -67,10 +60,10 @@ const evidence = json.converted<[Bytes, number], PersistedRecord>(
 
 const fileFormat = json.object<SubscriptionState>(
   {
-    running: ['running', json.nullable(release)],
-    previous: ['previous', json.nullable(release)],
+    running: ['running', json.nullable(json.id)],
+    previous: ['previous', json.nullable(json.id)],
     trial: ['trial', json.withDefault(json.nullable(treatmentFormat), null)],
-    failed: ['failed', json.withDefault(json.array(release), [])],
+    failed: ['failed', json.withDefault(json.array(json.id), [])],
     params: ['params', json.withDefault(json.record(json.string), {})],
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
     rollout: ['rollout', rolloutMemoryFormat],

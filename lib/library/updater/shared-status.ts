@@ -12,7 +12,7 @@ export const offline: CheckResult = {
 }
 
 const releaseFormat = json.object<ReleaseInfo>({
-  id: ['id', json.string],
+  id: ['id', json.id],
   channel: ['channel', json.string],
   epoch: ['epoch', json.count],
   seq: ['seq', json.count],

@@ -36,22 +36,20 @@ const failuresMax = 16
 /** A confirmed version that stops confirming for this many starts is presumed to be crashing. */
 const crashLoopStarts = 3
 
-/** Ids name folders, so they must not contain anything else. */
-const releaseId = json.matching(/^[a-z0-9]{52}$/)
 const version = json.nullable(
   json.object<StoredVersion>({
-    id: ['id', releaseId],
+    id: ['id', json.id],
     label: ['label', json.string],
     confirmedMs: ['confirmedMs', json.nullable(json.number)]
   })
 )
 const failureFormat = json.object<Failure>({
   id: ['id', json.string],
-  release: ['release', releaseId],
+  release: ['release', json.id],
   cause: ['cause', json.oneOf('crash', 'health', 'migration')]
 })
 const rollbackFormat = json.object<NonNullable<UpdaterState['rollback']>>({
-  from: ['from', releaseId],
+  from: ['from', json.id],
   atMs: ['atMs', json.number]
 })
 

@@ -20,10 +20,9 @@ export interface Sighting {
   readonly memberships: readonly { readonly wire: Bytes }[]
 }
 
-const key = json.matching(/^[ybndrfg8ejkmcpqxot1uwisza345h769]{51}[yo]$/)
-const slotFormat = json.struct({ invite: key, slot: json.count })
+const slotFormat = json.struct({ invite: json.id, slot: json.count })
 const nodeFormat = json.struct({
-  key,
+  key: json.id,
   /** Newest first. */
   names: json.array(json.struct({ name: json.string, seenMs: json.number })),
   /** Every slot that was certified for the key, revoked or not. */

@@ -27,6 +27,7 @@ import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
+export const newRelease = 'n'.repeat(51) + 'y'
 
 /** `successes` that take `ms` each, and other outcomes. */
 export function route(successes: number, ms = 40, others: Partial<RouteCounts> = {}): RouteCounts {
@@ -59,14 +60,14 @@ export class AnalysedNode {
   }
 
   get view(): AnalysisView {
-    return analysisView('new', this.analysis)
+    return analysisView(newRelease, this.analysis)
   }
 
   upgrade({ isFirstStage = true, isFirstNode = isFirstStage }: Partial<Precedent> = {}): this {
     const id = ++this.#upgrades
-    const upgrade = { release: 'new', previous: 'old', id, settings: this.#settings }
+    const upgrade = { release: newRelease, previous: 'old', id, settings: this.#settings }
     return this.#follow({
-      running: 'new',
+      running: newRelease,
       upgrade,
       precedent: () => ({ isFirstStage, isFirstNode })
     })

@@ -109,7 +109,7 @@ export const analysisFormat = json.object<Analysis>({
 /** The daemon and the updater store the attempt and its id under different names. */
 export function canaryFormat(names: { attempt: string; id: string }): json.Format<Canary> {
   const attempt = json.object<Attempt>({
-    release: ['release', json.string],
+    release: ['release', json.id],
     previous: ['previous', json.string],
     id: [names.id, json.number],
     analysis: ['analysis', analysisFormat]

@@ -28,7 +28,7 @@ export const causeFormat = json.oneOf(
 export const treatmentFormat = json.object<
   Omit<Treatment, 'release'> & { readonly release: string }
 >({
-  release: ['release', json.string],
+  release: ['release', json.id],
   resume: ['resume', json.number],
   startedMs: ['startedMs', json.number],
   state: ['state', json.oneOf('running', 'failed')],

@@ -3,7 +3,7 @@ import type { TestContext } from 'brittle'
 import { createHash } from 'node:crypto'
 import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorMessage, isOtaError } from '../../../../lib/core/base/errors.ts'
+import { errorMessage, isOtaError, type Facts } from '../../../../lib/core/base/errors.ts'
 import { Site, type SiteNode } from './site.ts'
 
 const kinds = ['delete', 'empty', 'corrupt'] as const
@@ -17,13 +17,38 @@ function draw(text: string): number {
 /** Damages a file and keeps its mode. Corruption flips one bit. */
 export function damage(home: string, name: string, kind: (typeof kinds)[number]): void {
   const path = join(home, name)
-  const [file, folder] = [lstatSync(path), lstatSync(dirname(path))]
-  const bytes = kind === 'corrupt' && file.isFile() ? readFileSync(path) : Buffer.alloc(0)
+  const isFlipped = kind === 'corrupt' && lstatSync(path).isFile()
+  const bytes = isFlipped ? readFileSync(path) : Buffer.alloc(0)
   if (bytes.length > 0) bytes[draw(name) % bytes.length]! ^= 1 << (draw(`bit ${name}`) % 8)
+  replaceFile(path, kind === 'delete' ? null : bytes)
+}
+
+/** Null only removes it. */
+function replaceFile(path: string, content: Buffer | string | null): void {
+  const [file, folder] = [lstatSync(path), lstatSync(dirname(path))]
   chmodSync(dirname(path), 0o700)
   rmSync(path)
-  if (kind !== 'delete') writeFileSync(path, bytes, { mode: file.mode })
+  if (content !== null) writeFileSync(path, content, { mode: file.mode })
   chmodSync(dirname(path), folder.mode)
+}
+
+interface Damage {
+  readonly name: string
+  readonly title: string
+  readonly apply: (home: string) => void
+}
+
+/** For each of a file's last JSON fields with an id, changes the id's end to an invalid letter. */
+function idDamages(original: SiteNode, name: string): readonly Damage[] {
+  if (!lstatSync(join(original.home, name)).isFile() || name.startsWith('store/')) return []
+  const text = original.read(name)
+  const matches = [...text.matchAll(/"(\w+)": ?"[a-z0-9]{52}"/g)].slice(-8)
+  return matches.map(({ 0: field, 1: key, index }, count) => {
+    const at = index + field.length - 2
+    const apply = (home: string): void =>
+      replaceFile(join(home, name), `${text.slice(0, at)}b${text.slice(at + 1)}`)
+    return { name, title: `invalid id ${count} (${key}) in ${name}`, apply }
+  })
 }
 
 /**
@@ -50,9 +75,18 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
     )
     // The link leads to files that are listed under `versions` too.
     .filter((name) => !name.startsWith('release/'))
-    .flatMap((name) => kinds.map((kind) => ({ name, kind, title: `${kind} ${name}` })))
+    .flatMap((name) => [
+      ...kinds.map((kind) => {
+        return { name, title: `${kind} ${name}`, apply: (home: string) => damage(home, name, kind) }
+      }),
+      ...idDamages(original, name)
+    ])
     .toSorted((a, b) => rank(a.title) - rank(b.title))
     .slice(0, count)
+  // A rebuilt journal starts with an edge that names no release. If it lost the line that ends
+  // the last upgrade, that line is written again.
+  const isHarmless = ({ release, state }: Facts): boolean =>
+    release === null || (release === running && state === 'idle')
   const check = async (node: SiteNode, name: string): Promise<void> => {
     await node.start().catch(async (error: unknown) => {
       if (name !== 'ota-node.toml' || !isOtaError(error) || error.code === 'INTERNAL') throw error
@@ -66,9 +100,7 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
       if (node.read(key) !== original.read(key)) throw new Error(`${key} changed`)
     }
     if ((await node.status())?.held !== true) throw new Error('the hold is lost')
-    // A rebuilt journal starts with an edge that names no release.
-    const edges = node.events.filter(({ event }) => event === 'edge')
-    if (edges.some(({ facts }) => facts['release'] !== null))
+    if (node.events.some(({ event, facts }) => event === 'edge' && !isHarmless(facts)))
       throw new Error('the node changed its release')
     await node.must('unhold')
     await node.must('rollback', '--yes')
@@ -77,9 +109,9 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
   }
   const queue = cases.values()
   const work = async (): Promise<void> => {
-    for (const { name, kind, title } of queue) {
+    for (const { name, title, apply } of queue) {
       const node = site.node(original)
-      damage(node.home, name, kind)
+      apply(node.home)
       t.is(await check(node, name).catch(errorMessage), undefined, title)
       await node.stop()
     }

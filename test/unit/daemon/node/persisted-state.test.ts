@@ -281,7 +281,7 @@ test('attempts of the newest eight releases are kept', (t) => {
 
 test('the state round-trips through notes, and only changes are written', (t) => {
   const scenario = new Scenario()
-  scenario.upgrade(releaseB)
+  scenario.upgrade(`${'b'.repeat(51)}y`)
   const after = { ...scenario.remembered, cores: [releaseA], applied: [releaseC] }
   const notes = changedNotes(initial, after)
   t.alike(

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import * as json from '../../../../../lib/core/records/json-format.ts'
-import { AnalysedNode, daemonFormat, route } from '../../../../support/core/analysis.ts'
+import { AnalysedNode, daemonFormat, newRelease, route } from '../../../../support/core/analysis.ts'
 
 const sample = (requests: number, errors: number) => {
   return { requests, errors, latency: route(requests).latency, metrics: {} }
@@ -12,7 +12,7 @@ const stored = {
   v: 1,
   history: [{ release: 'old', fromMs: 0, sample: sample(9_000, 9) }],
   record: {
-    release: 'new',
+    release: newRelease,
     previous: 'old',
     handovers: 1,
     analysis: {
