@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { orNull } from '../../core/base/errors.ts'
 import type { Closable } from '../../core/base/resource.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
@@ -207,7 +208,10 @@ function shareFailures(
       const trust = authority.trustState.trust?.body
       if (trust === undefined || !sharesFailures(config.policy, trust)) return null
       const regression = await readLastRegression(disk, home)
-      const failures = [...store.all.map(toReported), ...(regression === null ? [] : [regression])]
+      const failures = [
+        ...reportedFailures(store.all),
+        ...(regression === null ? [] : [regression])
+      ]
       const newestFirst = failures.toSorted((a, b) => b.atMs - a.atMs)
       const report = encodeFailureReport({ node: pair.key, failures: newestFirst })
       return sealToSigners(trust, report, random)
@@ -221,6 +225,11 @@ export function sharesFailures(
   trust: Trust
 ): boolean {
   return setting === 'auto' ? isPrivate(trust) && status === 'on' : setting === 'on'
+}
+
+/** Leaves out a failure whose release id was damaged on disk. */
+export function reportedFailures(failures: readonly Failure[]): readonly ReportedFailure[] {
+  return failures.flatMap((failure) => orNull(() => toReported(failure), 'USAGE') ?? [])
 }
 
 function toReported(failure: Failure): ReportedFailure {

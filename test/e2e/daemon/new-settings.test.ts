@@ -1,8 +1,6 @@
 import { appendFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { idOf } from '../../support/core/statements.ts'
 import { FailureStore } from '../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
@@ -38,7 +36,7 @@ test('a restart with the same settings is no change', async (t) => {
     return store
   }
   const first = await load({ env: 'a' })
-  first.record({ release: toZ32(idOf(1)), source: 'app', message: 'exited with code 1' })
+  first.record({ release: 'r', source: 'app', message: 'exited with code 1' })
   await first.close()
   t.absent((await load({ env: 'a' })).haveSettingsChanged)
   t.ok((await load({ env: 'b' })).haveSettingsChanged)

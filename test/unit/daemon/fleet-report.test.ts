@@ -4,7 +4,11 @@ import * as v from 'valibot'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { formatStatus } from '../../../lib/cli/node/views/status.ts'
 import { schema } from '../../../lib/host/config/schema.ts'
-import { buildFleetReport, publicName } from '../../../lib/daemon/status/publish-status.ts'
+import {
+  buildFleetReport,
+  reportedFailures,
+  publicName
+} from '../../../lib/daemon/status/publish-status.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { openNode } from '../../support/daemon/node-harness.ts'
@@ -76,4 +80,16 @@ test('only an enrolled node discloses its host name by default', (t) => {
   t.is(nameFor({ name: ' café 1 ' }, false), 'café 1')
   t.is(nameFor({ name: 'web', policy: { status: 'anonymous' } }, true), null)
   for (const name of ['', 'a\nb', 'é'.repeat(33), 7]) t.absent(v.is(schema, { name }))
+})
+
+test('a stored failure with a damaged release id does not hide the others', (t) => {
+  const details = { exitCode: 1, signal: null, errno: null, probe: null, output: '' }
+  const failures = ['!', 'y'].map((last, atMs) => {
+    const id = 'b'.repeat(51) + last
+    return { release: id, atMs, source: 'app' as const, message: 'exited', ...details }
+  })
+  t.alike(
+    reportedFailures(failures).map(({ atMs }) => atMs),
+    [1]
+  )
 })

@@ -73,7 +73,7 @@ export class FailureStore {
     const bytes = await orNull(() => this.#disk.read(this.#path))
     const parsed = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
     if (parsed === null) return
-    this.#failures = parsed.failures.filter(({ release }) => json.validate(json.id, release))
+    this.#failures = parsed.failures
     this.haveSettingsChanged = this.#failures.length > 0 && parsed.settings !== this.#settings
   }
 

@@ -4,8 +4,6 @@ import test, { type TestContext } from 'brittle'
 import { failureRows } from '../../../../lib/cli/node/views/why.ts'
 import { noLocalApp, type LocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
-import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { idOf } from '../../../support/core/statements.ts'
 import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { TestDaemon } from '../../../support/host/test-daemon.ts'
@@ -89,8 +87,6 @@ test('a failure in the jail shows exit code and output', { timeout, skip }, asyn
   t.ok(/hook at .*check after: .* 7\n\| MISSING_SETTING$/.test(check), check)
 })
 
-const id = (count: number): string => toZ32(idOf(count))
-
 test('failures are bounded, private, and survive a restart or a damaged file', async (t) => {
   const path = await t.tmp()
   const file = join(path, 'daemon', 'failures.json')
@@ -99,10 +95,10 @@ test('failures are bounded, private, and survive a restart or a damaged file', a
   const store = new FailureStore(realClock(), realDisk(), path)
   await store.load()
   for (let count = 0; count < 34; count++) {
-    store.record({ release: id(count), source: 'app', message: '', output: 'x'.repeat(9_000) })
+    store.record({ release: `r${count}`, source: 'app', message: '', output: 'x'.repeat(9_000) })
   }
-  store.record({ release: id(33), source: 'app', message: '', output: '\u001b[31mred\u0008\n' })
-  store.clear(id(2))
+  store.record({ release: 'r33', source: 'app', message: '', output: '\u001b[31mred\u0008\n' })
+  store.clear('r2')
   await store.close()
   const again = new FailureStore(realClock(), realDisk(), path)
   await again.load()
@@ -110,7 +106,4 @@ test('failures are bounded, private, and survive a restart or a damaged file', a
   t.alike([again.all.length, again.all[0]?.output.length], [31, 4_096])
   t.alike(failureRows(again.all).at(-1), ['', '| red\\u{8}'])
   t.is(statSync(file).mode & 0o077, 0)
-  writeFileSync(file, readFileSync(file, 'utf8').replace(id(33), `!${id(33).slice(1)}`))
-  await again.load()
-  t.alike(again.all, store.all.slice(0, -1), 'only the failure with a damaged id is dropped')
 })
