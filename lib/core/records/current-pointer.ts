@@ -82,7 +82,7 @@ export function checkPair(value: unknown): Pair {
   return { release, gen }
 }
 
-/** 52 characters of z-base-32. */
+/** 52 characters of z-base-32. Looser than `json.id`: the deployer never decodes a name. */
 export const releaseNamePattern = /^[a-km-uw-z13-9]{52}$/
 
 export function isReleaseName(value: unknown): value is ReleaseName {

@@ -67,6 +67,34 @@ test('S104 brakes and beacons survive a restart with their receipt times', async
   }
 })
 
+test('a trial with a damaged release id is logged as lost memory', async (t) => {
+  const disk = new MemoryDisk()
+  const state = await SubscriptionStateFile.open(disk, silent, 'home')
+  const trial = {
+    release,
+    resume: 0,
+    startedMs: 0,
+    state: 'running',
+    cause: 'none',
+    tries: 0
+  } as const
+  state.set({ trial })
+  await state.close()
+  t.alike((await SubscriptionStateFile.open(disk.fork(), silent, 'home')).value.trial, trial)
+  const text = toText((await disk.read('home/memory.json'))!)
+  await disk.writeDurable(
+    'home/memory.json',
+    fromText(text.replace(release, `!${release.slice(1)}`))
+  )
+  const logged: string[] = []
+  const reopened = await SubscriptionStateFile.open(
+    disk.fork(),
+    (event) => logged.push(event),
+    'home'
+  )
+  t.alike([reopened.value.trial, logged], [null, ['subscribe.memory-lost']])
+})
+
 test('the same value is not written twice', async (t) => {
   const disk = new MemoryDisk()
   const state = await SubscriptionStateFile.open(disk, silent, 'home')
