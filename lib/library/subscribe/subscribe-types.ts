@@ -218,7 +218,8 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
    * already hold an unmodified release, which is replaced. An interrupted download resumes.
    * Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
    * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`. If the validation command of a
-   * data release fails, it reports the release as failed and rejects with `HEALTH_FAILED`.
+   * data release fails, it reports the release as failed and rejects with `HEALTH_FAILED`. After
+   * an abort or `close`, a pending call rejects with the abort reason (by default an `AbortError`).
    */
   fetch(release: string, folder: string, options?: FetchOptions): Promise<void>
   /** Records the release that the app is running. It is persisted and determines future turns. */

@@ -59,6 +59,8 @@ export class TreeFetcher {
       const { params, running } = memory.value
       try {
         const text = await readParams(disk, folder, params[running ?? ''] ?? null)
+        // After `close`, the state file may belong to another subscription.
+        request.signal?.throwIfAborted()
         memory.set({ params: withParams(memory.value.params, release, text) })
       } catch (error) {
         // A tree with invalid parameters must not be run.

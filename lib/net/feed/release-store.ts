@@ -210,6 +210,19 @@ export class ReleaseStore extends Resource {
     }
   }
 
+  /** Callers often abort and then close the store. The abort reason replaces the store's error. */
+  async #download(
+    { signal }: FetchCoreOptions,
+    action: (trees: StaticCores) => Promise<void>
+  ): Promise<void> {
+    try {
+      await this.#withTrees(action)
+    } catch (error) {
+      signal?.throwIfAborted()
+      throw error
+    }
+  }
+
   /**
    * Replicates over a connection until it closes. Idempotent per stream. `peer.isBehind` is read on
    * each request to set its priority.
@@ -288,7 +301,7 @@ export class ReleaseStore extends Resource {
    * the abort reason.
    */
   async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    await this.#withTrees(async (trees) => await trees.fetch(artifact, options))
+    await this.#download(options, async (trees) => await trees.fetch(artifact, options))
   }
 
   /**
@@ -296,7 +309,7 @@ export class ReleaseStore extends Resource {
    * `TIMEOUT`, `NO_SPACE` or the abort reason. Received blocks are kept.
    */
   async fetchCore(core: CoreRef, options: FetchCoreOptions = {}): Promise<void> {
-    await this.#withTrees(async (trees) => await trees.fetchCore(core, options))
+    await this.#download(options, async (trees) => await trees.fetchCore(core, options))
   }
 
   /**

@@ -21,6 +21,8 @@ import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loo
 import { longBakePolicy } from '../../../support/library/updater-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
+const abortError = String(AbortSignal.abort().reason)
+
 /** Creates a swarm owned by the embedding app. */
 function appSwarm(dht: unknown): Hyperswarm {
   const keyPair = keyPairFromSeed(realRandom().fill(alloc(32)))
@@ -147,14 +149,31 @@ test('abort ends the subscription, its iterator and a pending fetch', socketTime
   const subscription = subscribeTo(t, publisher, { signal: controller.signal })
   const events = subscription[Symbol.asyncIterator]()
   await nextEvent(events, 'release')
-  const fetching = codeOf(subscription.fetch(unseeded.name, publisher.folder('x')))
+  // Fetches into one folder take turns, so they meet the store at every stage of closing.
+  const fetching = Array.from({ length: 100 }, () =>
+    codeOf(subscription.fetch(unseeded.name, publisher.folder('x')))
+  )
   controller.abort()
-  t.ok(/abort/i.test(String(await fetching)), 'the pending fetch was aborted')
+  t.alike([...new Set(await Promise.all(fetching))], [abortError])
+  t.absent(existsSync(publisher.folder('x')))
   let last = await events.next()
   while (last.done !== true) last = await events.next()
   t.pass('the iteration ended')
   await subscription.close()
   t.is(await codeOf(subscription.fetch(unseeded.name, publisher.folder('x'))), 'USAGE', 'closed')
+})
+
+test('close aborts a fetch into a folder that already holds it', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const { name } = await publisher.release(1, { 'index.html': 'one' })
+  const subscription = subscribeTo(t, publisher)
+  await nextEvent(subscription[Symbol.asyncIterator](), 'release')
+  const folder = publisher.folder('one')
+  await subscription.fetch(name, folder)
+  const fetching = codeOf(subscription.fetch(name, folder))
+  await subscription.close()
+  t.is(await fetching, abortError)
+  t.is(readFileSync(join(folder, 'index.html'), 'utf8'), 'one')
 })
 
 test('a startup error rejects both ready() and the iterator', socketTimeout, async (t) => {

@@ -82,6 +82,23 @@ test('a core that failed to open breaks neither the connection nor later request
   t.ok(connection.isOpen())
 })
 
+test('an aborted download throws the abort reason, also while the store closes', async (t) => {
+  const root = await t.tmp()
+  const { artifact } = await release(root, spec(1, 10_000))
+  const { store } = await openStore(t, `${root}/node`)
+  const abort = new AbortController()
+  const { signal } = abort
+  const download = (): Promise<string | null>[] => [
+    codeOf(store.fetchCore(artifact.tree, { signal })),
+    codeOf(store.fetchTree(artifact, { into: `${root}/tree`, signal }))
+  ]
+  const pending = download()
+  abort.abort(new Error('no longer needed'))
+  await store.close()
+  const results = await Promise.all([...pending, ...download()])
+  t.alike([...new Set(results)], ['Error: no longer needed'])
+})
+
 test('a tree is built without waiting if its blocks or its files are here', async (t) => {
   const root = await t.tmp()
   const a = await release(root, spec(1, 60_000))
