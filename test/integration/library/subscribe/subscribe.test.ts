@@ -6,6 +6,7 @@ import createTestnet from '@hyperswarm/testnet'
 import Corestore from 'corestore'
 import Hyperswarm, { type Connection } from 'hyperswarm'
 import { alloc, fromText } from '../../../../lib/core/base/bytes.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed } from '../../../../lib/core/trust/keys.ts'
@@ -26,13 +27,16 @@ const abortError = String(AbortSignal.abort().reason)
 /** Creates a swarm owned by the embedding app. */
 function appSwarm(dht: unknown): Hyperswarm {
   const keyPair = keyPairFromSeed(realRandom().fill(alloc(32)))
-  return new Hyperswarm({
+  const swarm = new Hyperswarm({
     dht: dht as object,
     keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
     maxPeers: 64,
     maxClientConnections: 64,
     backoffs: [1_000, 5_000, 15_000, 60_000]
   })
+  // Hyperswarm leaves connection errors to its owner, and closing one end resets the other.
+  swarm.on('connection', (connection: Connection) => connection.on('error', noop))
+  return swarm
 }
 
 test(
