@@ -13,7 +13,7 @@ import {
   wireTable
 } from './delta/report.ts'
 import { measure, parseRow, type Row } from './delta/measure-pair.ts'
-import { isInstalled } from './delta/run-command.ts'
+import { isInstalled } from '../support/programs.ts'
 import { checkTargets, setMissingTools } from './delta/targets.ts'
 import { tools } from './delta/baselines.ts'
 import { readFlags } from '../support/flags.ts'

@@ -5,7 +5,8 @@ import { toHex } from '../../../lib/core/base/bytes.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { cacheFolder, pathExists } from './download.ts'
 import type { Pair } from './release-pairs.ts'
-import { CommandFailed, isInstalled, run } from './run-command.ts'
+import { isInstalled } from '../../support/programs.ts'
+import { CommandFailed, run } from './run-command.ts'
 
 /** Bytes that other tools need for the same update; null where the tool is not installed. */
 export interface BaselineSizes {

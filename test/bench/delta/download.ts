@@ -2,7 +2,8 @@
 import { access, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CommandFailed, isInstalled, run } from './run-command.ts'
+import { isInstalled } from '../../support/programs.ts'
+import { CommandFailed, run } from './run-command.ts'
 import type { Pair } from './release-pairs.ts'
 
 export const cacheFolder = join(tmpdir(), 'upswell-bench-delta')

@@ -1,5 +1,6 @@
 /** Builds an isolated network of Linux namespaces. */
-import { isInstalled, run, CommandFailed } from '../delta/run-command.ts'
+import { isInstalled } from '../../support/programs.ts'
+import { run, CommandFailed } from '../delta/run-command.ts'
 
 /** A simulated host with a capped uplink. */
 export interface NamespaceHost {

@@ -6,6 +6,7 @@ import { fromText } from '../../../lib/core/base/bytes.ts'
 import { suggestOtaJson } from '../../../lib/publisher/release/suggest-ota-json.ts'
 import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
 import { disk, writeTree, type TreeSpec } from '../../support/core/artifact/trees.ts'
+import { skipWithout } from '../../support/programs.ts'
 
 /** Summarises the suggestion. Without `answers` there is no terminal; all of them must be asked for. */
 async function suggestFor(t: TestContext, folder: string, answers?: readonly string[]) {
@@ -106,6 +107,7 @@ test('Django runs under its server, is migrated, and keeps its database and uplo
 })
 
 test('a jar is started as its manifest says', async (t) => {
+  if (skipWithout(t, 'zip')) return
   const jarWith = async (manifest: string): Promise<string> => {
     const top = await writeTree(await t.tmp(), {
       'META-INF/MANIFEST.MF': manifest,

@@ -10,6 +10,7 @@ import { DAY } from '../../../../lib/core/base/units.ts'
 import { markStagedInput } from '../../../../lib/host/builder/staged-inputs.ts'
 import { unpackInput } from '../../../../lib/host/builder/unpack-input.ts'
 import { disk, prose, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
+import { skipWithout } from '../../../support/programs.ts'
 
 const otaJson = (...start: string[]) =>
   JSON.stringify({
@@ -44,6 +45,7 @@ async function workspace(t: TestContext, spec: TreeSpec = app) {
 }
 
 test('every archive of a folder gives its tree', async (t) => {
+  if (skipWithout(t, 'zip', 'bsdtar', 'xz')) return
   const { sh, treeOf } = await workspace(t)
   const expected = await treeOf('site')
   sh(`export GIT_DIR=repo GIT_WORK_TREE=site; git init -q; git add -A
@@ -70,6 +72,7 @@ test('every archive of a folder gives its tree', async (t) => {
 })
 
 test('the additions of macOS are undone', async (t) => {
+  if (skipWithout(t, 'zip')) return
   const { top, sh, treeOf, errorOf } = await workspace(t)
   const expected = await treeOf('site')
   const decomposed = Object.entries(app).map(([path, entry]) => [path.normalize('NFD'), entry])
@@ -106,6 +109,7 @@ for name, members in json.load(open('cases.json')).items():
 END`
 
 test('an archive cannot write outside its folder', async (t) => {
+  if (skipWithout(t, 'python3')) return
   const { top, sh, errorOf } = await workspace(t)
   const outside = await writeTree(join(top, 'outside'), { kept: 'kept' })
   const cases = {
@@ -150,6 +154,7 @@ test('an archive cannot write outside its folder', async (t) => {
 })
 
 test('an unreadable archive is refused with its cause', async (t) => {
+  if (skipWithout(t, 'zip', 'bsdtar')) return
   const { top, sh, errorOf } = await workspace(t)
   sh(`zip -qry -P secret locked.zip site; zip -qry -0 plain.zip site; head -c 999 plain.zip >cut.zip
     bsdtar --format 7zip -cf a.7z site; echo '<html>' >page.zip`)
@@ -170,6 +175,7 @@ test('an unreadable archive is refused with its cause', async (t) => {
 })
 
 test('the ota.json beside a file decides whether it is unpacked', async (t) => {
+  if (skipWithout(t, 'zip')) return
   const { top, sh, namesOf } = await workspace(t, { 'bin/run': { exec: '#!/bin/sh\n' } })
   sh('cd site; zip -qr ../a.zip .; cp ../a.zip ../a.jar; gzip <bin/run >../a.gz')
   const cases: readonly (readonly [string, string[], string])[] = [
