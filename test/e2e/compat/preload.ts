@@ -26,8 +26,12 @@ const write = Reflect.get(Socket.prototype, 'write') as (...args: unknown[]) => 
 Socket.prototype.write = function (this: Socket, ...args: unknown[]): boolean {
   const file = process.env['COMPAT_TRAFFIC']
   const [text] = args
-  if (file !== undefined && typeof text === 'string' && /^(?:\{.*\}\n$|POST \/)/.test(text)) {
-    appendFileSync(file, `${JSON.stringify(text)}\n`)
-  }
-  return write.apply(this, args)
+  if (file === undefined || typeof text !== 'string' || !/^(?:\{.*\}\n$|POST \/)/.test(text))
+    return write.apply(this, args)
+  appendFileSync(file, `${JSON.stringify(text)}\n`)
+  const hasRoom = write.apply(this, args)
+  // A rollback is armed so briefly that the daemon's own polling can miss that state. The daemon
+  // ignores the reply, because its ids start at 1.
+  if (text.includes('"do":"arm"')) this.write('{"id":0,"do":"list"}\n')
+  return hasRoom
 }
