@@ -12,7 +12,7 @@ import { realClock } from '../host/system/clock.ts'
 import { realRandom } from '../host/system/random.ts'
 import { realDisk } from '../host/system/disk.ts'
 import { compileLess } from '../host/system/v8-flags.ts'
-import { threadedTreeWork } from '../host/workers/tree-worker.ts'
+import { threadedTreeWork, type TreeWorkerOptions } from '../host/workers/tree-worker.ts'
 import { windowBits } from '../host/workers/decoder-window.ts'
 import type { Running } from '../core/records/frames/hello.ts'
 import { openKeyPair, type Identity } from '../net/replica/identity.ts'
@@ -86,7 +86,7 @@ export async function openDaemonContext(
 }
 
 /** Creates the core store. It is only a cache, and is deleted if it fails to open. */
-export function createNodeStore(context: DaemonContext): ReleaseStore {
+export function createNodeStore(context: DaemonContext, work?: TreeWorkerOptions): ReleaseStore {
   const { clock, random, disk, log, home, config, identity, mirrors, authority } = context
   const { upload, seeds } = config.limits
   return new ReleaseStore(clock, random, log, {
@@ -95,7 +95,7 @@ export function createNodeStore(context: DaemonContext): ReleaseStore {
     cache: true,
     movable: true,
     mirrors,
-    work: threadedTreeWork(disk),
+    work: threadedTreeWork(disk, work),
     lgwinMax: windowBits(),
     seed: config.swarm.seed,
     ticket: identity.pair.key,

@@ -68,7 +68,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const { own, local, onFatal } = options
   const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
-  const store = createNodeStore(context)
+  const store = createNodeStore(context, { onVerified: (tree) => deployer.noteVerified(tree) })
   let onOpened = noop
   const opened = new Promise<void>((resolve) => (onOpened = resolve))
   // A daemon release runs on the daemon's Node.

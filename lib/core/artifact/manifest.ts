@@ -2,6 +2,7 @@
 import { alloc, compareText, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
+import { memoize } from '../base/memoize.ts'
 import { MIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
 import { Refusals } from './refusals.ts'
@@ -57,6 +58,20 @@ export function totalFileBytes(manifest: Manifest): number {
   for (const entry of manifest.entries) if (entry.tag === 'file') sum += entry.size
   return sum
 }
+
+/** Includes the folders that the entries imply. A folder comes before what it contains. */
+export const entriesByPath = memoize(({ entries }: Manifest): ReadonlyMap<string, TreeEntry> => {
+  const byPath = new Map<string, TreeEntry>()
+  let lastFolder = ''
+  for (const entry of entries) {
+    const folder = entry.path.slice(0, entry.path.lastIndexOf('/') + 1)
+    if (folder !== lastFolder)
+      for (const path of ancestorFolders(entry.path)) byPath.set(path, { tag: 'folder', path })
+    lastFolder = folder
+    byPath.set(entry.path, entry)
+  }
+  return byPath
+})
 
 /** Whether two trees are identical apart from the entries at `paths`. */
 export function manifestsEqualExcept(

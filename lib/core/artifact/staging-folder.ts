@@ -82,9 +82,10 @@ export async function makeLinks(
 /** Every folder of a tree, parents first. */
 function allFolders(entries: readonly TreeEntry[]): string[] {
   const folders = new Set<string>()
-  for (const entry of entries) {
-    for (const folder of ancestorFolders(entry.path)) folders.add(folder)
-    if (entry.tag === 'folder') folders.add(entry.path)
+  for (const { tag, path } of entries) {
+    if (!folders.has(path.slice(0, path.lastIndexOf('/'))))
+      for (const folder of ancestorFolders(path)) folders.add(folder)
+    if (tag === 'folder') folders.add(path)
   }
   return [...folders]
 }

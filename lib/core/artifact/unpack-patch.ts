@@ -34,7 +34,7 @@ import {
   writeBufferBytes,
   sealStagingFolder
 } from './staging-folder.ts'
-import { verifyTree } from './verify.ts'
+import { verifyTree, type QuickCheck } from './verify.ts'
 
 /** A local tree that can be the base of a patch. */
 export interface LocalTree extends StoredTree {
@@ -49,6 +49,7 @@ export interface UnpackPatchOptions {
   /** Must be absent or empty, and on the same disk as the version folders. */
   readonly into: string
   readonly signal?: AbortSignal | undefined
+  readonly matches?: QuickCheck
 }
 
 /**
@@ -60,7 +61,7 @@ export interface UnpackPatchOptions {
  */
 export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Promise<Manifest> {
   const { artifact, into, from } = options
-  const base = await verifyBase(disk, from)
+  const base = await verifyBase(disk, options)
   const head = await options.patch.read(0, Math.min(maxPatchHeaderBytes, options.patch.size))
   const header = decodePatchHeader(head)
   if (
@@ -89,9 +90,10 @@ export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Prom
 }
 
 /** With a manifest, the files are not read: damage then shows when the result is verified. */
-async function verifyBase(disk: Disk, from: UnpackPatchOptions['from']): Promise<Manifest> {
+async function verifyBase(disk: Disk, { from, matches }: UnpackPatchOptions): Promise<Manifest> {
   if (from === null) return { entries: [] }
   const stored = decodeIfSigned(from)
+  if (stored !== null && (await matches?.(from.folder, stored, 'sizes'))) return stored
   const scanned = await scanTree(disk, from.folder, stored && hashesOfManifest(stored))
   if (equal(treeDigest(encodeManifest(scanned)), from.treeDigest)) return scanned
   throw new OtaError('HASH_MISMATCH', `"${from.folder}" is not the base tree of the patch`)
@@ -173,8 +175,10 @@ class PatchUnpacker {
       // Pending writes must not race with removing the folder after an error.
       await this.#pool.settle()
     }
-    await makeLinks(this.#disk, this.#options.into, manifest.entries)
-    await verifyTree(this.#disk, this.#options.into, this.#options.artifact, manifest)
+    const { into, artifact, matches } = this.#options
+    await makeLinks(this.#disk, into, manifest.entries)
+    if (await matches?.(into, manifest, 'content')) return manifest
+    await verifyTree(this.#disk, into, artifact, manifest)
     return manifest
   }
 

@@ -20,7 +20,7 @@ import {
   sealStagingFolder
 } from './staging-folder.ts'
 import type { FileEntry } from './manifest.ts'
-import { verifyTree } from './verify.ts'
+import { verifyTree, type QuickCheck } from './verify.ts'
 
 export interface UnpackOptions {
   readonly artifact: Artifact
@@ -33,6 +33,7 @@ export interface UnpackOptions {
   /** Called once, before any chunk is read, with the blocks needed in addition to the head. */
   readonly onNeed?: (blocks: readonly number[]) => Promise<void> | void
   readonly signal?: AbortSignal | undefined
+  readonly matches?: QuickCheck
 }
 
 /**
@@ -105,8 +106,10 @@ class TreeUnpacker {
       // Pending writes must not race with removing the folder after an error.
       await this.#pool.settle()
     }
-    await makeLinks(this.#disk, this.#into, this.#head.manifest.entries)
-    await verifyTree(this.#disk, this.#into, this.#options.artifact, this.#head.manifest)
+    const { manifest } = this.#head
+    await makeLinks(this.#disk, this.#into, manifest.entries)
+    if (await this.#options.matches?.(this.#into, manifest, 'content')) return
+    await verifyTree(this.#disk, this.#into, this.#options.artifact, manifest)
   }
 
   async #plan(): Promise<void> {

@@ -16,6 +16,16 @@ import { scanTree } from './scan.ts'
 export type ExpectedTree = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' | 'bytes'>
 
 /**
+ * A faster way to find that a folder has the entries of a manifest, with the same sizes or
+ * the same content. After false, a scan decides and names the difference.
+ */
+export type QuickCheck = (
+  folder: string,
+  manifest: Manifest,
+  compared: 'sizes' | 'content'
+) => Promise<boolean>
+
+/**
  * Rehashes a folder and compares its tree digest. Runs after unpacking and before execution. Throws
  * `BAD_TREE` for missing, extra or invalid entries and `HASH_MISMATCH` for different content. If
  * `manifest` is given, the error names the path. Returns the folder's manifest.

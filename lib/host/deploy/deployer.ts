@@ -13,6 +13,7 @@ import type { JournalDraft } from '../../core/records/journal-line.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
+import type { VerifiedTree } from '../workers/tree-messages.ts'
 import { startedAt } from '../launcher/pid-files.ts'
 import { findJail, type JailLookup } from '../sandbox/jail/jail.ts'
 import { canMonitorEgress } from '../sandbox/egress/probe.ts'
@@ -187,6 +188,10 @@ export class Deployer extends Resource {
   /** Resolves when all queued commands have run. */
   async idle(): Promise<void> {
     await this.#queue
+  }
+
+  noteVerified(tree: VerifiedTree): void {
+    this.#files.trees.noteVerified(tree)
   }
 
   /** Hashes an installed tree again. Returns the failure reason, or null. */

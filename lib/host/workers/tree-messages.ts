@@ -2,11 +2,12 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { Facts } from '../../core/base/errors.ts'
-import type { Pack } from '../../core/artifact/pack.ts'
+import type { RebuiltPack } from '../../core/artifact/tree-worker.ts'
 import type { TreeToPack } from '../../core/artifact/repack.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { UnpackPatchOptions } from '../../core/artifact/unpack-patch.ts'
 import type { UnpackOptions } from '../../core/artifact/unpack.ts'
+import type { IntactFiles } from '../system/compare-tree.ts'
 
 export type TreeJob =
   | ({ readonly do: 'tree' } & Pick<UnpackOptions, 'artifact' | 'into' | 'reuse'>)
@@ -22,7 +23,13 @@ export type WorkerRequest =
   | { readonly tag: 'need'; readonly blocks: readonly number[] }
   | { readonly tag: 'patch'; readonly offset: number; readonly size: number }
 
-export type PackMetadata = Omit<Pack, 'blocks'>
+export type PackMetadata = Omit<RebuiltPack, 'blocks'>
+
+/** A new tree whose files were all read back and found to have the signed content. */
+export interface VerifiedTree {
+  readonly manifestBytes: Bytes
+  readonly intact: IntactFiles
+}
 
 /** From the thread. */
 export type FromTreeWorker =
@@ -30,7 +37,7 @@ export type FromTreeWorker =
   | { readonly tag: 'packed'; readonly pack: PackMetadata }
   /** The next block of the pack; null: that was the last. */
   | { readonly tag: 'block'; readonly bytes: Bytes | null }
-  | { readonly tag: 'done' }
+  | { readonly tag: 'done'; readonly verified: VerifiedTree | null }
   | { readonly tag: 'failed'; readonly fault: WorkerError }
 
 /** To the thread. */

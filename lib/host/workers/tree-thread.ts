@@ -1,9 +1,11 @@
 import { constants, setPriority } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../core/base/assert.ts'
 import { copy, type Bytes } from '../../core/base/bytes.ts'
 import { errorStack, isOtaError } from '../../core/base/errors.ts'
 import { compressOnThisThread } from '../../core/artifact/compression.ts'
+import { encodeManifest, type Manifest } from '../../core/artifact/manifest.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import { repackTree } from '../../core/artifact/repack.ts'
 import { unpackPatch } from '../../core/artifact/unpack-patch.ts'
@@ -11,7 +13,9 @@ import { unpackTree } from '../../core/artifact/unpack.ts'
 import { memoryCache } from '../../core/artifact/work-cache.ts'
 import { MIB } from '../../core/base/units.ts'
 import { batchDisk } from '../system/batch-disk.ts'
+import { fileClockTickMs, isUnchanged } from '../system/compare-tree.ts'
 import type {
+  VerifiedTree,
   WorkerRequest,
   WorkerError,
   TreeJob,
@@ -31,6 +35,8 @@ const pending = new Map<
   number,
   { resolve: (bytes: Bytes) => void; fail: (error: unknown) => void }
 >()
+const disk = batchDisk()
+let verified: VerifiedTree | null = null
 let count = 0
 let blocks: AsyncIterator<Bytes> | null = null
 
@@ -66,13 +72,27 @@ function onMessage(message: ToTreeWorker): void {
   }
 }
 
+async function matches(
+  folder: string,
+  manifest: Manifest,
+  compared: 'sizes' | 'content'
+): Promise<boolean> {
+  const baseline = { manifest, installedMs: Infinity, intact: new Map<number, string>() }
+  if (compared === 'sizes') return await isUnchanged(disk, folder, baseline, 'recent')
+  // Otherwise the newest files would be too recent to be remembered.
+  await sleep(2 * fileClockTickMs)
+  if (!(await isUnchanged(disk, folder, baseline, 'all'))) return false
+  verified = { manifestBytes: encodeManifest(manifest), intact: baseline.intact }
+  return true
+}
+
 async function runJob(job: TreeJob): Promise<void> {
-  const disk = batchDisk()
   const { signal } = aborted
   if (job.do === 'tree') {
     await unpackTree(disk, {
       ...job,
       signal,
+      matches,
       readBlock,
       onNeed: async (needed) => {
         await request({ tag: 'need', blocks: [...needed] })
@@ -81,7 +101,7 @@ async function runJob(job: TreeJob): Promise<void> {
   } else if (job.do === 'patch') {
     const read = async (offset: number, size: number): Promise<Bytes> =>
       await request({ tag: 'patch', offset, size })
-    await unpackPatch(disk, { ...job, signal, patch: { size: job.size, read } })
+    await unpackPatch(disk, { ...job, signal, matches, patch: { size: job.size, read } })
   } else {
     const cache = memoryCache(retainedBlockBytes)
     const { earlier: artifact, ...rest } = job
@@ -95,12 +115,12 @@ async function runJob(job: TreeJob): Promise<void> {
     await disk.remove(job.into)
     throw error
   }
-  send({ tag: 'done' })
+  send({ tag: 'done', verified })
 }
 
-function sendPack({ blocks: generate, ...found }: Pack): void {
+function sendPack({ blocks: generate, treeDigest, core }: Pack): void {
   blocks = generate()[Symbol.asyncIterator]()
-  send({ tag: 'packed', pack: found })
+  send({ tag: 'packed', pack: { treeDigest, core } })
 }
 
 async function sendNextBlock(): Promise<void> {

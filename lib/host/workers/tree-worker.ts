@@ -6,10 +6,10 @@ import { errorCode, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { treeEntriesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { KIB, MIB } from '../../core/base/units.ts'
-import type { Pack } from '../../core/artifact/pack.ts'
 import type { TreeToPack } from '../../core/artifact/repack.ts'
 import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
 import type {
+  VerifiedTree,
   WorkerRequest,
   WorkerError,
   TreeJob,
@@ -31,6 +31,8 @@ function heapFor(entries: number): ResourceLimits {
 export interface TreeWorkerOptions {
   /** Trees up to this size are processed on the main thread; 4 MiB by default. */
   readonly smallBytes?: number
+  /** Called before a job that ran in a thread resolves. */
+  readonly onVerified?: (tree: VerifiedTree) => void
 }
 
 /**
@@ -46,13 +48,17 @@ export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): T
     handler: RequestHandler,
     signal: AbortSignal | undefined
   ): Promise<void> => {
+    const run = async (entries: number): Promise<void> => {
+      const verified = await new Thread(job, handler, entries).finish(signal)
+      if (verified) options.onVerified?.(verified)
+    }
     try {
-      await new Thread(job, handler, job.artifact.entries).finish(signal)
+      await run(job.artifact.entries)
     } catch (error) {
       // The local trees, which the job lists too, may be much larger than the new one.
       if (!isOtaError(error) || errorCode(error.cause) !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
       await disk.remove(job.into)
-      await new Thread(job, handler, treeEntriesMax).finish(signal)
+      await run(treeEntriesMax)
     }
   }
   return {
@@ -84,7 +90,7 @@ export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): T
       )
       try {
         const found = await thread.packed()
-        return await use({ ...found, blocks: () => thread.blocks() } satisfies Pack)
+        return await use({ ...found, blocks: () => thread.blocks() })
       } finally {
         await thread.close()
       }
@@ -124,7 +130,7 @@ class Thread {
   }
 
   /** Waits for the job. Throws its error or the abort reason. */
-  async finish(signal: AbortSignal | undefined): Promise<void> {
+  async finish(signal: AbortSignal | undefined): Promise<VerifiedTree | null> {
     const abort = (): void => {
       this.#localError ??= { error: signal?.reason }
       this.#send({ tag: 'abort' })
@@ -132,7 +138,8 @@ class Thread {
     if (signal?.aborted === true) abort()
     signal?.addEventListener('abort', abort, { once: true })
     try {
-      await this.#next('done')
+      const message = await this.#next('done')
+      return message.tag === 'done' ? message.verified : null
     } finally {
       signal?.removeEventListener('abort', abort)
       await this.close()

@@ -7,7 +7,7 @@ import { openCoresMax } from '../../core/base/limits.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import type { TreeToPack } from '../../core/artifact/repack.ts'
 import type { LocalTree } from '../../core/artifact/unpack-patch.ts'
-import type { TreeWorker } from '../../core/artifact/tree-worker.ts'
+import type { RebuiltPack, TreeWorker } from '../../core/artifact/tree-worker.ts'
 import { KeyedMutex } from '../../core/base/queue.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import { cryptBlock, cryptBlocks, type CipherLookup } from '../../core/trust/private/core-cipher.ts'
@@ -175,7 +175,11 @@ export class StaticCores {
     })
   }
 
-  async #rebuildFromPack(artifact: Artifact, folder: string, pack: Pack): Promise<RebuildResult> {
+  async #rebuildFromPack(
+    artifact: Artifact,
+    folder: string,
+    pack: RebuiltPack
+  ): Promise<RebuildResult> {
     if (!equal(pack.treeDigest, artifact.treeDigest)) {
       const message = `cannot rebuild the core: "${folder}" is not the signed tree`
       throw new OtaError('HASH_MISMATCH', message, { facts: { folder } })

@@ -3,23 +3,32 @@ import { dirname, join } from 'node:path'
 import {
   encodeManifest,
   treeDigest,
+  decodeIfSigned,
   decodeManifest,
   type Manifest
 } from '../../../core/artifact/manifest.ts'
 import { ancestorFolders } from '../../../core/artifact/path-rules.ts'
 import { hashFile, scanTree } from '../../../core/artifact/scan.ts'
 import { verifyTree, type ExpectedTree } from '../../../core/artifact/verify.ts'
-import { equal } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import { isReleaseName } from '../../../core/records/current-pointer.ts'
-import { HOUR } from '../../../core/base/units.ts'
+import { HOUR, SECOND } from '../../../core/base/units.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { nullIfMissing } from '../../system/disk.ts'
+import type { VerifiedTree } from '../../workers/tree-messages.ts'
 import { stagedSuffix, type Home } from '../home/home.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { walkState } from '../home/walk.ts'
-import { compareTree, type Hashing, type TreeChanges, type Baseline } from './compare.ts'
+import {
+  compareTree,
+  isUnchanged,
+  type IntactFiles,
+  type Hashing,
+  type TreeChanges,
+  type Baseline
+} from '../../system/compare-tree.ts'
 import { moveWithJournal, newRescuePath, removeEmptyFolders, whileWritable } from './rescue.ts'
 
 export interface InstalledTreesDeps {
@@ -40,7 +49,9 @@ export type Inspection = TreeChanges & StoredManifest
 export class InstalledTrees {
   readonly manifests: ManifestStore
   readonly #deps: InstalledTreesDeps
-  readonly #intact = new Map<string, Map<string, number>>()
+  #intact: IntactFiles | null = null
+  /** The manifest of the newest download. */
+  #downloaded: Bytes | null = null
 
   constructor(deps: InstalledTreesDeps) {
     this.#deps = deps
@@ -52,9 +63,20 @@ export class InstalledTrees {
     return (await disk.list(join(home.path, 'versions'))).filter(isReleaseName)
   }
 
+  /** Spares the files of a download from being hashed again while they are unchanged. */
+  noteVerified({ manifestBytes, intact }: VerifiedTree): void {
+    this.#downloaded = manifestBytes
+    for (const [inode, entry] of intact) this.#intactFiles().set(inode, entry)
+  }
+
   /** Verifies a downloaded tree, which is about to replace any folder of the release. */
   async admit(release: string, folder: string, expected: ExpectedTree): Promise<void> {
-    const manifest = await verifyTree(this.#deps.disk, folder, expected)
+    const { disk } = this.#deps
+    const known = decodeIfSigned({ ...expected, manifestBytes: this.#downloaded })
+    this.#downloaded = null
+    const baseline = known && { manifest: known, installedMs: 0, intact: this.#intactFiles() }
+    const isKnown = baseline !== null && (await isUnchanged(disk, folder, baseline, 'changed'))
+    const manifest = isKnown ? baseline.manifest : await verifyTree(disk, folder, expected)
     await this.#remove(release)
     await this.manifests.save(release, { manifest, hasRun: false })
   }
@@ -71,16 +93,14 @@ export class InstalledTrees {
     const { disk, home } = this.#deps
     const stored = await this.recordManifest(release)
     if (stored === null) return null
-    const baseline = { ...stored, intact: this.#intactFiles(release) }
+    const baseline = { ...stored, intact: this.#intactFiles() }
     return { ...stored, ...(await compareTree(disk, home.tree(release), baseline, hashing)) }
   }
 
   /** Kept for an hour, which covers a handover and its rollback. A disk can damage files silently. */
-  #intactFiles(release: string): Map<string, number> {
-    const files = this.#intact.get(release) ?? new Map<string, number>()
-    if (!this.#intact.has(release)) setTimeout(() => this.#intact.delete(release), HOUR).unref()
-    this.#intact.set(release, files)
-    return files
+  #intactFiles(): IntactFiles {
+    if (this.#intact === null) setTimeout(() => (this.#intact = null), HOUR).unref()
+    return (this.#intact ??= new Map())
   }
 
   /**
@@ -165,7 +185,7 @@ export class InstalledTrees {
     const tree = home.tree(release)
     if ((await disk.stat(tree))?.type !== 'folder') return await disk.remove(tree)
     const hasRun = await this.manifests.hasRun(release)
-    const found = await this.inspect(release, hasRun ? 'all' : 'recent')
+    const found = await this.inspect(release, hasRun ? 'changed' : 'recent')
     if (found === null) {
       const isUnknown = this.#deps.release(release) === null
       if (isUnknown && !(await hasWritableFile(disk, tree))) return await disk.remove(tree)
@@ -273,6 +293,8 @@ interface StoredManifest extends Baseline {
   readonly hasRun: boolean
 }
 
+const decodedMs = 20 * SECOND
+
 /**
  * The signed manifests of installed releases, in `manifests/`. They tell a release's own files from
  * those that the app wrote. A file's name has a suffix until the release first runs.
@@ -308,6 +330,8 @@ class ManifestStore {
     if (bytes === null) return null
     if (expected !== null && !equal(treeDigest(bytes), expected.treeDigest)) return null
     const manifest = orNull(() => decodeManifest(bytes))
+    // While it is referenced, the next step of an update need not decode it again.
+    setTimeout(() => manifest, decodedMs).unref()
     const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))
     return manifest === null ? null : { manifest, hasRun, installedMs: mtimeMs }
   }

@@ -20,7 +20,7 @@ import {
   statOrNull,
   whileWritable
 } from './rescue.ts'
-import { isSqliteDatabase } from './sqlite.ts'
+import { isSqliteDatabase } from '../../system/sqlite.ts'
 import { withFile } from '../../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants

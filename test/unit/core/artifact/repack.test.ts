@@ -24,7 +24,7 @@ async function update(top: string, before: TreeSpec, after: TreeSpec) {
   return { tree: tree satisfies TreeToPack, key: pack.core.key }
 }
 
-async function keyOfBlocks(pack: Pack) {
+async function keyOfBlocks(pack: Pick<Pack, 'blocks'>) {
   const hasher = new CoreHasher()
   for await (const block of pack.blocks()) hasher.push(block)
   return hasher.core().key

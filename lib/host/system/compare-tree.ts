@@ -1,15 +1,19 @@
 /** Compares a release folder with its signed manifest. */
-import { lstatSync, readdirSync, readlinkSync, type Dirent } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { lstatSync, readdirSync, readlinkSync, type Dirent, type Stats } from 'node:fs'
+import { join } from 'node:path'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
-import type { Manifest, TreeEntry } from '../../../core/artifact/manifest.ts'
-import { ancestorFolders } from '../../../core/artifact/path-rules.ts'
-import { hashFile } from '../../../core/artifact/scan.ts'
-import { persistTarget } from '../../../core/artifact/symlink-rules.ts'
-import { alloc, equal, type Bytes } from '../../../core/base/bytes.ts'
-import type { Disk } from '../../../core/base/ports.ts'
-import { MIB } from '../../../core/base/units.ts'
-import { onDisk } from '../../system/system-errors.ts'
+import {
+  entriesByPath,
+  type FileEntry,
+  type Manifest,
+  type TreeEntry
+} from '../../core/artifact/manifest.ts'
+import { hashFile } from '../../core/artifact/scan.ts'
+import { persistTarget } from '../../core/artifact/symlink-rules.ts'
+import { alloc, equal, hashKey, type Bytes } from '../../core/base/bytes.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { MIB, SECOND } from '../../core/base/units.ts'
+import { errnoOf, onDisk } from './system-errors.ts'
 import { isSqliteDatabase } from './sqlite.ts'
 
 /** Paths are relative to the folder. */
@@ -34,9 +38,15 @@ export interface Baseline {
   readonly manifest: Manifest
   /** Files with a later modification time were written after the install. */
   readonly installedMs: number
-  /** The change time at which each file was last found intact. The comparison updates it. */
-  readonly intact?: Map<string, number>
+  /** The comparison updates it. */
+  readonly intact?: IntactFiles
 }
+
+/**
+ * By inode number, the change time at which a file had a signed hash, and that hash. Releases that
+ * share a file through hard links therefore share its entry.
+ */
+export type IntactFiles = Map<number, string>
 
 /**
  * `recent` hashes only the files that were written after the install, and `changed` those that are
@@ -48,6 +58,8 @@ const cacheFolder = /(?:^|\/)(?:__pycache__|node_modules\/\.cache|\.next\/cache|
 /** Inside an unsigned folder, such as uploads, this name may be anyone's choice. */
 const genericCacheFolder = /(?:^|\/)\.cache(?:\/|$)/
 const entriesPerTurn = 500
+/** Longer than a tick of the clock with which the kernel dates files. */
+export const fileClockTickMs = 20
 
 export async function compareTree(
   disk: Disk,
@@ -59,14 +71,19 @@ export async function compareTree(
   return await onDisk('walk', folder, async () => await comparison.run())
 }
 
+/** Whether the folder has the signed entries and nothing else, apart from empty folders. */
+export async function isUnchanged(...args: Parameters<typeof compareTree>): Promise<boolean> {
+  return Object.values({ ...(await compareTree(...args)) }).every((paths) => paths.length === 0)
+}
+
 class Comparison {
   readonly #disk: Disk
   readonly #folder: string
   readonly #installedMs: number
   readonly #hashing: Hashing
-  readonly #intact: Map<string, number>
-  /** Signed entries that have not been found yet, including implied folders. */
-  readonly #missing = new Map<string, TreeEntry>()
+  readonly #intact: IntactFiles
+  readonly #signed: ReadonlyMap<string, TreeEntry>
+  readonly #found: TreeEntry[] = []
   readonly #changes: TreeChanges = {
     added: [],
     databases: [],
@@ -80,45 +97,78 @@ class Comparison {
   #visited = 0
 
   constructor(disk: Disk, folder: string, baseline: Baseline, hashing: Hashing) {
-    const { manifest, installedMs, intact = new Map<string, number>() } = baseline
+    const { manifest, installedMs, intact = new Map<number, string>() } = baseline
     this.#intact = intact
     this.#disk = disk
     this.#folder = folder
     this.#installedMs = installedMs
     this.#hashing = hashing
-    for (const entry of manifest.entries) {
-      this.#missing.set(entry.path, entry)
-      if (this.#missing.has(dirname(entry.path))) continue
-      for (const path of ancestorFolders(entry.path))
-        this.#missing.set(path, { tag: 'folder', path })
-    }
+    this.#signed = entriesByPath(manifest)
   }
 
   async run(): Promise<TreeChanges> {
     const changes = this.#changes
     if ((await this.#disk.stat(this.#folder))?.type === 'folder') await this.#visitSigned('')
+    if (this.#found.length === this.#signed.size) return changes
+    const found = new Set(this.#found)
     const isLinked = (path: string) => changes.links.some((link) => path.startsWith(`${link}/`))
-    for (const path of this.#missing.keys()) if (!isLinked(path)) changes.damaged.push(path)
+    for (const [path, entry] of this.#signed) {
+      if (!found.has(entry) && !isLinked(path)) changes.damaged.push(path)
+    }
     return changes
   }
 
+  /** Awaits nothing for a file that need not be read, since that costs as much as the `lstat`. */
   async #visitSigned(folder: string): Promise<void> {
     for (const found of this.#list(folder)) {
       if (++this.#visited % entriesPerTurn === 0) await yieldToEvents()
       const path = folder === '' ? found.name : `${folder}/${found.name}`
-      const entry = this.#missing.get(path)
-      this.#missing.delete(path)
-      if (this.#isPersistLink(path, found)) this.#changes.links.push(path)
-      else if (entry !== undefined) await this.#compare(entry, found)
+      const entry = this.#signed.get(path)
+      if (entry !== undefined) this.#found.push(entry)
+      if (entry?.tag === 'file' && found.isFile()) {
+        const stats = lstatSync(`${this.#folder}/${path}`)
+        const isSame =
+          stats.size === entry.size &&
+          (this.#isKnown(entry, stats) || (await this.#hasContent(entry, stats)))
+        if (!isSame) await this.#addDifferent(entry, stats)
+        else if ((stats.mode & 0o6100) !== (entry.exec ? 0o100 : 0))
+          this.#changes.damaged.push(path)
+      } else if (this.#isPersistLink(path, found)) this.#changes.links.push(path)
+      else if (entry?.tag === 'folder' && found.isDirectory()) await this.#visitSigned(path)
+      else if (entry !== undefined) await this.#compareOther(entry, found)
       else if (genericCacheFolder.test(path)) this.#changes.caches.push(path)
       else if (await this.#hasData(path, found)) this.#changes.added.push(path)
     }
   }
 
-  async #compare(entry: TreeEntry, found: Dirent): Promise<void> {
+  #isKnown(entry: FileEntry, stats: Stats): boolean {
+    if (this.#hashing === 'changed')
+      return this.#intact.get(stats.ino) === intactEntry(entry, stats)
+    return this.#hashing === 'recent' && stats.mtimeMs < this.#installedMs
+  }
+
+  async #hasContent(entry: FileEntry, stats: Stats): Promise<boolean> {
+    // A second write in the same tick keeps the change time. Whole seconds mean a coarse clock.
+    const tickMs = stats.ctimeMs % SECOND === 0 ? 2 * SECOND : fileClockTickMs
+    const isSettled = Math.abs(Date.now() - stats.ctimeMs) > tickMs
+    const file = `${this.#folder}/${entry.path}`
+    const hash = await hashFile(this.#disk, file, entry.size, (this.#buffer ??= alloc(MIB)))
+    const isSame = equal(hash, entry.hash)
+    if (isSame && isSettled) this.#intact.set(stats.ino, intactEntry(entry, stats))
+    else this.#intact.delete(stats.ino)
+    return isSame
+  }
+
+  async #addDifferent({ path, exec }: FileEntry, { mtimeMs }: Stats): Promise<void> {
+    const { databases, modified, damaged } = this.#changes
+    if (mtimeMs < this.#installedMs) damaged.push(path)
+    else if (!exec && (await isSqliteDatabase(this.#disk, `${this.#folder}/${path}`)))
+      databases.push(path)
+    else modified.push(path)
+  }
+
+  async #compareOther(entry: TreeEntry, found: Dirent): Promise<void> {
     const { path } = entry
-    if (entry.tag === 'folder' && found.isDirectory()) return await this.#visitSigned(path)
-    if (entry.tag === 'file' && found.isFile()) return await this.#compareFile(entry)
     const isSameLink =
       entry.tag === 'link' &&
       found.isSymbolicLink() &&
@@ -126,28 +176,6 @@ class Comparison {
     if (isSameLink) return
     this.#changes.damaged.push(path)
     if (await this.#hasData(path, found)) this.#changes.added.push(path)
-  }
-
-  async #compareFile({ path, size, hash, exec }: TreeEntry & { tag: 'file' }): Promise<void> {
-    const file = `${this.#folder}/${path}`
-    const stats = lstatSync(file)
-    const isRecent = stats.mtimeMs >= this.#installedMs
-    const isKnown =
-      this.#hashing === 'changed'
-        ? this.#intact.get(path) === stats.ctimeMs
-        : this.#hashing === 'recent' && !isRecent
-    const isSame =
-      stats.size === size &&
-      (isKnown ||
-        equal(hash, await hashFile(this.#disk, file, size, (this.#buffer ??= alloc(MIB)))))
-    if (!isSame) this.#intact.delete(path)
-    else if (!isKnown) this.#intact.set(path, stats.ctimeMs)
-    const { databases, modified, damaged } = this.#changes
-    if (isSame) {
-      if ((stats.mode & 0o6100) !== (exec ? 0o100 : 0)) damaged.push(path)
-    } else if (!isRecent) damaged.push(path)
-    else if (!exec && (await isSqliteDatabase(this.#disk, file))) databases.push(path)
-    else modified.push(path)
   }
 
   /** Sorts out what need not be kept in an unsigned entry, and tells whether anything remains. */
@@ -177,10 +205,17 @@ class Comparison {
 
   /** Empty if a running app has just removed the folder. */
   #list(path: string): readonly Dirent[] {
-    const folder = join(this.#folder, path)
-    const exists = lstatSync(folder, { throwIfNoEntry: false }) !== undefined
-    return exists ? readdirSync(folder, { withFileTypes: true }) : []
+    try {
+      return readdirSync(`${this.#folder}/${path}`, { withFileTypes: true })
+    } catch (error) {
+      if (errnoOf(error) === 'ENOENT') return []
+      throw error
+    }
   }
+}
+
+function intactEntry({ hash }: FileEntry, { ctimeMs }: Stats): string {
+  return `${hashKey(hash)}${ctimeMs}`
 }
 
 function isPidFile(path: string): boolean {

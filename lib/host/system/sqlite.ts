@@ -1,5 +1,5 @@
-import { toText } from '../../../core/base/bytes.ts'
-import type { Disk } from '../../../core/base/ports.ts'
+import { toText } from '../../core/base/bytes.ts'
+import type { Disk } from '../../core/base/ports.ts'
 
 const header = 'SQLite format 3\0'
 
