@@ -42,6 +42,8 @@ export class PortGuard {
   readonly #onChange: () => void
   #app: GuardedProcess | null = null
   #unverified: readonly number[] = []
+  /** The previous process's ports. The `hold` proxy learns of a new route after a new block. */
+  #former: readonly number[] = []
   #startedMs = 0
   #takenMs: number | null = null
   #tries = 0
@@ -58,6 +60,8 @@ export class PortGuard {
   }
 
   watch(app: GuardedProcess): void {
+    this.#former =
+      app.ports.length === 0 ? [] : [...this.blocked].filter((port) => !app.ports.includes(port))
     this.#app = app
     this.#unverified = app.ports
     this.#startedMs = performance.now()
@@ -78,6 +82,7 @@ export class PortGuard {
 
   onExit(): void {
     clearTimeout(this.#timer)
+    this.#former = []
     if (this.#app !== null) this.#block(this.#app.ports)
     this.#app = null
   }
@@ -124,7 +129,8 @@ export class PortGuard {
     }
   }
 
-  #block(ports: readonly number[]): void {
+  #block(current: readonly number[]): void {
+    const ports = [...this.#former, ...current]
     if (ports.join() === [...this.blocked].join()) return
     this.blocked.clear()
     for (const port of ports) this.blocked.add(port)
