@@ -6,7 +6,7 @@ import { formatSize, MIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { hashFile } from './scan.ts'
 import { forEachConcurrent } from './task-pool.ts'
-import type { TreeEntry, LinkEntry } from './manifest.ts'
+import { entriesByPath, type TreeEntry, type LinkEntry } from './manifest.ts'
 import { ancestorFolders, forbiddenOnWindows } from './path-rules.ts'
 import { looksExecutable, magicBytes } from './executables.ts'
 import { planLinkCopies } from './link-copies.ts'
@@ -81,13 +81,8 @@ export async function makeLinks(
 
 /** Every folder of a tree, parents first. */
 function allFolders(entries: readonly TreeEntry[]): string[] {
-  const folders = new Set<string>()
-  for (const { tag, path } of entries) {
-    if (!folders.has(path.slice(0, path.lastIndexOf('/'))))
-      for (const folder of ancestorFolders(path)) folders.add(folder)
-    if (tag === 'folder') folders.add(path)
-  }
-  return [...folders]
+  const all = [...entriesByPath({ entries }).values()]
+  return all.filter(({ tag }) => tag === 'folder').map(({ path }) => path)
 }
 
 /** Syncs every folder and makes it read-only. The root stays writable so it can be renamed. */

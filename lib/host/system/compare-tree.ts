@@ -71,9 +71,15 @@ export async function compareTree(
   return await onDisk('walk', folder, async () => await comparison.run())
 }
 
-/** Whether the folder has the signed entries and nothing else, apart from empty folders. */
-export async function isUnchanged(...args: Parameters<typeof compareTree>): Promise<boolean> {
-  return Object.values({ ...(await compareTree(...args)) }).every((paths) => paths.length === 0)
+/** Whether the folder has exactly the signed entries. */
+export async function isUnchanged(
+  disk: Disk,
+  folder: string,
+  baseline: Baseline,
+  hashing: Hashing
+): Promise<boolean> {
+  const comparison = new Comparison(disk, folder, baseline, hashing)
+  return await onDisk('walk', folder, async () => await comparison.isExact())
 }
 
 class Comparison {
@@ -116,6 +122,12 @@ class Comparison {
       if (!found.has(entry) && !isLinked(path)) changes.damaged.push(path)
     }
     return changes
+  }
+
+  /** An unsigned empty folder is no change, so the entries are counted too. */
+  async isExact(): Promise<boolean> {
+    const changes = Object.values({ ...(await this.run()) }).flat()
+    return changes.length === 0 && this.#visited === this.#signed.size
   }
 
   /** Awaits nothing for a file that need not be read, since that costs as much as the `lstat`. */

@@ -7,7 +7,7 @@ import * as fc from 'fast-check'
 import { encodeManifest } from '../../../../lib/core/artifact/manifest.ts'
 import { makePatch } from '../../../../lib/core/artifact/patch/make-patch.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
-import { attempt, isOtaError } from '../../../../lib/core/base/errors.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { Home } from '../../../../lib/host/deploy/home/home.ts'
 import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
@@ -16,6 +16,7 @@ import { batchDisk } from '../../../../lib/host/system/batch-disk.ts'
 import { compareTree, fileClockTickMs } from '../../../../lib/host/system/compare-tree.ts'
 import { threadedTreeWork } from '../../../../lib/host/workers/tree-worker.ts'
 import { disk, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 import { a, b } from '../../../support/host/tree-home.ts'
 
 const shared = {
@@ -35,7 +36,7 @@ function forge(file: string): void {
 }
 
 /** A home in which `a` is installed, and `b` has been patched from it into `staged`. */
-async function download(top: string) {
+async function download(top: string, spoil: (base: string) => void = noop) {
   const pack = async (name: string, text: string) => {
     const folder = await writeTree(join(top, name), { ...shared, main: text, to: { link: 'run' } })
     const packed = await packFolder(folder)
@@ -59,6 +60,7 @@ async function download(top: string) {
   await work.unpackTree({ artifact, readBlock, into: home.work(1), reuse: [] })
   await trees.admit(a, home.work(1), artifact)
   await home.place(1, a)
+  spoil(home.tree(a))
   const { bytes } = (await makePatch(disk, old, next))!
   await work.unpackPatch({
     artifact: next.artifact,
@@ -100,6 +102,7 @@ const faults = {
   remove: (file: string) => fs.rmSync(file),
   mode: (file: string) => fs.chmodSync(file, fs.statSync(file).mode ^ 0o100),
   add: (file: string) => fs.writeFileSync(`${file}.more`, ''),
+  folder: (file: string) => fs.mkdirSync(`${file}.empty`),
   touch: (file: string) => fs.utimesSync(file, 1, 1),
   /** Moves intact files to each other's path, and keeps their change times. */
   swap: (_: string, tree: string) => {
@@ -109,9 +112,15 @@ const faults = {
   }
 }
 
-const passes = async (check: () => Promise<unknown>) => !isOtaError(await attempt(check))
+test('a patch from a forged file is refused, and leaves nothing', async (t) => {
+  const top = await t.tmp()
+  t.is(await codeOf(download(top, (base) => forge(join(base, 'run')))), 'HASH_MISMATCH')
+  const home = new Home(disk, join(top, 'home'))
+  t.is(await disk.stat(home.work(2)), null)
+  await disk.remove(home.path)
+})
 
-test('what is remembered never changes whether a tree is accepted', async (t) => {
+test('what is remembered never changes whether or why a tree is refused', async (t) => {
   const top = await t.tmp()
   const change = fc.record({
     fault: fc.constantFrom(...(Object.keys(faults) as (keyof typeof faults)[])),
@@ -128,22 +137,29 @@ test('what is remembered never changes whether a tree is accepted', async (t) =>
     const changed = isInOld ? home.tree(a) : folder
     for (const name of ['.', 'lib', 'etc']) fs.chmodSync(join(changed, name), 0o700)
     faults[fault](join(changed, path), changed)
+    // An installed tree may gain empty folders. Its code only tells additions from damage.
+    const installed = async (name: string, tree: string) => {
+      const isIntact = (await codeOf(verifyTree(disk, tree, release(name)))) === null
+      if (isIntact || fault === 'folder') return null
+      return fault === 'add' ? 'BAD_TREE' : 'HASH_MISMATCH'
+    }
     const found = [
-      await passes(isPlaced ? async () => await trees.verify(b) : admit),
-      await passes(async () => await trees.verify(a))
+      await codeOf(isPlaced ? trees.verify(b) : admit()),
+      await codeOf(trees.verify(a))
     ]
     const expected = [
-      await passes(async () => await verifyTree(disk, folder, release(b))),
-      await passes(async () => await verifyTree(disk, home.tree(a), release(a)))
+      isPlaced ? await installed(b, folder) : await codeOf(verifyTree(disk, folder, release(b))),
+      await installed(a, home.tree(a))
     ]
     await disk.remove(home.path)
     return found.join() === expected.join()
   })
   const examples = [true, false].flatMap((isPlaced) => [
     [{ fault: 'forge', path: 'run', isInOld: true, isPlaced }],
+    [{ fault: 'folder', path: 'run', isInOld: false, isPlaced }],
     [{ fault: 'swap', path: 'run', isInOld: false, isPlaced }]
   ]) as Parameters<typeof property.run>[0][]
-  await t.execution(fc.assert(property, { numRuns: 12, examples }))
+  await t.execution(fc.assert(property, { numRuns: 14, examples }))
 })
 
 test('a file is remembered only once a write would alter its change time', async (t) => {
