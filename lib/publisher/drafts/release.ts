@@ -26,6 +26,12 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
 
+/** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
+export interface SignedNumbers {
+  readonly seq: number
+  readonly draw: number
+}
+
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
   /** Source of the packs; null if it is not published. */
@@ -46,8 +52,7 @@ export interface Proposal {
   readonly drawSigners: readonly string[]
   /** Null selects the next number not seen or signed locally. */
   readonly seq: number | null
-  /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
-  readonly signed: { readonly seq: number; readonly draw: number }
+  readonly signed: SignedNumbers
   readonly nowMs: number
 }
 
@@ -69,11 +74,12 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   checkPolicy(policy, proposal.kind)
   const drawSigners = drawSignerKeys(trustState, proposal.drawSigners)
   const { epoch } = trust.body
+  const next = nextNumbers(trustState, { channel, epoch }, proposal.signed)
   const release: Release = {
     head: statementHead(trust, proposal.nowMs),
     channel,
     epoch,
-    seq: seqFor(trustState, epoch, proposal),
+    seq: requestedSeq(trustState, epoch, proposal) ?? next.seq,
     label,
     notes: normalizeNote(proposal.notes),
     kind: proposal.kind,
@@ -81,8 +87,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     fixes: proposal.fixes,
     floor: proposal.floor,
     drawSigners,
-    drawNumber:
-      drawSigners.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
+    drawNumber: drawSigners.length === 0 ? null : next.draw,
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
@@ -98,24 +103,40 @@ export function precedingRollout(trustState: TrustState, release: Release): Know
 }
 
 /**
- * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
- * key never signs one twice.
+ * The lowest unused numbers. A corrected draft needs new ones, because a key never signs one twice.
+ * Draw numbers are never reused in a network, even across channels.
  */
-function seqFor(trustState: TrustState, epoch: number, { channel, seq, signed }: Proposal): number {
-  const seen = heldReleases(trustState)
+export function nextNumbers(
+  trustState: TrustState,
+  series: Pick<Release, 'channel' | 'epoch'>,
+  signed: SignedNumbers
+): SignedNumbers {
+  const draws = heldReleases(trustState).map(({ body }) => body.drawNumber ?? -1)
+  return {
+    seq: Math.max(highestSeq(trustState, series), signed.seq) + 1,
+    draw: Math.max(...draws, signed.draw) + 1
+  }
+}
+
+function highestSeq(
+  trustState: TrustState,
+  { channel, epoch }: Pick<Release, 'channel' | 'epoch'>
+): number {
+  return heldReleases(trustState)
     .filter(({ body }) => body.channel === channel && body.epoch === epoch)
     .reduce((highest, { body }) => Math.max(highest, body.seq), 0)
-  if (seq === null) return Math.max(seen, signed.seq) + 1
-  if (seq > seen) return seq
+}
+
+function requestedSeq(
+  trustState: TrustState,
+  epoch: number,
+  { channel, seq }: Proposal
+): number | null {
+  const seen = highestSeq(trustState, { channel, epoch })
+  if (seq === null || seq > seen) return seq
   throw new OtaError('USAGE', `--seq ${seq}: ${channel} already has a release with seq ${seen}`, {
     hint: `use ${seen + 1}, or omit --seq`
   })
-}
-
-/** Draw numbers are never reused in a network, even across channels. */
-function nextDraw(trustState: TrustState): number {
-  const used = heldReleases(trustState).map(({ body }) => body.drawNumber ?? -1)
-  return used.reduce((highest, number) => Math.max(highest, number), -1) + 1
 }
 
 function drawSignerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {

@@ -14,7 +14,7 @@ export interface NodeRowInput {
   /** Nodes without a status are listed from their census record. */
   readonly census: readonly CensusMember[]
   readonly releases: readonly KnownRelease[]
-  readonly pool: Pick<PoolView, 'memberOf'>
+  readonly pool: Pick<PoolView, 'memberOf'> & Partial<Pick<PoolView, 'presence'>>
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
@@ -73,6 +73,7 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
     version: running && labelOf(running),
     target: target && toZ32(target),
     state: isCurrent ? report.state : input.ageMaxMs === null ? 'unknown' : 'offline',
+    ...(!isCurrent && { lastState: report.state }),
     ageMs,
     reason,
     rates,
@@ -87,7 +88,10 @@ export function shownName(name: string): string {
 }
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {
-  const running = releases.get(member.running) ?? null
+  // A census record is up to an hour old.
+  const presence = input.pool.presence?.get(member.hex)
+  const isNewer = presence !== undefined && presence.heardMs >= member.signedMs
+  const running = releases.get(isNewer ? presence.running : member.running) ?? null
   const membership = input.pool.memberOf(member.key)
   return {
     key: toZ32(member.key),

@@ -29,6 +29,8 @@ export type NodeRow = {
   readonly target: string | null
   /** As reported, `offline` if it does not answer, or `unknown`. */
   readonly state: string
+  /** What it last reported, if that is too old to be its `state`. */
+  readonly lastState?: string
   /** Time since the node was last heard from. */
   readonly ageMs: number
   readonly reason: {

@@ -16,6 +16,7 @@ import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/decide/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
 import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
@@ -69,6 +70,8 @@ export interface ChannelStatus {
   readonly channel: string
   /** The release of the rollout, or the newest one. */
   readonly release: KnownRelease
+  /** The channel's releases, newest first. */
+  readonly releases: readonly KnownRelease[]
   readonly view: RolloutView
   readonly state: RolloutState
   /** For how long this observer has seen the release in that state. */
@@ -216,6 +219,7 @@ export class RolloutObserver {
     return {
       channel,
       release,
+      releases: admittedReleases(trustState, channel),
       view,
       state,
       stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),

@@ -51,7 +51,7 @@ export async function syncStatements(
       changedMs = nowMs
       agreedMs = null
     }
-    const connected = peer.gossip.peers().filter(({ ready }) => ready).length
+    const connected = (peer.gossip?.peers() ?? []).filter(({ ready }) => ready).length
     const agreeing = countCaughtUp({ peer, authority })
     agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
     const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)

@@ -1,5 +1,6 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal } from '../../core/base/bytes.ts'
+import { followersOf, type FleetKnowledge } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -7,6 +8,7 @@ import { compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
+import type { NodeRow } from '../fleet/types.ts'
 import type { ChannelStatus } from '../network/rollout-observer.ts'
 
 const endedPhases: ReadonlySet<string> = new Set(['completed', 'halted', 'ended'])
@@ -38,19 +40,34 @@ export function likelyBlocking(
   return nowMs < startMs + 2 * expectedDuration(policy).withoutTrafficMs ? previous : null
 }
 
+/** The release that each online node is rolling out. */
+function openRollouts(nodeRows: readonly NodeRow[]): readonly string[] {
+  return countedNodes(nodeRows).flatMap(({ state, rollout }) =>
+    rollout === null || state === 'offline' || endedPhases.has(rollout.phase)
+      ? []
+      : [rollout.release]
+  )
+}
+
+/** The number of nodes that are rolling a release out, by their evidence or their status. */
+export function countFollowers(
+  fleet: FleetKnowledge,
+  { id, body }: KnownRelease,
+  nodeRows: readonly NodeRow[]
+): number {
+  const facts = channelReleases(fleet.trustState, body.channel).find((item) => equal(item.id, id))
+  if (facts === undefined || facts.aborted || facts.superseded) return 0
+  const reported = openRollouts(nodeRows).filter((release) => release === toZ32(id))
+  return Math.max(reported.length, followersOf(fleet, facts).length)
+}
+
 /** A rollout that has produced no evidence yet shows only in the status of its nodes. */
 export function blockingRelease(
   trustState: TrustState,
   release: KnownRelease,
   status: Pick<ChannelStatus, 'release' | 'nodeRows'>
 ): KnownRelease | null {
-  const open = new Set(
-    countedNodes(status.nodeRows).flatMap(({ state, rollout }) =>
-      rollout === null || state === 'offline' || endedPhases.has(rollout.phase)
-        ? []
-        : [rollout.release]
-    )
-  )
+  const open = new Set(openRollouts(status.nodeRows))
   const earlier = mayBlock(trustState, release)
   const observed = earlier.find(({ id }) => equal(id, status.release.id))
   if (observed !== undefined || open.has(toZ32(release.id))) return observed ?? null

@@ -7,6 +7,7 @@ import type { ChannelStatus } from '../network/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { lackingNodes, type LackingNode } from './lacking-nodes.ts'
 import { releaseName } from './select.ts'
 
 /**
@@ -44,6 +45,8 @@ export interface RolloutVerdict {
   readonly message: string
   /** The result and its reason in a sentence. It quotes nodes, so escape it for a terminal. */
   readonly summary: string
+  /** After `completed`, the known nodes that serve neither the release nor a later one. */
+  readonly lacking: readonly LackingNode[]
 }
 
 type Status = Pick<
@@ -56,7 +59,8 @@ type Status = Pick<
   | 'approvals'
   | 'attested'
   | 'attestNeed'
->
+> &
+  Partial<Pick<ChannelStatus, 'releases'>>
 
 /**
  * Returns null while the release is queued or rolling out. `status` describes its channel, and
@@ -72,8 +76,19 @@ export function rolloutVerdict(
   const brief = `release ${releaseName(release)} ${result === 'failed' ? 'failed to install' : `was ${result}`}`
   const isShown = status !== undefined && equal(status.release.id, release.id)
   const summary = isShown && result !== 'announced' ? status.summary : brief
-  if (result !== 'stalled') return { result, code: resultCodes[result], message: brief, summary }
-  return { result, code: stallCode(status), message: escapeText(summary), summary }
+  const lacking = result === 'completed' && status ? findLacking(release, status) : []
+  if (result !== 'stalled')
+    return { result, code: resultCodes[result], message: brief, summary, lacking }
+  return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
+}
+
+function findLacking(release: KnownRelease, status: Status): readonly LackingNode[] {
+  const { releases = [], nodeRows } = status
+  const later = releases.filter(({ body }) => compareOrder(body, release.body) > 0)
+  return lackingNodes(
+    nodeRows,
+    [release, ...later].map(({ id }) => toZ32(id))
+  )
 }
 
 export function timeoutMessage(release: KnownRelease): string {

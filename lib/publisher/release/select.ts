@@ -7,7 +7,11 @@ import type { Artifact } from '../../core/records/authority/release.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import {
+  admittedReleases,
+  compareOrder,
+  conflictingReleases
+} from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import {
@@ -140,7 +144,7 @@ export function selectRollback(
 }
 
 /** A rollback ends a release and returns to older files. Returns the id of the ended release. */
-function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | null {
+export function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | null {
   const ended = body.fixes ?? body.supersedes
   if (ended === null) return null
   const copies = admittedReleases(trustState, body.channel).filter(
@@ -148,8 +152,13 @@ function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | n
       compareOrder(other.body, body) < 0 &&
       treesKey(other.body.artifacts) === treesKey(body.artifacts)
   )
+  const endedRelease = findHeldRelease(trustState, ended)
+  const endedBody = endedRelease?.body ?? body
+  // A release that was published again after a clash of numbers means what it meant at first.
+  const isClash = endedRelease !== null && conflictingReleases(trustState, endedRelease).length > 0
+  const original = copies.find((copy) => isClash && compareOrder(copy.body, endedBody) >= 0)
+  if (original !== undefined) return rolledBackBy(trustState, original)
   // A copy that is newer than the ended release was only queued behind it.
-  const endedBody = findHeldRelease(trustState, ended)?.body ?? body
   const isReturn = copies.some((copy) => compareOrder(copy.body, endedBody) < 0)
   return isReturn && !copies.some(({ id }) => equal(id, ended)) ? ended : null
 }

@@ -58,3 +58,27 @@ test('a notify-only release succeeds once a node knows of it', (t) => {
   const { result, code } = rolloutVerdict(notice, { ...status, nodeRows }, null) ?? {}
   t.alike([result, code], ['announced', null])
 })
+
+test('a completed rollout names every node that does not serve the release', (t) => {
+  const on = ({ id }: typeof release) => ({ release: toZ32(id), state: 'running' })
+  const reason = { code: 'START_FAILED', text: 'it exited', exitCode: 1, signal: null }
+  const nodeRows = [
+    makeRow('guest', { ...on(older), member: false }),
+    makeRow('served', on(release)),
+    makeRow('ahead', on(notice)),
+    makeRow('left', { ...on(release), state: 'offline', lastState: 'running' }),
+    makeRow('offline', { ...on(older), state: 'offline' }),
+    makeRow('held', { ...on(older), state: 'held' }),
+    makeRow('down', { ...on(release), state: 'down' }),
+    makeRow('was down', { ...on(release), state: 'offline', lastState: 'down' }),
+    makeRow('new', { release: null, version: null, state: 'failed', reason })
+  ]
+  const releases = [notice, release, older]
+  const { code, lacking = [] } = verdict({ state: 'completed', nodeRows, releases }) ?? {}
+  t.is(code, null)
+  t.alike(
+    lacking.map(({ name }) => name),
+    ['offline', 'held', 'down', 'was down', 'new', 'guest']
+  )
+  t.is(lacking[4]?.detail, 'failed, no release: it exited (START_FAILED, exit status 1)')
+})

@@ -1,0 +1,42 @@
+/** Finds the nodes that do not serve a release. */
+import { describeReason } from '../fleet/node-rows.ts'
+import type { NodeRow } from '../fleet/types.ts'
+
+export type LackingNode = {
+  readonly key: string
+  readonly name: string
+  /** As in `ota-publish nodes`. */
+  readonly state: string
+  /** The label of the release that it has; null if it has none. */
+  readonly version: string | null
+  /** Its state and the reason, in a few words. It quotes the node, so escape it for a terminal. */
+  readonly detail: string
+}
+
+const withoutApp: ReadonlySet<string> = new Set(['down', 'unhealthy', 'rolling-back'])
+
+/**
+ * The nodes that have none of `releases`, or no working app, members first. An offline node is
+ * judged by its last report.
+ */
+export function lackingNodes(
+  nodes: readonly NodeRow[],
+  releases: readonly string[]
+): readonly LackingNode[] {
+  return nodes
+    .filter(
+      ({ release, state, lastState = state }) =>
+        release === null || !releases.includes(release) || withoutApp.has(lastState)
+    )
+    .toSorted((a, b) => Number(b.member) - Number(a.member))
+    .map((row) => {
+      const { key, name, state, version } = row
+      return { key, name, state, version, detail: describeNode(row) }
+    })
+}
+
+function describeNode({ state, version, reason }: NodeRow): string {
+  const has = version === null ? 'no release' : `on ${version}`
+  const cause = reason === null ? '' : `: ${describeReason(reason)}`
+  return `${state === 'unknown' ? 'no status' : state}, ${has}${cause}`
+}
