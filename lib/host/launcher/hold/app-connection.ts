@@ -21,7 +21,7 @@ export interface AppListener {
   onAppGone(cause: GoneCause): void
 }
 
-const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false }
+const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false, allowsBareLf: true }
 
 /** A connection to the app that carries one request at a time. */
 export class AppConnection implements MessageHandler {
@@ -52,9 +52,12 @@ export class AppConnection implements MessageHandler {
     })
   }
 
-  /** Open, with nothing received beyond its last response. */
+  /**
+   * Open, with nothing received beyond its last response. An LF alone may come from a client's text
+   * that the app copied into a header, and what follows it could reach the next client.
+   */
   get isReusable(): boolean {
-    return this.#state === 'idle'
+    return this.#state === 'idle' && !this.#parser.hasBareLf
   }
 
   attach(listener: AppListener): void {

@@ -1,5 +1,6 @@
 import { bytesOf, type Chunk } from '../socket-io.ts'
 import type { Head } from './head.ts'
+import { HeadLines } from './head-lines.ts'
 import { llhttp, type NativeParser } from './llhttp.ts'
 import { parseSimple, type SimpleMessage } from './simple-message.ts'
 
@@ -16,6 +17,8 @@ export interface ParserOptions {
   readonly headBytesMax: number
   /** Accepts ambiguous framing. Not safe for messages that are forwarded. */
   readonly isLenient: boolean
+  /** Accepts LF alone as the end of a line in a head (RFC 9112, 2.2). See `hasBareLf`. */
+  readonly allowsBareLf?: boolean
 }
 
 export type ParseError = 'invalid' | 'too-large'
@@ -46,10 +49,12 @@ export class MessageParser {
   readonly #handler: MessageHandler
   readonly #bodyCallback: number
   readonly #reset: () => void
+  readonly #headLines: HeadLines | null
   /** Long header lists and trailers arrive in parts. */
   #fields = none
   #url = ''
   #isAtStart = true
+  #isInBody = false
   #keepAlive = true
   #isUpgrade = false
   #isAtUpgrade = false
@@ -65,6 +70,7 @@ export class MessageParser {
     const flags = options.isLenient ? HTTPParser.kLenientAll : 0
     this.#native = native
     this.#type = type
+    this.#headLines = options.allowsBareLf === true ? new HeadLines() : null
     this.#handler = handler
     this.#bodyCallback = HTTPParser.kOnBody
     this.#reset = () => native.initialize(HTTPParser[type], {}, options.headBytesMax, flags)
@@ -85,6 +91,7 @@ export class MessageParser {
         if (!this.#isClosed) handler.onBody?.(bytes)
       })
     native[HTTPParser.kOnMessageComplete] = (): void => {
+      this.#isInBody = false
       this.#isAtUpgrade = this.#isUpgrade
       this.#isAtStart = this.#keepAlive && !this.#isUpgrade
       if (!this.#isClosed) handler.onEnd(this.#takeFields())
@@ -94,6 +101,11 @@ export class MessageParser {
   /** Whether the next byte begins a message on a connection that stays open. */
   get isAtStart(): boolean {
     return this.#isAtStart
+  }
+
+  /** Whether a head had a line that ended in LF alone. Its sender may see other messages. */
+  get hasBareLf(): boolean {
+    return this.#headLines?.hasBareLf === true
   }
 
   /**
@@ -106,9 +118,7 @@ export class MessageParser {
       this.#isAtStart && typeof chunk === 'string' ? parseSimple(this.#type, chunk) : null
     if (simple !== null) return this.#deliver(simple, chunk.length)
     const bytes = bytesOf(chunk)
-    this.#isRunning = true
-    const result = this.#native.execute(bytes)
-    this.#afterRun()
+    const result = this.#headLines ? this.#runByHead(bytes, this.#headLines) : this.#run(bytes)
     if (typeof result === 'number' && this.#isAtUpgrade) {
       this.#isAtUpgrade = false
       // Node reports no errors while llhttp's upgrade flag is set.
@@ -156,6 +166,30 @@ export class MessageParser {
     return typeof rest === 'number' ? length - body.length + rest : rest
   }
 
+  #run(bytes: Buffer): number | NodeJS.ErrnoException {
+    this.#isRunning = true
+    const result = this.#native.execute(bytes)
+    this.#afterRun()
+    return result
+  }
+
+  /** Like `#run`, but passes each head by itself, with its lines ending in CRLF. */
+  #runByHead(bytes: Buffer, heads: HeadLines): number | NodeJS.ErrnoException {
+    for (let at = 0; at < bytes.length && !this.#isClosed;) {
+      const rest = bytes.subarray(at)
+      if (this.#isInBody) {
+        const result = this.#run(rest)
+        return typeof result === 'number' ? at + result : result
+      }
+      const { lines, length } = heads.take(rest)
+      const result = this.#run(lines)
+      if (result !== lines.length) return typeof result === 'number' ? at : result
+      at += length
+      if (this.#isAtUpgrade) return at
+    }
+    return bytes.length
+  }
+
   #afterRun(): void {
     this.#isRunning = false
     if (this.#isClosed) this.#native.close()
@@ -167,6 +201,7 @@ export class MessageParser {
     const status = fields[5] ?? 0
     this.#isUpgrade = fields[7] || status === 101
     this.#keepAlive = fields[8]
+    this.#isInBody = true
     return {
       isHttp11: fields[0] === 1 && fields[1] === 1,
       headers: fields[2] ?? this.#takeFields(),
