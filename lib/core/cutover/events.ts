@@ -62,6 +62,8 @@ export type Event =
       readonly tag: 'exited'
       readonly slot: SlotName
       readonly restarting: boolean
+      /** A healthy process exited with 0, so it is restarted and has not failed. */
+      readonly isPlanned?: true
     } & FailureCause)
   | { readonly tag: 'ended'; readonly slot: SlotName }
   /** The process missed two watchdog heartbeats. */

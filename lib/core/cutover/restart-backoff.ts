@@ -3,6 +3,8 @@
 /** Three exits within this time are a crash loop. */
 const crashWindowMs = 60_000
 const crashesMax = 3
+/** A process that exits sooner has done no work, whatever its exit code. */
+export const shortestRunMs = 3_000
 
 /** Minimum and maximum delay before a restart. */
 export interface Backoff {
@@ -12,9 +14,21 @@ export interface Backoff {
 
 export const defaultBackoff: Backoff = { leastMs: 1_000, mostMs: 60_000 }
 
-/** Adds an exit and drops those older than a minute. Setting the clock back drops none. */
+/** Drops the exits older than a minute. Setting the clock back drops none. */
+export function recentExits(exits: readonly number[], nowMs: number): readonly number[] {
+  return exits.filter((ms) => nowMs - ms < crashWindowMs)
+}
+
 export function recordExit(exits: readonly number[], nowMs: number): readonly number[] {
-  return [...exits.filter((ms) => nowMs - ms < crashWindowMs), nowMs].slice(-16)
+  return [...recentExits(exits, nowMs), nowMs].slice(-16)
+}
+
+/**
+ * Whether a process may have exited in order to be replaced, as queue workers do after a number of
+ * jobs. Such an exit is planned if the process was also healthy.
+ */
+export function isCleanExit(code: number | null, ranMs: number): boolean {
+  return code === 0 && ranMs >= shortestRunMs
 }
 
 export function isCrashLoop(exits: readonly number[]): boolean {

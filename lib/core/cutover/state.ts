@@ -17,6 +17,8 @@ export interface Slot {
   readonly status: 'starting' | 'healthy' | 'bad' | 'down' | 'ending' | 'taking' | 'released'
   /** It is being stopped in order to start again, which the launcher allows only after `ended`. */
   readonly restarts?: true
+  /** Whether its last exit was planned. It matters only while the slot is `down`. */
+  readonly isExitPlanned?: boolean
   /** Times of unexpected exits within the last minute, newest last. */
   readonly exits: readonly number[]
 }

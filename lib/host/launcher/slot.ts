@@ -2,7 +2,12 @@ import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../core/base/errors.ts'
-import { backoffMs, recordExit } from '../../core/cutover/restart-backoff.ts'
+import {
+  backoffMs,
+  isCleanExit,
+  recentExits,
+  recordExit
+} from '../../core/cutover/restart-backoff.ts'
 import { openOutputPipes } from '../system/output-pipes.ts'
 import { signalGroup } from '../system/signal-group.ts'
 import { AppChannel } from './app-channel.ts'
@@ -88,6 +93,7 @@ export class AppSlot {
   #live = false
   #inc: number | null = null
   #exits: readonly number[] = []
+  #startedMs = 0
   #timer: NodeJS.Timeout | null = null
   #exitWaiters: (() => void)[] = []
   /** Clean-up after the previous process. */
@@ -304,6 +310,7 @@ export class AppSlot {
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')
     })
+    this.#startedMs = performance.now()
     child.once('exit', (code, signal) => void this.#exited(started, code, signal))
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
@@ -360,6 +367,7 @@ export class AppSlot {
     removePidFile(this.#options.pids, this.#options.name)
     for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
+    const isClean = isCleanExit(code, performance.now() - this.#startedMs)
     const outputRead = closeOutput(started)
     this.#leader = null
     this.#status = 'down'
@@ -377,7 +385,7 @@ export class AppSlot {
     if (this.#order !== order || this.#status !== 'down') return
     if (cause === 'retry') return await this.#respawn()
     if (cause === 'taken') return this.#failed(null, 'EADDRINUSE')
-    this.#exits = recordExit(this.#exits, performance.now())
+    this.#exits = (isClean ? recentExits : recordExit)(this.#exits, performance.now())
     const restarting = this.#restart
     if (restarting) this.#scheduleRestart()
     const exit = { code, signal, restarting, oom, output: this.#tail.text }

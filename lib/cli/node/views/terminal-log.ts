@@ -21,7 +21,8 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   analysis: ({ release, text }) => `${shortId(release)} analysis: ${text}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
   over: ({ code }) => `${code} cleared`,
-  'app-exited': ({ code, signal }) => `the app exited ${signal ? `on ${signal}` : `with ${code}`}`,
+  'app-exited': ({ code, signal, isPlanned }) =>
+    `the app exited ${signal ? `on ${signal}` : `with ${code}`}${isPlanned === true ? ' and is restarted' : ''}`,
   'watchdog-missed': () => 'the app missed its watchdog deadline',
   'took-back': () => 'rolled back to the previous version',
   'release-refused': ({ release, message }) => `${shortId(release)} was rejected: ${message}`,
@@ -94,7 +95,8 @@ export function journalLog(out: OutputStream): Log {
   return (event, facts = {}) => {
     const line = describeEvent(event, facts) ?? describeOther(event, facts)
     if (line === null) return
-    const priority = problems.test(event) || Object.hasOwn(warnings, event) ? '<4>' : ''
+    const isProblem = problems.test(event) && facts['isPlanned'] !== true
+    const priority = isProblem || Object.hasOwn(warnings, event) ? '<4>' : ''
     out.write(`${priority}upswell: ${facts['of'] === 'self' ? 'self-update: ' : ''}${line}\n`)
   }
 }

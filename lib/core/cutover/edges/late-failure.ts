@@ -37,11 +37,12 @@ export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   const { lateFailure: known, slots, live } = step.state
   const isRetry = known?.phase === 'retrying'
   if (event.tag === 'healthy') {
-    if (known?.isCrashLoop === true || isRetry) updateLateFailure(step, { healthyMs: step.nowMs })
+    const healthyMs = known?.healthyMs ?? step.nowMs
+    if (known?.isCrashLoop === true || isRetry) updateLateFailure(step, { healthyMs })
     else if (known !== null) clear(step)
     return
   }
-  if (!isSupervising(step.state)) return
+  if (!isSupervising(step.state) || 'isPlanned' in event) return
   const hasExited = event.tag === 'exited' || event.tag === 'start-failed'
   if (!hasExited && event.tag !== 'unhealthy' && event.tag !== 'start-timeout') return
   const exits = slots[live]?.exits ?? []

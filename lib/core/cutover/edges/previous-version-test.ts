@@ -23,7 +23,7 @@ export function beginTest(step: StepBuilder, previous: Pair): void {
 /** Handles an event of the previous version while it is being tested. */
 export function onPreviousVersionEvent(step: StepBuilder, event: SlotEvent): void {
   const { lateFailure } = step.state
-  if (lateFailure === null || !isTesting(step.state)) return
+  if (lateFailure === null || !isTesting(step.state) || 'isPlanned' in event) return
   if (event.tag === 'healthy') {
     if (lateFailure.phase === 'testing') enterPhase(step, 'confirming')
   } else if (failureReason(event) !== null) {

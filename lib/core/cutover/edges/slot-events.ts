@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
 import { isRepairable } from '../failure-reasons.ts'
-import { backoffMs, recordExit } from '../restart-backoff.ts'
+import { backoffMs, recentExits, recordExit } from '../restart-backoff.ts'
 import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
@@ -96,10 +96,11 @@ function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
       return {
         ...slot,
         status: event.restarting ? 'starting' : 'down',
-        exits: recordExit(exits, nowMs)
+        exits: event.isPlanned ? recentExits(exits, nowMs) : recordExit(exits, nowMs),
+        isExitPlanned: event.isPlanned === true
       }
     case 'start-failed':
-      return { ...slot, status: 'down', exits: recordExit(exits, nowMs) }
+      return { ...slot, status: 'down', exits: recordExit(exits, nowMs), isExitPlanned: false }
     case 'ended':
       return null
     default:

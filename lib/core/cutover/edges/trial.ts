@@ -11,7 +11,7 @@ import { isControlRestart } from './operation.ts'
 import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
 
-/** Maximum number of starts during a trial, including the first. */
+/** Maximum number of starts during a trial, including the first, but none after a planned exit. */
 const bootsMax = 3
 
 /** Edge 15: the pointer is on disk. From here the op must either commit or roll back. */
@@ -68,7 +68,10 @@ export function onNewSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): v
 /** Handles an event of the standby process. */
 export function onOldSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): void {
   if (event.tag === 'exited' || event.tag === 'ended') {
-    step.slot(otherSlot(newSlot(step, op)), null)
+    const slot = newSlot(step, op)
+    step.slot(otherSlot(slot), null)
+    const isWaiting = step.state.slots[slot]?.status === 'down' && step.state.restartAt === null
+    if (isWaiting) step.set({ restartAt: step.nowMs })
   } else if (event.tag !== 'release-timeout') return
   // The trial continues without a standby.
   if (op.warm) endWarmPeriod(step)
@@ -131,8 +134,19 @@ export function onTrialDeadline(step: StepBuilder): void {
 export function startOnTrial(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'trial' && op.gen !== null, 'expected a trial with a generation')
-  if (op.boots + 1 > bootsMax) beginRollback(step, 31, 'crash-loop')
-  else step.exec(newSlot(step, op), op, 'live')
+  const { release, gen } = op
+  const slot = newSlot(step, op)
+  const { [slot]: current, [otherSlot(slot)]: old } = step.state.slots
+  const isDown = current?.status === 'down'
+  const isPlanned = isDown && current.isExitPlanned === true
+  if (!isPlanned && op.boots + 1 > bootsMax) return beginRollback(step, 31, 'crash-loop')
+  // At the exit, the launcher may have let the standby take its lock again.
+  if (isDown && !op.warm && op.handover === 'exclusive' && old) {
+    step.end(otherSlot(slot), true)
+    if (step.state.slots[otherSlot(slot)] !== null) return
+  }
+  if (isPlanned) step.start(slot, { release, gen })
+  else step.exec(slot, op, 'live')
 }
 
 /** Retries a failed pointer write in a minute. */
@@ -144,12 +158,22 @@ export function scheduleFlipRetry(step: StepBuilder): void {
 function onExit(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
-  const exits = step.state.slots[newSlot(step, op)]?.exits ?? []
+  const { exits = [], isExitPlanned = false } = step.state.slots[newSlot(step, op)] ?? {}
+  if (isExitPlanned) return onPlannedExit(step, op)
   // Retrying gains nothing while the old version is readily available.
   if (shouldFailFast(step, op)) beginRollback(step, 31, fault ?? 'exit')
   else if (isCrashLoop(exits)) beginRollback(step, 31, fault ?? 'crash-loop')
   else if (fault !== undefined && op.boots >= bootsMax) beginRollback(step, 31, fault)
   else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length)) })
+}
+
+/** The launcher switches to a standby at any exit, so the trial continues without one. */
+function onPlannedExit(step: StepBuilder, op: Op): void {
+  if (op.warm) {
+    step.route(null)
+    endWarmPeriod(step)
+  }
+  step.set({ restartAt: step.nowMs + backoffMs(1) })
 }
 
 /** True if a standby exists, or if retrying would prolong a service gap that a rollback can end. */

@@ -108,6 +108,7 @@ export class HostFaultMonitor {
   /** The work that may replace `event`; null if it needs none. */
   #attribution(event: Event): (() => Promise<Event | null>) | null {
     const { tag } = event
+    if ('isPlanned' in event) return null
     if (
       tag === 'exited' ||
       tag === 'unhealthy' ||

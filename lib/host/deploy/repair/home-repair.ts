@@ -107,8 +107,8 @@ class StartGuard {
   }
 
   /** The launcher restarts a committed app by itself, so a failure prompts a check. */
-  onEvent({ tag }: Event): void {
-    if (tag !== 'exited' && tag !== 'unhealthy') return
+  onEvent(event: Event): void {
+    if ((event.tag !== 'exited' && event.tag !== 'unhealthy') || 'isPlanned' in event) return
     const { pointer, op } = this.#deps.state()
     if (pointer?.phase !== 'committed' || op?.state === 'cutover' || op?.state === 'back') return
     this.#deps.repair.checkInBackground(pointer.release)

@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { SECOND } from '../../../core/base/units.ts'
+import { isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit } from '../../system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../system/output-pipes.ts'
 import { realClock } from '../../system/clock.ts'
@@ -70,6 +71,8 @@ class AppObserver {
   #refusedProbes = 0
   /** The first outcome that ended the shadow early. */
   #earlyOutcome: Outcome | null = null
+  /** Set if the app ended the shadow by a planned exit. */
+  #plannedOutcome: Outcome | null = null
   #wake: () => void = () => undefined
 
   constructor(job: ShadowJob, app: AppIsolation, send: (message: ObserverMessage) => void) {
@@ -111,7 +114,9 @@ class AppObserver {
     const startedMs = this.#clock.steadyMs()
     const stop = this.#measure()
     try {
-      const outcome = await this.#observe(startedMs, channel)
+      const observed = await this.#observe(startedMs, channel)
+      // Probes may have failed only because the app had exited.
+      const outcome = this.#plannedOutcome ?? observed
       return outcome.answer === 'pass' ? await this.#checkStop(child, channel) : outcome
     } finally {
       stop()
@@ -164,12 +169,23 @@ class AppObserver {
     child.once('error', (error) =>
       this.#end(unavailable(`the app could not be started: ${error.message}`))
     )
+    const startedMs = this.#clock.steadyMs()
     child.once('exit', (code, signal) => {
+      const isClean = isCleanExit(code, this.#clock.steadyMs() - startedMs)
+      if (isClean && this.#readyMs !== null) return this.#onPlannedExit()
       const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
       const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
       this.#end({ ...failed('exit', `the app ${how} ${when}`), exitCode: code, signal })
     })
     return { started, channel: stream === null ? null : this.#listen(stream) }
+  }
+
+  /** A worker that exits to be replaced has been observed for a whole run. */
+  #onPlannedExit(): void {
+    const why = 'the app exited with code 0 before the shadow probe ended; shorten shadow.window'
+    if (this.#earlyOutcome !== null) return
+    this.#plannedOutcome = this.#job.shadowProbe === null ? passed : unavailable(why)
+    this.#end(this.#plannedOutcome)
   }
 
   #listen(stream: Socket): AppChannel {
@@ -246,6 +262,7 @@ class AppObserver {
     // From here on, an exit is expected.
     this.#earlyOutcome ??= passed
     if (this.#earlyOutcome !== passed || pid === undefined) return this.#earlyOutcome
+    if (child.exitCode !== null) return passed
     const isGone = new Promise<boolean>((resolve) => {
       child.once('exit', () => resolve(true))
       setTimeout(() => resolve(false), graceMs).unref()

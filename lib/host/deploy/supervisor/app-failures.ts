@@ -35,7 +35,9 @@ export class AppFailures {
     } else if (event.what === 'exited') {
       const { code: exitCode, signal, oom, output } = event
       const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`
-      const message = oom || running.memoryMonitor?.isFull ? `${how} (out of memory)` : how
+      const isEarly = exitCode === 0 && isProbedByTime(running) && !running.isHealthy()
+      const note = isEarly ? ' before it had run for as long as health.probe.alive requires' : ''
+      const message = oom || running.memoryMonitor?.isFull ? `${how} (out of memory)` : how + note
       this.#record(null, { release, message, exitCode, signal, output })
     }
   }
@@ -77,4 +79,8 @@ export class AppFailures {
       throw error
     }
   }
+}
+
+function isProbedByTime({ spec }: AppProcess): boolean {
+  return spec.probes.some(({ tag }) => tag === 'alive')
 }

@@ -1,4 +1,5 @@
 /** The daemon's record of an app process, and the values derived from it. */
+import { isCleanExit, shortestRunMs } from '../../../core/cutover/restart-backoff.ts'
 import type { Slot } from '../../../core/cutover/state.ts'
 import type { SlotView } from '../../launcher/types.ts'
 import { emptyAppReport, type AppReport } from '../../launcher/app-messages.ts'
@@ -31,6 +32,25 @@ export interface AppProcess extends Activatable {
   waits: boolean
   /** Its probes have passed at least once, so it may hold data to save. */
   wasHealthy?: boolean
+  /** In steady time. Unknown for a process that an earlier daemon started. */
+  startedMs?: number
+  /** It replaces a process of its release whose exit was planned. */
+  followsPlannedExit?: boolean | undefined
+}
+
+/** Whether the process has exited in order to be replaced. */
+export function isPlannedExit(running: AppProcess, code: number | null, nowMs: number): boolean {
+  const { startedMs = -Infinity } = running
+  return running.isHealthy() && isCleanExit(code, nowMs - startedMs)
+}
+
+/** A worker that has passed `alive` and exited as planned may have shorter runs when it is busy. */
+export function probedSpec({ spec, followsPlannedExit }: AppProcess): RunSpec {
+  if (followsPlannedExit !== true) return spec
+  const probes = spec.probes.map((probe) =>
+    probe.tag === 'alive' ? { ...probe, aliveMs: Math.min(probe.aliveMs, shortestRunMs) } : probe
+  )
+  return { ...spec, probes }
 }
 
 /** For a process whose run spec is unknown. */

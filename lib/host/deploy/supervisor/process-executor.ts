@@ -30,7 +30,9 @@ import { AppControl } from './control.ts'
 import { Listeners } from './listeners.ts'
 import {
   graceOf,
+  isPlannedExit,
   isPrimary,
+  probedSpec,
   createAppProcess,
   rollbackGraceOf,
   shutdownGraceOf,
@@ -170,10 +172,10 @@ export class ProcessExecutor {
   /** Translates a launcher event into cutover events. */
   onLauncherEvent(event: LauncherEvent): void {
     const { slot } = event
-    this.#failures.onLauncherEvent(event, this.#running[slot])
+    if (event.what !== 'exited') this.#failures.onLauncherEvent(event, this.#running[slot])
     switch (event.what) {
       case 'started':
-        this.#resetReport(slot)
+        this.#onStarted(slot)
         this.#probe(slot, event)
         this.#monitorMemory(slot, event.pid)
         break
@@ -218,9 +220,10 @@ export class ProcessExecutor {
     stopMonitors(this.#running.b)
   }
 
-  #resetReport(slot: SlotName): void {
+  #onStarted(slot: SlotName): void {
     const running = this.#running[slot]
     if (running === null) return
+    running.startedMs = this.#deps.clock.steadyMs()
     running.report = emptyAppReport
     // After a restart the launcher reactivates a process that was active.
     running.isPrimary = isPrimary(running.spec, emptyAppReport)
@@ -228,13 +231,19 @@ export class ProcessExecutor {
 
   #exited(event: LauncherEvent & { what: 'exited' }): void {
     const { slot, code, signal, restarting, oom } = event
-    const isFull = this.#running[slot]?.memoryMonitor?.isFull === true
-    stopMonitors(this.#running[slot])
+    const running = this.#running[slot]
+    const isFull = running?.memoryMonitor?.isFull === true
+    const hasMemory = oom === null && !isFull
+    const isPlanned =
+      running !== null && hasMemory && isPlannedExit(running, code, this.#deps.clock.steadyMs())
+    if (running !== null) running.followsPlannedExit = isPlanned
+    if (!isPlanned) this.#failures.onLauncherEvent(event, running)
+    stopMonitors(running)
     this.control.lost(slot)
-    this.#deps.log('app-exited', { slot, code, signal, restarting, oom, isFull })
+    this.#deps.log('app-exited', { slot, code, signal, restarting, oom, isFull, isPlanned })
     if (oom === 'own' || isFull) this.#deps.emit({ tag: 'over-limit', slot })
     else if (oom === 'machine') this.#deps.emit({ tag: 'starved', slot })
-    this.#deps.emit({ tag: 'exited', slot, restarting })
+    this.#deps.emit({ tag: 'exited', slot, restarting, ...(isPlanned && { isPlanned }) })
   }
 
   #monitorMemory(slot: SlotName, pid: number): void {
@@ -275,7 +284,10 @@ export class ProcessExecutor {
       if (restart) await this.#deps.reapplyConfig?.(release)
       else this.#deps.failures?.clear(release)
       const spec = await readRunSpec(this.#deps.disk, this.#deps.home.runSpec(release))
-      this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })
+      const before = this.#running[slot]
+      const running = createAppProcess(spec, gen, { waits: mode === 'wait' })
+      running.followsPlannedExit = before?.spec.release === release && before.followsPlannedExit
+      this.#running[slot] = running
       const run = await this.#spawnOrder(spec, command)
       await this.listeners.open(spec)
       const { lingerMs, drainMaxMs } = spec
@@ -356,7 +368,7 @@ export class ProcessExecutor {
       run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
       gate: () => gateOf(running)
     }
-    running.prober = new HealthMonitor(clock, spec, target, (tag) => {
+    running.prober = new HealthMonitor(clock, probedSpec(running), target, (tag) => {
       this.#failures.onProbe(slot, tag, running)
       if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
       emit({ tag, slot })

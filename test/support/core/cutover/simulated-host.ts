@@ -149,6 +149,16 @@ export class SimulatedHost {
     this.dispatch({ tag: 'exited', slot, restarting })
   }
 
+  /** The process exits with 0 after its work. An armed launcher resumes the standby. */
+  exitAsPlanned(slot: SlotName): void {
+    this.kill(slot)
+    const other = slot === 'a' ? 'b' : 'a'
+    const standby = this.procs[other]
+    if (standby?.role === 'released') this.procs[other] = { ...standby, role: 'primary' }
+    if (standby !== null && this.state.op?.warm === true) this.routed = other
+    this.dispatch({ tag: 'exited', slot, restarting: false, isPlanned: true })
+  }
+
   /** Kills the process without reporting its exit. */
   kill(slot: SlotName): void {
     const proc = this.procs[slot]
