@@ -48,12 +48,12 @@ test('planned exits never fail a release, in any kind of handover', (t) => {
   }
 })
 
-test('a standby that took its lock again stops before the release restarts', (t) => {
+test('a standby that took its lock again stops before the release restarts', async (t) => {
   const sim = installed(releaseA, { plan: { handover: 'exclusive', level: 2 } })
   upgrade(sim, releaseB)
   // The daemon dies before its request to stop the standby is sent.
   sim.killAfter = sim.points + 1
-  t.exception(() => sim.exitAsPlanned(sim.state.live))
+  await t.exception(() => sim.exitAsPlanned(sim.state.live))
   sim.killAfter = Infinity
   sim.restart(true)
   sim.advance(2 * SECOND)
