@@ -1,6 +1,6 @@
 /** Packs a folder into the blocks of a tree core. */
-import { concat, copy, equal, toHex, fromText, toText, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { concat, copy, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { CoreHasher, leafHash } from './core-hasher.ts'
@@ -18,9 +18,9 @@ import {
 } from './content-sequence.ts'
 import type { Chunk } from './chunk-table.ts'
 import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
+import { StampIndex } from './stamp-index.ts'
 import { TaskPool } from './task-pool.ts'
-import { noCache, cacheKey, type WorkCache } from './work-cache.ts'
-import { ByteReader, ByteSink } from './byte-codec.ts'
+import { noCache, type WorkCache } from './work-cache.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */
 export interface Pack {
@@ -83,10 +83,18 @@ export async function packTree(
   options: PackOptions = {}
 ): Promise<Pack> {
   const { cache = noCache, known = null } = options
-  const manifest = await (known
-    ? scanTree(disk, folder, known)
-    : scanWithCache(disk, folder, cache))
-  return await packManifest(disk, { folder, platform, manifest }, new PackCache(cache), options)
+  const pack = (manifest: Manifest): Promise<Pack> =>
+    packManifest(disk, { folder, platform, manifest }, new PackCache(cache), options)
+  if (known !== null) return await pack(await scanTree(disk, folder, known))
+  const index = await StampIndex.load(cache, folder)
+  try {
+    return await pack(await index.scan(disk))
+  } catch (error) {
+    if (!isOtaError(error, 'HASH_MISMATCH') || !index.wasUsed) throw error
+    // One wrong hash discredits the others.
+    await index.clear()
+    return await pack(await index.scan(disk))
+  }
 }
 
 /** Reads only the files whose chunks the cache lacks. Throws `HASH_MISMATCH` if one differs. */
@@ -215,43 +223,4 @@ async function* generateBlocks(
 ): AsyncGenerator<Bytes> {
   yield* headBlocks(head)
   for (const leaf of leaves) yield (await blockOf(source, leaf, null)).bytes
-}
-
-/** Like `scanTree`, but reads only the files whose stamp the last scan of the folder did not see. */
-export async function scanWithCache(
-  disk: Disk,
-  folder: string,
-  cache: WorkCache
-): Promise<Manifest> {
-  const key = cacheKey('stamps', [fromText(folder)])
-  const before = decodeStampIndex(await cache.get(key))
-  const now = new Map<string, Bytes>()
-  let hasNew = false
-  const manifest = await scanTree(disk, folder, {
-    get(_, { stamp }) {
-      const known = stamp === undefined ? undefined : before.get(stamp)
-      if (stamp !== undefined && known !== undefined) now.set(stamp, known)
-      return known ?? null
-    },
-    add(stamp, hash) {
-      now.set(stamp, hash)
-      hasNew = true
-    }
-  })
-  if (hasNew) await cache.put(key, encodeStampIndex(now))
-  return manifest
-}
-
-function encodeStampIndex(hashes: ReadonlyMap<string, Bytes>): Bytes {
-  const out = new ByteSink()
-  out.text([...hashes.keys()].join('\n'))
-  for (const hash of hashes.values()) out.bytes(hash)
-  return out.toBytes()
-}
-
-function decodeStampIndex(value: Bytes | null): ReadonlyMap<string, Bytes> {
-  if (value === null) return new Map()
-  const reader = new ByteReader(value, 'a cache entry')
-  const stamps = toText(reader.bytes(reader.varint())).split('\n')
-  return new Map(stamps.map((stamp) => [stamp, reader.bytes(32)]))
 }

@@ -23,7 +23,7 @@ const utf8Hint = 'convert such names: convmv -f latin1 -t utf8'
 export interface KnownHashes {
   get(path: string, stat: Stat): Bytes | null
   /** Receives the hash of a file that had this stamp before and after it was read. */
-  add?(stamp: string, hash: Bytes): void
+  add?(path: string, stamp: string, hash: Bytes): void
 }
 
 /** Takes a file to have the content of the entry with its path and size. */
@@ -156,7 +156,7 @@ async function scanFile(walk: Walk, path: string, stat: Stat): Promise<void> {
     walk.buffers.push(buffer)
     walk.entries.push({ tag: 'file', path, exec, size, hash: fileHash })
     if (known?.add === undefined || stamp === undefined) return
-    if ((await disk.stat(file))?.stamp === stamp) known.add(stamp, fileHash)
+    if ((await disk.stat(file))?.stamp === stamp) known.add(path, stamp, fileHash)
   })
 }
 

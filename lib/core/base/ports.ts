@@ -70,7 +70,7 @@ export interface Stat {
   readonly mode: number
   /** Whether the file is packed as executable, if something other than its mode decides that. */
   readonly exec?: boolean
-  /** If present, a file with this stamp always has the same content. */
+  /** If present, the file at this path has the same content whenever it has this stamp. */
   readonly stamp?: string | undefined
 }
 

@@ -6,8 +6,7 @@ import {
   readdirSync,
   readlinkSync,
   unlinkSync,
-  type Dirent,
-  type Stats
+  type Dirent
 } from 'node:fs'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
 import { alloc, type Bytes } from '../../core/base/bytes.ts'
@@ -15,6 +14,7 @@ import type { Disk, Stat } from '../../core/base/ports.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
 import { FileCloner, type LinkCalls } from './file-cloner.ts'
 import { sortBytewise, unadaptedDisk, openForReading, toStat } from './disk.ts'
+import { FileStamps } from './file-stamp.ts'
 import { bestEffort, diskError, errnoOf, onDisk } from './system-errors.ts'
 import { forPlatform } from './windows-disk.ts'
 import { withFileSync } from './files.ts'
@@ -24,7 +24,7 @@ const shortBytes = MIB
 /** How often to yield to the event loop, so that a stop signal is handled. */
 const yieldMs = 10
 
-/** Longer than a tick of any file system clock that has fractions of a second. */
+/** Far longer than a tick of the clock that dates files. */
 const settleMs = SECOND
 
 export interface BlockingDiskOptions {
@@ -39,6 +39,7 @@ export interface BlockingDiskOptions {
 export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
   const disk = unadaptedDisk()
   const cloner = new FileCloner({}, names)
+  const stamps = stampClock && new FileStamps(settleMs, stampClock)
   let yieldedMs = performance.now()
 
   async function run<T>(action: string, path: string, call: () => T): Promise<T> {
@@ -54,12 +55,11 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
   }
 
   function stat(path: string): Stat | null {
-    const found = unlessMissing(() => lstatSync(path))
+    if (stamps === undefined) return unlessMissing(() => toStat(lstatSync(path)))
+    const found = unlessMissing(() => lstatSync(path, { bigint: true }))
     if (found === null) return null
     const { type, size, mode } = toStat(found)
-    return stampClock === undefined
-      ? { type, size, mode }
-      : { type, size, mode, stamp: stampOf(found, stampClock()) }
+    return { type, size, mode, stamp: type === 'file' ? stamps.of(path, found) : undefined }
   }
 
   /** Leaves the folders, and whatever it cannot remove, to `disk.remove`, which reports errors. */
@@ -94,19 +94,6 @@ export function blockingDisk({ stampClock }: BlockingDiskOptions = {}): Disk {
       await run('copy', path, () => onDisk('copy', path, () => cloner.clone(path, from, mode)))
   }
   return forPlatform(blocking, process.platform)
-}
-
-/**
- * As in git's index, the change time reveals any write, because no program can set it back. It does
- * not while a second write could still fall into the same tick. Whole seconds mean a coarse clock, or
- * a file system that reports the modification time or a fixed one instead.
- */
-export function stampOf(
-  { dev, ino, size, mtimeMs, ctimeMs }: Pick<Stats, 'dev' | 'ino' | 'size' | 'mtimeMs' | 'ctimeMs'>,
-  nowMs: number
-): string | undefined {
-  if (ctimeMs % SECOND === 0 || ctimeMs > nowMs - settleMs) return undefined
-  return `${dev} ${ino} ${size} ${mtimeMs} ${ctimeMs}`
 }
 
 const names: LinkCalls = {

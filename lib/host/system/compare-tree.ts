@@ -1,5 +1,5 @@
 /** Compares a release folder with its signed manifest. */
-import { lstatSync, readdirSync, readlinkSync, type Dirent, type Stats } from 'node:fs'
+import { lstatSync, readdirSync, readlinkSync, type BigIntStats, type Dirent } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import {
@@ -10,9 +10,11 @@ import {
 } from '../../core/artifact/manifest.ts'
 import { hashFile } from '../../core/artifact/scan.ts'
 import { persistTarget } from '../../core/artifact/symlink-rules.ts'
-import { alloc, equal, hashKey, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, equal, fromText, hashKey, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { MIB, SECOND } from '../../core/base/units.ts'
+import { MIB } from '../../core/base/units.ts'
+import { hash } from '../../core/trust/hash.ts'
+import { FileStamps } from './file-stamp.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { isSqliteDatabase } from './sqlite.ts'
 
@@ -43,14 +45,15 @@ export interface Baseline {
 }
 
 /**
- * By inode number, the change time at which a file had a signed hash, and that hash. Releases that
- * share a file through hard links therefore share its entry.
+ * By inode number and path in the tree, a digest of a signed hash and of the stamp with which the
+ * file had it. Releases that share a file through hard links therefore share its entry.
  */
-export type IntactFiles = Map<number, string>
+export type IntactFiles = Map<string, string>
 
 /**
- * `recent` hashes only the files that were written after the install, and `changed` those that are
- * not known to be `intact`. No program can set a change time.
+ * `changed` hashes the files that are not known to be `intact`, and gives the result of `all`.
+ * `recent` hashes only those dated after the install. A program can set that date, so it must not
+ * decide whether a file is run or deleted.
  */
 export type Hashing = 'all' | 'changed' | 'recent'
 
@@ -88,6 +91,7 @@ class Comparison {
   readonly #installedMs: number
   readonly #hashing: Hashing
   readonly #intact: IntactFiles
+  readonly #stamps = new FileStamps(fileClockTickMs)
   readonly #signed: ReadonlyMap<string, TreeEntry>
   readonly #found: TreeEntry[] = []
   readonly #changes: TreeChanges = {
@@ -103,7 +107,7 @@ class Comparison {
   #visited = 0
 
   constructor(disk: Disk, folder: string, baseline: Baseline, hashing: Hashing) {
-    const { manifest, installedMs, intact = new Map<number, string>() } = baseline
+    const { manifest, installedMs, intact = new Map<string, string>() } = baseline
     this.#intact = intact
     this.#disk = disk
     this.#folder = folder
@@ -138,12 +142,12 @@ class Comparison {
       const entry = this.#signed.get(path)
       if (entry !== undefined) this.#found.push(entry)
       if (entry?.tag === 'file' && found.isFile()) {
-        const stats = lstatSync(`${this.#folder}/${path}`)
+        const stats = lstatSync(`${this.#folder}/${path}`, { bigint: true })
         const isSame =
-          stats.size === entry.size &&
+          Number(stats.size) === entry.size &&
           (this.#isKnown(entry, stats) || (await this.#hasContent(entry, stats)))
         if (!isSame) await this.#addDifferent(entry, stats)
-        else if ((stats.mode & 0o6100) !== (entry.exec ? 0o100 : 0))
+        else if ((Number(stats.mode) & 0o6100) !== (entry.exec ? 0o100 : 0))
           this.#changes.damaged.push(path)
       } else if (this.#isPersistLink(path, found)) this.#changes.links.push(path)
       else if (entry?.tag === 'folder' && found.isDirectory()) await this.#visitSigned(path)
@@ -153,27 +157,35 @@ class Comparison {
     }
   }
 
-  #isKnown(entry: FileEntry, stats: Stats): boolean {
-    if (this.#hashing === 'changed')
-      return this.#intact.get(stats.ino) === intactEntry(entry, stats)
-    return this.#hashing === 'recent' && stats.mtimeMs < this.#installedMs
+  #isKnown(entry: FileEntry, stats: BigIntStats): boolean {
+    if (this.#hashing !== 'changed') return this.#hashing === 'recent' && this.#isOld(stats)
+    const known = this.#intact.get(intactKey(entry, stats))
+    return known !== undefined && known === this.#intactEntry(entry, stats)
   }
 
-  async #hasContent(entry: FileEntry, stats: Stats): Promise<boolean> {
-    // A second write in the same tick keeps the change time. Whole seconds mean a coarse clock.
-    const tickMs = stats.ctimeMs % SECOND === 0 ? 2 * SECOND : fileClockTickMs
-    const isSettled = Math.abs(Date.now() - stats.ctimeMs) > tickMs
+  #isOld({ mtimeNs }: BigIntStats): boolean {
+    return Number(mtimeNs / 1_000n) / 1_000 < this.#installedMs
+  }
+
+  #intactEntry(entry: FileEntry, stats: BigIntStats): string | null {
+    const stamp = this.#stamps.of(`${this.#folder}/${entry.path}`, stats)
+    if (stamp === undefined) return null
+    return hashKey(hash([entry.hash, fromText(stamp)]))
+  }
+
+  async #hasContent(entry: FileEntry, stats: BigIntStats): Promise<boolean> {
+    const intact = this.#intactEntry(entry, stats)
     const file = `${this.#folder}/${entry.path}`
-    const hash = await hashFile(this.#disk, file, entry.size, (this.#buffer ??= alloc(MIB)))
-    const isSame = equal(hash, entry.hash)
-    if (isSame && isSettled) this.#intact.set(stats.ino, intactEntry(entry, stats))
-    else this.#intact.delete(stats.ino)
+    const found = await hashFile(this.#disk, file, entry.size, (this.#buffer ??= alloc(MIB)))
+    const isSame = equal(found, entry.hash)
+    if (isSame && intact !== null) this.#intact.set(intactKey(entry, stats), intact)
+    else this.#intact.delete(intactKey(entry, stats))
     return isSame
   }
 
-  async #addDifferent({ path, exec }: FileEntry, { mtimeMs }: Stats): Promise<void> {
+  async #addDifferent({ path, exec }: FileEntry, stats: BigIntStats): Promise<void> {
     const { databases, modified, damaged } = this.#changes
-    if (mtimeMs < this.#installedMs) damaged.push(path)
+    if (this.#isOld(stats)) damaged.push(path)
     else if (!exec && (await isSqliteDatabase(this.#disk, `${this.#folder}/${path}`)))
       databases.push(path)
     else modified.push(path)
@@ -226,8 +238,8 @@ class Comparison {
   }
 }
 
-function intactEntry({ hash }: FileEntry, { ctimeMs }: Stats): string {
-  return `${hashKey(hash)}${ctimeMs}`
+function intactKey({ path }: FileEntry, { ino }: BigIntStats): string {
+  return `${ino}/${path}`
 }
 
 function isPidFile(path: string): boolean {

@@ -1,4 +1,4 @@
-import { constants, type Stats } from 'node:fs'
+import { constants, type BigIntStats, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { alloc, compareText, plain, type Bytes } from '../../core/base/bytes.ts'
@@ -104,11 +104,11 @@ export function sortBytewise(names: readonly string[]): readonly string[] {
   return names.toSorted(compareText)
 }
 
-export function toStat(found: Stats): Stat {
-  const mode = found.mode & 0o7777
-  if (found.isFile()) return { type: 'file', size: found.size, mode }
-  if (found.isDirectory()) return { type: 'folder', size: found.size, mode }
-  return { type: found.isSymbolicLink() ? 'link' : 'other', size: found.size, mode }
+export function toStat(found: Stats | BigIntStats): Stat {
+  const [size, mode] = [Number(found.size), Number(found.mode) & 0o7777]
+  if (found.isFile()) return { type: 'file', size, mode }
+  if (found.isDirectory()) return { type: 'folder', size, mode }
+  return { type: found.isSymbolicLink() ? 'link' : 'other', size, mode }
 }
 
 /** Replaces a file atomically: write a temporary file, fsync, rename, fsync the folder. */

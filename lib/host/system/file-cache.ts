@@ -12,8 +12,10 @@ const minBudgetBytes = 256 * MIB
 /** Leaves room for the builds of several platforms, and for the patches between them. */
 const budgetPerUsedByte = 4
 const maxAgeMs = 30 * DAY
+/** Raising it makes all earlier entries unreachable, and pruning then removes them. */
+const format = 2
 /** Other versions may produce other bytes from the same input. */
-const currentProducer = `upswell ${VERSION}, brotli ${process.versions['brotli']}`
+const currentProducer = `upswell ${VERSION}, format ${format}, brotli ${process.versions['brotli']}`
 
 export interface FileCacheOptions {
   readonly isReadOnly?: boolean

@@ -2,9 +2,17 @@
  * Keeps the modification time behind each path from going backwards when one tree replaces another.
  * Web servers answer 304 unless a file is newer than the browser's copy.
  */
-import { lstatSync, lutimesSync, readdirSync, readlinkSync, statSync, type Stats } from 'node:fs'
+import {
+  lstatSync,
+  lutimesSync,
+  readdirSync,
+  readlinkSync,
+  statSync,
+  type BigIntStats
+} from 'node:fs'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
 import { SECOND } from '../../core/base/units.ts'
+import { identityOf } from './file-stamp.ts'
 import { isSystemError } from './system-errors.ts'
 
 /** Blocking calls cost a fraction of the CPU time of asynchronous ones. */
@@ -24,13 +32,16 @@ export async function advanceFileTimes(
     if (count % entriesPerTurn === 0) await yieldToLoop()
     if (signal?.aborted === true) return
     const file = `${tree}/${path}`
-    const stats = attempt(() => lstatSync(file))
+    const stats = attempt(() => lstatSync(file, { bigint: true }))
     if (stats?.isDirectory() === true) {
       for (const name of attempt(() => readdirSync(file)) ?? []) paths.push(`${path}/${name}`)
       continue
     }
     const before = replaced === null ? null : `${replaced}/${path}`
-    const old = before === null ? null : attempt(() => statSync(before, { throwIfNoEntry: false }))
+    const old =
+      before === null
+        ? null
+        : attempt(() => statSync(before, { bigint: true, throwIfNoEntry: false }))
     if (stats?.isFile() === true) advance(file, stats, old)
     // Behind a link that has moved, any unchanged file may replace another.
     else if (before !== null && old !== null && targetOf(before) !== targetOf(file))
@@ -38,13 +49,14 @@ export async function advanceFileTimes(
   }
 }
 
-function advance(file: string, stats: Stats, old: Stats | null): void {
+function advance(file: string, stats: BigIntStats, old: BigIntStats | null): void {
   // The files of a release are read-only. Others belong to the app.
-  if ((stats.mode & 0o200) !== 0 || (stats.ino === old?.ino && stats.dev === old.dev)) return
+  if ((stats.mode & 0o200n) !== 0n) return
+  if (old !== null && stats.nlink > 1n && identityOf(stats) === identityOf(old)) return
   const now = Date.now() / SECOND
   // HTTP dates have whole seconds.
-  const earliest = old === null ? now : Math.floor(old.mtimeMs / SECOND) + 1
-  if (stats.mtimeMs / SECOND >= earliest) return
+  const earliest = old === null ? now : Math.floor(Number(old.mtimeMs) / SECOND) + 1
+  if (Number(stats.mtimeMs) / SECOND >= earliest) return
   // A file of another user must not keep the rest from being updated.
   attempt(() => lutimesSync(file, stats.atime, Math.max(now, earliest)))
 }

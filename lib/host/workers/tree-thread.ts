@@ -77,7 +77,7 @@ async function matches(
   manifest: Manifest,
   compared: 'sizes' | 'content'
 ): Promise<boolean> {
-  const baseline = { manifest, installedMs: Infinity, intact: new Map<number, string>() }
+  const baseline = { manifest, installedMs: Infinity, intact: new Map<string, string>() }
   if (compared === 'sizes') return await isUnchanged(disk, folder, baseline, 'recent')
   // Otherwise the newest files would be too recent to be remembered.
   await sleep(2 * fileClockTickMs)

@@ -66,7 +66,7 @@ export class InstalledTrees {
   /** Spares the files of a download from being hashed again while they are unchanged. */
   noteVerified({ manifestBytes, intact }: VerifiedTree): void {
     this.#downloaded = manifestBytes
-    for (const [inode, entry] of intact) this.#intactFiles().set(inode, entry)
+    for (const [file, entry] of intact) this.#intactFiles().set(file, entry)
   }
 
   /** Verifies a downloaded tree, which is about to replace any folder of the release. */

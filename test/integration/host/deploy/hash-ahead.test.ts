@@ -1,5 +1,6 @@
 /** A node hashes a file once, and again only if it may have changed. */
 import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'brittle'
@@ -14,10 +15,13 @@ import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
 import { InstalledTrees } from '../../../../lib/host/deploy/trees/installed-trees.ts'
 import { batchDisk } from '../../../../lib/host/system/batch-disk.ts'
 import { compareTree, fileClockTickMs } from '../../../../lib/host/system/compare-tree.ts'
+import { hasReliableChangeTimes } from '../../../../lib/host/system/file-stamp.ts'
 import { threadedTreeWork } from '../../../../lib/host/workers/tree-worker.ts'
 import { disk, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 import { a, b } from '../../../support/host/tree-home.ts'
+
+const skip = !hasReliableChangeTimes(tmpdir())
 
 const shared = {
   'lib/file': 'shared',
@@ -71,19 +75,23 @@ async function download(top: string, spoil: (base: string) => void = noop) {
   return { home, trees, reads, release, staged: home.work(2) }
 }
 
-test('a download is not read again to install it, start it or remove its predecessor', async (t) => {
-  const { home, trees, reads, release, staged } = await download(await t.tmp())
-  await trees.admit(b, staged, release(b))
-  await home.place(2, b)
-  await trees.verify(b)
-  t.alike(reads, [])
-  await trees.verify(a)
-  await trees.manifests.markRun(a)
-  await trees.keepOnly([b])
-  t.alike(reads, [])
-  t.alike(await trees.list(), [b])
-  await disk.remove(home.path)
-})
+test(
+  'a download is not read again to install it, start it or remove its predecessor',
+  { skip },
+  async (t) => {
+    const { home, trees, reads, release, staged } = await download(await t.tmp())
+    await trees.admit(b, staged, release(b))
+    await home.place(2, b)
+    await trees.verify(b)
+    t.alike(reads, [])
+    await trees.verify(a)
+    await trees.manifests.markRun(a)
+    await trees.keepOnly([b])
+    t.alike(reads, [])
+    t.alike(await trees.list(), [b])
+    await disk.remove(home.path)
+  }
+)
 
 test('a forged file is rescued when its release is removed', async (t) => {
   const { home, trees } = await download(await t.tmp())
@@ -162,10 +170,10 @@ test('what is remembered never changes whether or why a tree is refused', async 
   await t.execution(fc.assert(property, { numRuns: 14, examples }))
 })
 
-test('a file is remembered only once a write would alter its change time', async (t) => {
+test('a file is remembered only once a write would alter its change time', { skip }, async (t) => {
   const folder = await writeTree(await t.tmp(), { file: 'signed' })
   const { manifest } = (await packFolder(folder)).pack
-  const baseline = { manifest, installedMs: Infinity, intact: new Map<number, string>() }
+  const baseline = { manifest, installedMs: Infinity, intact: new Map<string, string>() }
   const { ctimeMs } = fs.statSync(join(folder, 'file'))
   const now = Date.now
   Date.now = () => ctimeMs + 1

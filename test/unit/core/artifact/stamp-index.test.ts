@@ -1,72 +1,41 @@
-/** A changed file is never missed, and packing gives the same bytes with and without a cache. */
+/** A changed file is never missed, and a release has the same bytes with and without a cache. */
 import * as fs from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { packTree, scanWithCache, type Pack } from '../../../../lib/core/artifact/pack.ts'
+import type { Compressor } from '../../../../lib/core/artifact/compression.ts'
+import { packTree, type Pack } from '../../../../lib/core/artifact/pack.ts'
+import { makePatch, type TreeOnDisk } from '../../../../lib/core/artifact/patch/make-patch.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
-import { memoryCache, type WorkCache } from '../../../../lib/core/artifact/work-cache.ts'
+import { StampIndex } from '../../../../lib/core/artifact/stamp-index.ts'
+import { memoryCache, noCache, type WorkCache } from '../../../../lib/core/artifact/work-cache.ts'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
-import { blockingDisk, stampOf } from '../../../../lib/host/system/blocking-disk.ts'
+import { blockingDisk } from '../../../../lib/host/system/blocking-disk.ts'
+import { hasReliableChangeTimes } from '../../../../lib/host/system/file-stamp.ts'
+import { findSecrets } from '../../../../lib/publisher/secrets.ts'
 import { disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
+import {
+  CollidingFiles,
+  everyClock,
+  everyNumbering,
+  fileSystemKinds,
+  type FileSystemKind
+} from '../../../support/host/colliding-files.ts'
+import { skipTest } from '../../../support/skip.ts'
 
-const fixedMs = 315_532_800_000
-const names = ['a', 'b', 'c', 'd']
+const names = ['a', 'b', 'c', 'dir/d']
+const privateKey = `-----BEGIN PRIVATE KEY-----\n${'A'.repeat(64)}\n`
 
-/** How file systems date a change. */
-const clocks = {
-  fine: (nowMs: number) => nowMs - (nowMs % 4) + 0.25,
-  exfat: (nowMs: number) => nowMs - (nowMs % 10),
-  fat: (nowMs: number) => nowMs - (nowMs % 2_000),
-  image: () => fixedMs
-}
-
-interface Inode {
-  readonly ino: number
-  readonly content: Bytes
-  readonly ctimeMs: number
-}
-
-/** A folder whose files all have the same modification time, and reuse their inode numbers. */
-class Folder {
-  readonly files = new Map<string, Inode>()
-  nowMs = 2 * fixedMs + 1
-  reads = 0
-  readonly #date: (nowMs: number) => number
-
-  constructor(date: (nowMs: number) => number) {
-    this.#date = date
+/** The publisher's disk, and the paths that it has read. */
+function publisherDisk(stampClock = (): number => Date.now()): { disk: Disk; reads: string[] } {
+  const [real, reads] = [blockingDisk({ stampClock }), [] as string[]]
+  const readAt: Disk['readAt'] = (path, ...rest) => {
+    reads.push(path)
+    return real.readAt(path, ...rest)
   }
-
-  write(name: string, content: Bytes): void {
-    const taken = new Set([...this.files.values()].map(({ ino }) => ino))
-    const ino = this.files.get(name)?.ino ?? names.findIndex((_, free) => !taken.has(free))
-    this.files.set(name, { ino, content, ctimeMs: this.#date(this.nowMs) })
-  }
-
-  /** Renaming a parent folder moves a file without changing its times. */
-  swap(a: string, b: string): void {
-    const [first, second] = [this.files.get(a), this.files.get(b)]
-    if (first && second) this.files.set(a, second).set(b, first)
-  }
-
-  readonly disk: Disk = {
-    ...disk,
-    list: async () => [...this.files.keys()].toSorted(),
-    stat: async (path) => {
-      const file = this.files.get(path.slice(2))
-      if (file === undefined) return { type: 'folder', size: 0, mode: 0o755 }
-      const size = file.content.length
-      const stamp = stampOf({ ...file, dev: 1, size, mtimeMs: fixedMs }, this.nowMs)
-      return { type: 'file', size, mode: 0o644, stamp }
-    },
-    readAt: async (path, offset, size) => {
-      this.reads += 1
-      return this.files.get(path.slice(2))?.content.slice(offset, offset + size) ?? noise(0)
-    }
-  }
+  return { disk: { ...real, readAt }, reads }
 }
 
 async function bytesOf({ core, treeDigest, blocks }: Pack): Promise<string> {
@@ -75,81 +44,178 @@ async function bytesOf({ core, treeDigest, blocks }: Pack): Promise<string> {
   return parts.map(toHex).join()
 }
 
+/** Compression would take most of the time. */
+const stored: Compressor = async (bytes) => ({ codec: 0, bytes })
+
+/** What a release makes of a folder: its core, a patch from `base` and warnings of secrets. */
+async function release(through: Disk, folder: string, base: TreeOnDisk, cache: WorkCache) {
+  const pack = await packTree(through, folder, '', { cache, encode: stored })
+  const patch = await makePatch(through, base, { folder, ...pack }, { cache, compression: 'fast' })
+  const secrets = await findSecrets(through, folder, pack.manifest, cache)
+  return JSON.stringify([await bytesOf(pack), patch && toHex(patch.bytes), secrets])
+}
+
+type Step =
+  | readonly ['write', string, number, number]
+  | readonly ['wait' | 'lose', number]
+  | readonly ['swap', string, string]
+  | readonly ['remove' | 'leak' | 'replace', string]
+  | readonly ['release']
+
 const name = fc.constantFrom(...names)
-const sizes = fc.constantFrom(9, 9, 9, 20 * KIB, 70 * KIB)
-const step = fc.oneof(
-  { weight: 4, arbitrary: fc.tuple(fc.constant('write'), name, sizes, fc.nat(3)) },
-  { weight: 4, arbitrary: fc.tuple(fc.constant('pack')) },
+const small = privateKey.length
+const sizes = fc.constantFrom(small, small, small, 70 * KIB)
+const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 3, arbitrary: fc.tuple(fc.constant('write'), name, sizes, fc.nat(3)) },
+  { weight: 5, arbitrary: fc.tuple(fc.constant('release')) },
   { weight: 3, arbitrary: fc.tuple(fc.constant('wait'), fc.constantFrom(1, 999, 1_500, 9_000)) },
-  fc.tuple(fc.constant('remove'), fc.constantFrom(...names.slice(1))),
+  { weight: 2, arbitrary: fc.tuple(fc.constantFrom('remove', 'leak', 'replace'), name) },
   fc.tuple(fc.constant('swap'), name, name),
   fc.tuple(fc.constant('lose'), fc.integer({ min: 2, max: 5 }))
 )
 
+/** Returns how many releases left a file unread, or throws if the cache changed one. */
+async function play(top: string, kind: FileSystemKind, steps: readonly Step[]): Promise<number> {
+  const entries = new Map<string, Bytes>()
+  const cache: WorkCache = {
+    get: async (key) => entries.get(toHex(key)) ?? null,
+    keep: async (key) => entries.has(toHex(key)),
+    put: async (key, value) => void entries.set(toHex(key), value)
+  }
+  const [folder, other] = [`${top}/app`, `${top}/other`]
+  await writeTree(`${top}/base`, { a: noise(20 * KIB, 1), b: noise(small, 2) })
+  const base = { folder: `${top}/base`, manifest: await scanTree(disk, `${top}/base`) }
+  return await CollidingFiles.with(kind, async (files) => {
+    let unread = 0
+    for (const [seed, each] of names.entries()) {
+      files.write(`${folder}/${each}`, noise(small, seed + 1))
+      files.write(`${other}/${each}`, noise(small, seed + 11))
+    }
+    files.write(`${folder}/ota.json`, '{}')
+    for (const next of steps) {
+      const path = `${folder}/${next[1]}`
+      if (next[0] === 'write') files.write(path, noise(next[2], next[3] + 1))
+      else if (next[0] === 'leak') files.write(path, privateKey)
+      else if (next[0] === 'wait') files.nowMs += next[1]
+      else if (next[0] === 'remove') files.remove(path)
+      else if (next[0] === 'swap') files.swap(path, `${folder}/${next[2]}`)
+      else if (next[0] === 'replace') {
+        // Without inode numbers, nothing tells a file from one that no scan has seen.
+        if (kind.numbering !== 'none') files.swap(path, `${other}/${next[1]}`)
+      } else if (next[0] === 'lose') {
+        for (const [i, key] of [...entries.keys()].entries())
+          if (i % next[1] === 0) entries.delete(key)
+      } else {
+        const { disk: through, reads } = publisherDisk()
+        const cached = await release(through, folder, base, cache)
+        if (!reads.includes(`${folder}/ota.json`)) unread += 1
+        if (cached !== (await release(blockingDisk(), folder, base, noCache)))
+          throw new Error('the cache changed a release')
+      }
+    }
+    return unread
+  })
+}
+
 test('in any history of edits, on any file system, the cache changes no byte', async (t) => {
-  let unread = 0
-  const history = fc.array(step, { maxLength: 40, size: 'max' })
+  const top = await t.tmp()
+  let [count, unread] = [0, 0]
+  const [again, settle] = [['release'] as const, ['wait', 1_500] as const]
+  const edits: Step[][] = [
+    [again, ['leak', 'a'], settle, again, ['swap', 'a', 'b'], again],
+    [settle, again, again, ['replace', 'c'], again],
+    [['write', 'a', 9, 1], ['wait', 1_200], again, ['write', 'a', 9, 2], again]
+  ]
+  const kinds: FileSystemKind[] = [
+    ...everyNumbering.map((numbering) => ({ numbering, clock: 'fine' as const })),
+    ...everyClock.map((clock) => ({ numbering: 'small' as const, clock }))
+  ]
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...Object.values(clocks)), history, async (date, steps) => {
-      const folder = new Folder(date)
-      const entries = new Map<string, Bytes>()
-      const cache: WorkCache = {
-        get: async (key) => entries.get(toHex(key)) ?? null,
-        keep: async (key) => entries.has(toHex(key)),
-        put: async (key, value) => void entries.set(toHex(key), value)
+    fc.asyncProperty(
+      fileSystemKinds,
+      fc.array(step, { maxLength: 16, size: 'max' }),
+      async (kind, steps) => {
+        unread += await play(`${top}/${count++}`, kind, steps)
       }
-      for (const [seed, each] of names.entries()) folder.write(each, noise(9, seed + 1))
-      for (const next of steps) {
-        if (next[0] === 'write') folder.write(next[1], noise(next[2], next[3] + 1))
-        else if (next[0] === 'wait') folder.nowMs += next[1]
-        else if (next[0] === 'remove') folder.files.delete(next[1])
-        else if (next[0] === 'swap') folder.swap(next[1], next[2])
-        else if (next[0] === 'lose') {
-          for (const [i, key] of [...entries.keys()].entries())
-            if (i % next[1] === 0) entries.delete(key)
-        } else {
-          folder.reads = 0
-          const cached = await packTree(folder.disk, 'f', '', { cache })
-          if (folder.reads === 0) unread += 1
-          const fresh = await packTree(folder.disk, 'f')
-          if ((await bytesOf(cached)) !== (await bytesOf(fresh))) return false
-        }
-      }
-      return true
-    }),
-    { numRuns: 80 }
+    ),
+    {
+      numRuns: 50,
+      examples: kinds.flatMap((kind) =>
+        edits.map((steps): [FileSystemKind, Step[]] => [kind, steps])
+      )
+    }
   )
-  t.ok(unread > 10, `${unread} packs read no file`)
+  t.ok(unread >= 3, `${unread} releases skipped a file`)
+})
+
+const stampedBySize: Disk = {
+  ...disk,
+  async stat(path) {
+    const found = await disk.stat(path)
+    return found && { ...found, stamp: String(found.size) }
+  }
+}
+
+test('a hash is not taken from another name, whatever the stamps say', async (t) => {
+  const folder = await writeTree(await t.tmp(), { a: 'one' })
+  const cache = memoryCache(MIB)
+  await packTree(stampedBySize, folder, '', { cache })
+  fs.rmSync(`${folder}/a`)
+  fs.writeFileSync(`${folder}/b`, 'two')
+  const { manifest } = await packTree(stampedBySize, folder, '', { cache })
+  t.alike(manifest, await scanTree(disk, folder))
+})
+
+test('once a remembered hash proves wrong, every file is read again', async (t) => {
+  for (const isAmbiguous of [false, true]) {
+    const folder = await writeTree(await t.tmp(), { a: 'one', b: noise(70 * KIB, 1) })
+    const cache = memoryCache(MIB)
+    await packTree(stampedBySize, folder, '', { cache })
+    // The new file either shares a chunk with `a`, or has the stamp of `b`.
+    await writeTree(folder, {
+      a: 'two',
+      b: noise(70 * KIB, 2),
+      ...(isAmbiguous ? { c: noise(70 * KIB, 3) } : { a2: 'other' })
+    })
+    const expected = await bytesOf(await packTree(disk, folder))
+    for (const turn of ['first', 'later'])
+      t.is(await bytesOf(await packTree(stampedBySize, folder, '', { cache })), expected, turn)
+  }
 })
 
 test('a file that is swapped while it is read is not remembered', async (t) => {
-  const [folder, cache] = [new Folder(clocks.fine), memoryCache(MIB)]
-  for (const [seed, each] of names.entries()) folder.write(each, noise(9, seed + 1))
-  folder.nowMs += 9_000
-  const readAt: Disk['readAt'] = (path, offset, size) => {
-    if (path === 'f/d') folder.swap('a', 'd')
-    return folder.disk.readAt(path, offset, size)
-  }
-  await scanWithCache({ ...folder.disk, readAt }, 'f', cache)
-  t.alike(await scanWithCache(folder.disk, 'f', cache), await scanTree(folder.disk, 'f'))
+  const [folder, cache] = [await t.tmp(), memoryCache(MIB)]
+  await CollidingFiles.with({ numbering: 'large', clock: 'fine' }, async (files) => {
+    for (const [seed, each] of names.entries()) files.write(`${folder}/${each}`, noise(9, seed + 1))
+    files.nowMs += 9_000
+    const swap = (): void => files.swap(`${folder}/a`, `${folder}/c`)
+    const { disk: real } = publisherDisk()
+    const readAt: Disk['readAt'] = (path, ...rest) => {
+      if (path === `${folder}/c`) swap()
+      return real.readAt(path, ...rest)
+    }
+    await (await StampIndex.load(cache, folder)).scan({ ...real, readAt })
+    swap()
+    t.alike(await (await StampIndex.load(cache, folder)).scan(real), await scanTree(disk, folder))
+  })
 })
 
 test('on a real disk, only a rewritten file is read, despite its size and time', async (t) => {
   const folder = await writeTree(await t.tmp(), { a: 'old', b: 'same' })
-  const [cache, read] = [memoryCache(MIB), new Set<string>()]
-  const real = blockingDisk({ stampClock: () => Date.now() + 5_000 })
-  const readAt: Disk['readAt'] = (path, ...rest) => {
-    read.add(path)
-    return real.readAt(path, ...rest)
-  }
+  if (!hasReliableChangeTimes(folder))
+    return skipTest(t, 'needs a temporary folder on a local disk')
+  const cache = memoryCache(MIB)
+  const { disk: real, reads } = publisherDisk(() => Date.now() + 5_000)
+  const scan = async () => await (await StampIndex.load(cache, folder)).scan(real)
   fs.utimesSync(`${folder}/a`, 1, 1)
-  await scanWithCache(real, folder, cache)
+  await scan()
   const { ctimeMs } = fs.statSync(`${folder}/a`)
   while (fs.statSync(`${folder}/a`).ctimeMs === ctimeMs) {
     await sleep(5)
     fs.writeFileSync(`${folder}/a`, 'new')
     fs.utimesSync(`${folder}/a`, 1, 1)
   }
-  t.alike(await scanWithCache({ ...real, readAt }, folder, cache), await scanTree(disk, folder))
-  t.alike([...read], [`${folder}/a`])
+  reads.length = 0
+  t.alike(await scan(), await scanTree(disk, folder))
+  t.alike(reads, [`${folder}/a`])
 })
