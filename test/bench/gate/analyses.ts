@@ -22,7 +22,20 @@ type Gate = Policy['gate']
 
 /** Caches of frequently repeated logarithms. */
 const blockLgs = new Map<string, readonly Lg[]>()
-const absolutes = new Map<string, Lg>()
+const logarithms = new Map<string, Lg>()
+const safeSteps = new Map<string, boolean>()
+
+function remembered<T>(cache: Map<string, T>, key: string, compute: () => T): T {
+  const known = cache.get(key)
+  if (known !== undefined) return known
+  if (cache.size > 200_000) cache.clear()
+  const value = compute()
+  cache.set(key, value)
+  return value
+}
+
+const threshold = (a: number, b: number): Lg =>
+  remembered(logarithms, `threshold ${a} ${b}`, () => thresholdq(a, b))
 
 /** Upswell's gate, evaluated incrementally one block at a time. */
 export class Upswell implements CanaryAnalysis {
@@ -62,10 +75,13 @@ export class Upswell implements CanaryAnalysis {
       const least = this.#smallest
       if (least === null || block.nT * least.nC < least.nT * block.nC) this.#smallest = block
     }
-    const lg = combine([{ weight: crashWeight, lg: this.crashLg() }])
+    const crashLg = this.crashLg()
+    const lg = remembered(logarithms, `weighted ${crashLg}`, () =>
+      combine([{ weight: crashWeight, lg: crashLg }])
+    )
     const { alphaPpm, holdAt } = this.#gate
-    if (lg >= thresholdq(1_000_000, alphaPpm)) return 'halt'
-    const bound = this.#isHeld ? log2q(BigInt(holdAt), 3_000n) : thresholdq(holdAt, 1_000)
+    if (lg >= threshold(1_000_000, alphaPpm)) return 'halt'
+    const bound = this.#isHeld ? log2q(BigInt(holdAt), 3_000n) : threshold(holdAt, 1_000)
     this.#isHeld = lg >= bound
     return this.#isHeld ? 'hold' : 'go'
   }
@@ -80,46 +96,41 @@ export class Upswell implements CanaryAnalysis {
       const cut = this.#lgsOf(least, lies)
       sums = sums.map((sum, i) => sum + (cut[i] ?? 0n) - (plain[i] ?? 0n))
     }
-    return minEvidence(meanq(sums), this.#absolute(this.#x - lies))
+    const mean = remembered(logarithms, `mean ${sums.join()}`, () => meanq(sums))
+    return minEvidence(mean, this.#absolute(this.#x - lies))
   }
 
   isSafe(stepPpm: number): boolean {
     if (stepPpm <= 0) return true
-    const { gate } = { gate: this.#gate }
-    return isSafe(
-      {
-        x: Math.min(this.#x, this.#nodesSeen),
-        n: this.#nodesSeen,
-        y: this.#y,
-        // a small fleet has the same controls in every stage
-        nC: Math.min(this.#nC, this.#nodes),
-        stepPpm,
-        riskPpb: riskPpb(gate.riskPerStagePpm, this.#nodes),
-        epsilonPpm: gate.epsilonPpm,
-        rho0: gate.rho0
-      },
-      thresholdq(1_000_000, gate.betaPpm)
+    const gate = this.#gate
+    const input = {
+      x: Math.min(this.#x, this.#nodesSeen),
+      n: this.#nodesSeen,
+      y: this.#y,
+      // a small fleet has the same controls in every stage
+      nC: Math.min(this.#nC, this.#nodes),
+      stepPpm,
+      riskPpb: riskPpb(gate.riskPerStagePpm, this.#nodes),
+      epsilonPpm: gate.epsilonPpm,
+      rho0: gate.rho0
+    }
+    return remembered(safeSteps, `${Object.values(input).join()} ${gate.betaPpm}`, () =>
+      isSafe(input, threshold(1_000_000, gate.betaPpm))
     )
   }
 
   #lgsOf({ x, y, nT, nC }: Block, lies: number): readonly Lg[] {
-    const key = `${x} ${y} ${nT} ${nC} ${lies} ${this.#gate.rho0}`
-    const cached = blockLgs.get(key)
-    if (cached !== undefined) return cached
-    const lgs = relativeLgs([{ x, y, nT, nC }], share(this.#gate.rho0, 1_000), lies)
-    if (blockLgs.size > 200_000) blockLgs.clear()
-    blockLgs.set(key, lgs)
-    return lgs
+    const { rho0 } = this.#gate
+    return remembered(blockLgs, `${x} ${y} ${nT} ${nC} ${lies} ${rho0}`, () =>
+      relativeLgs([{ x, y, nT, nC }], share(rho0, 1_000), lies)
+    )
   }
 
   #absolute(x: number): Lg {
-    const key = `${x} ${this.#n} ${this.#gate.epsilonPpm}`
-    const cached = absolutes.get(key)
-    if (cached !== undefined) return cached
-    const lg = absolute(x, this.#n, share(this.#gate.epsilonPpm, 1_000_000))
-    if (absolutes.size > 200_000) absolutes.clear()
-    absolutes.set(key, lg)
-    return lg
+    const { epsilonPpm } = this.#gate
+    return remembered(logarithms, `absolute ${x} ${this.#n} ${epsilonPpm}`, () =>
+      absolute(x, this.#n, share(epsilonPpm, 1_000_000))
+    )
   }
 }
 

@@ -1,4 +1,4 @@
-import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { compilePlan, type Preset } from '../../../lib/core/rollout/plan/presets.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { FixedThreshold, MannWhitney, RepeatedZ, Upswell } from './analyses.ts'
@@ -9,6 +9,8 @@ export interface GateScenario {
   /** `table/nodes/description`, such as `good/3000/1%`. */
   readonly id: string
   readonly nodes: number
+  /** By default `short`, or `standard` from 2,000 nodes. */
+  readonly preset?: Preset
   readonly rates: Rates
   readonly judges: readonly AnalysisName[]
 }
@@ -34,7 +36,12 @@ const ours: readonly AnalysisName[] = ['upswell']
 const bases = [0.001, 0.01, 0.05]
 const fleets = [2_000, 3_000, 20_000, 1_000_000]
 /** Fleet sizes that use the `short` plan. */
-const smaller = [60, 200, 500, 1_000, 1_900]
+const smaller = [60, 100, 150, 200, 500, 1_000, 1_900]
+/** Below 200 nodes, `auto` has other steps than `short`. Its rows are named like `bad/60-auto/`. */
+const plans = [
+  ...[60, 100, 150].map((nodes) => ({ name: `${nodes}-auto`, nodes, preset: 'auto' as const })),
+  ...[...smaller, ...fleets].map((nodes) => ({ name: String(nodes), nodes }))
+]
 
 const badReleases: readonly (readonly [string, Rates])[] = [
   ['5x at 1%', { base: 0.01, fresh: 0.05 }],
@@ -61,18 +68,18 @@ const troubles: readonly (readonly [number, number, number])[] = [
 const percent = (share: number) => `${Number((share * 100).toFixed(2))}%`
 
 export const cells: readonly GateScenario[] = [
-  ...[...smaller, ...fleets].flatMap((nodes) =>
+  ...plans.flatMap(({ name, ...plan }) =>
     bases.map((base) => ({
-      id: `good/${nodes}/${percent(base)}`,
-      nodes,
+      id: `good/${name}/${percent(base)}`,
+      ...plan,
       rates: { base, fresh: base },
       judges: allAnalyses
     }))
   ),
-  ...[...smaller, ...fleets].flatMap((nodes) =>
+  ...plans.flatMap(({ name, ...plan }) =>
     badReleases.map(([what, rates]) => ({
-      id: `bad/${nodes}/${what}`,
-      nodes,
+      id: `bad/${name}/${what}`,
+      ...plan,
       rates,
       judges: allAnalyses
     }))
@@ -99,7 +106,8 @@ export function runGateScenario(
   cell: GateScenario,
   runs: number
 ): Readonly<Record<string, Outcome>> {
-  const policy = compilePlan(cell.nodes < 2_000 ? 'short' : 'standard', { nodes: cell.nodes })
+  const { nodes, preset = nodes < 2_000 ? 'short' : 'standard' } = cell
+  const policy = compilePlan(preset, { nodes })
   return Object.fromEntries(
     cell.judges.map((name) => {
       const results = Array.from({ length: runs }, (_, seed) =>

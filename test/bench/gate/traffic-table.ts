@@ -40,7 +40,7 @@ const crashPpm = 10_000
 const runsPerSpotCheck = 50
 
 export const trafficRows: readonly TrafficRow[] = [false, true].flatMap((isSpotCheck) =>
-  [5, 20, 200].flatMap((nodes) => {
+  [5, 20, 60, 100, 200].flatMap((nodes) => {
     const rows = (kind: TrafficRow['kind'], releases: readonly Release[]): readonly TrafficRow[] =>
       releases.map(([name, effect]) => {
         const id = `${isSpotCheck ? 'simulated' : 'traffic'}/${kind}/${nodes}/${name}`
