@@ -284,8 +284,8 @@ test('a staged plan without a good report never completes, even if widened', lon
     const input = inputOf(node)
     return { ...input, node: { ...input.node, analysis: { release, state: 'measuring' } } }
   }
-  fleet.control(release, { action: 'widen', stage: 8 })
+  fleet.control(release, { action: 'widen', stage: 5 })
   t.ok(fleet.within(3 * HOUR, () => fleet.view.phase === 'stalled'))
-  t.is(fleet.view.stage, 8)
+  t.is(fleet.view.stage, 5)
   t.ok(fleet.view.reasons.includes('no node has reported success'))
 })

@@ -30,17 +30,30 @@ const urgentBakeMs = 10 * MINUTE
 /** A bake that ends before the second checkpoint would shorten the canary analysis. */
 const autoBakes = { firstMs: HOUR, laterMs: 15 * MINUTE }
 
+/** The shares of a plan's stages in per cent, and the risk of a step that goes with them. */
+interface Steps {
+  readonly shares: readonly number[]
+  readonly riskPerStagePpm: number
+}
+
+export interface PlanOptions {
+  /** Gives a paced preset the steps and the risk of `short`. */
+  readonly hasShortSteps?: boolean
+}
+
 /** Expands a preset into a full policy. Nodes see only the stages, never the preset's name. */
-export function compilePlan(preset: Preset, census: PlanCensus): Policy {
+export function compilePlan(preset: Preset, census: PlanCensus, options: PlanOptions = {}): Policy {
   const nodes = Math.max(1, Math.floor(census.nodes))
+  const steps = options.hasShortSteps === true ? shortSteps(nodes) : pacedSteps(nodes)
   if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
   if (preset === 'fast') return fastPolicy(nodes)
-  if (preset === 'auto') return autoPolicy(nodes)
-  if (preset === 'urgent') return urgentPolicy(nodes)
-  if (preset === 'short') {
-    const drafts = shortStages(nodes, { firstMs: 6 * HOUR, laterMs: HOUR })
-    return stagedPolicy(defaultPolicy, nodes, drafts, 25_000)
-  }
+  if (preset === 'auto') return autoPolicy(nodes, steps)
+  if (preset === 'urgent') return urgentPolicy(nodes, steps)
+  if (preset === 'short')
+    return shortPolicy(defaultPolicy, nodes, shortSteps(nodes), {
+      firstMs: 6 * HOUR,
+      laterMs: HOUR
+    })
   return stagedPolicy(defaultPolicy, nodes, standardStages(nodes), 10_000)
 }
 
@@ -49,11 +62,11 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
  * hours, because a stage cannot end before all its nodes have had their turn. The bakes of `short`
  * are cut too, since failures still halt a paced rollout after it has completed.
  */
-function autoPolicy(nodes: number): Policy {
+function autoPolicy(nodes: number, steps: Steps): Policy {
   const preset = presetFor(nodes)
   const base =
     preset === 'short'
-      ? stagedPolicy(defaultPolicy, nodes, shortStages(nodes, autoBakes), 25_000)
+      ? shortPolicy(defaultPolicy, nodes, steps, autoBakes)
       : compilePlan(preset, { nodes })
   const { plan } = base
   // Either way the first stage's turns take under four minutes, in which a crash holds the rest.
@@ -70,7 +83,7 @@ function pacedHalt(nodes: number): Policy['halt'] {
   return { ...halt, undoSpreadMs: Math.min(halt.undoSpreadMs, nodes * 10 * SECOND) }
 }
 
-function urgentPolicy(nodes: number): Policy {
+function urgentPolicy(nodes: number, steps: Steps): Policy {
   const { mode, gate, ext } = defaultPolicy
   const halt = pacedHalt(nodes)
   const base = { ...defaultPolicy, mode: { ...mode, urgent: true }, halt, ext: withPace(ext) }
@@ -78,8 +91,7 @@ function urgentPolicy(nodes: number): Policy {
     const checkpointsMs = gate.checkpointsMs.with(1, urgentBakeMs)
     return smallPolicy(nodes, { ...base, gate: { ...gate, checkpointsMs } })
   }
-  const stages = shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs })
-  return stagedPolicy(base, nodes, stages, 25_000)
+  return shortPolicy(base, nodes, steps, { firstMs: urgentBakeMs, laterMs: urgentBakeMs })
 }
 
 /** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */
@@ -99,8 +111,8 @@ function fastPolicy(nodes: number): Policy {
     time: { ...time, reportMs: 30 * SECOND, trialMs: 20 * SECOND }
   }
   if (nodes <= smallNodesMax) return smallPolicy(nodes, base)
-  const stages = shortStages(nodes, { firstMs: 30 * SECOND, laterMs: 30 * SECOND })
-  const staged = stagedPolicy(base, nodes, stages, 25_000)
+  const bakes = { firstMs: 30 * SECOND, laterMs: 30 * SECOND }
+  const staged = shortPolicy(base, nodes, shortSteps(nodes), bakes)
   return { ...staged, plan: { ...staged.plan, prefetchMs: 0 } }
 }
 
@@ -219,10 +231,32 @@ function standardStages(nodes: number): readonly StageDraft[] {
  * would stall on one ordinary failure in fifty. Fleets below 200 nodes have few reports, so they
  * use eight steps instead of five.
  */
-function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly laterMs: number }) {
+function shortSteps(nodes: number): Steps {
+  const shares = nodes < fullSampleNodes ? [5, 10, 15, 25, 40, 60, 80, 100] : [5, 10, 25, 50, 100]
+  return { shares, riskPerStagePpm: 25_000 }
+}
+
+/**
+ * A paced stage takes minutes whatever its size, so more stages would make a fleet slower than a
+ * larger one. Below 200 nodes, a step may instead put a larger share at risk: from the 5 % that the
+ * gate allows at 200 nodes up to 10 % at 60. The wider fourth step keeps the test at 25 % as
+ * strict as in `short`, whose eight steps stop about as many releases, good and bad, and as early.
+ */
+function pacedSteps(nodes: number): Steps {
+  if (nodes >= fullSampleNodes) return shortSteps(nodes)
+  const smallness = Math.min(1, (fullSampleNodes - nodes) / (fullSampleNodes - 60))
+  const riskPerStagePpm = 50_000 + 1_000 * Math.round(50 * smallness)
+  return { shares: [5, 10, 25, 55, 100], riskPerStagePpm }
+}
+
+function shortPolicy(
+  base: Policy,
+  nodes: number,
+  { shares, riskPerStagePpm }: Steps,
+  bakes: { readonly firstMs: number; readonly laterMs: number }
+): Policy {
   const isFullSample = nodes < fullSampleNodes
-  const shares = isFullSample ? [5, 10, 15, 25, 40, 60, 80, 100] : [5, 10, 25, 50, 100]
-  return shares.map((share, i): StageDraft => ({
+  const drafts = shares.map((share, i): StageDraft => ({
     population: 0,
     sharePpm: (share * PPM) / 100,
     bakeMs: i === 0 ? bakes.firstMs : bakes.laterMs,
@@ -230,6 +264,7 @@ function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly 
     maxControls: isFullSample ? fullSampleNodes : 1_800,
     approve: 0
   }))
+  return stagedPolicy(base, nodes, drafts, riskPerStagePpm)
 }
 
 /** Below this fleet size every node reports. */

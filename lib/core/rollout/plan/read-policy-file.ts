@@ -92,8 +92,9 @@ export function readPolicyFile(
     defaultPreset(file, census.nodes),
     oneOf([...presets, 'custom'] as const)
   )
-  const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
+  const hasShortSteps = setsStepsOrRisk(file, gateFile)
+  const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census, { hasShortSteps })
   const metrics = gateFile.get('metrics', [], listOf(metricsMax, readMetric))
   const analysis = readAnalysis(file.section('analysis'), metrics)
   const strata = gateFile.get('strata', [], readStrata)
@@ -141,6 +142,13 @@ export function readPolicyFile(
 function defaultPreset(file: Section, nodes: number): Preset {
   const hasTiming = ['stages', 'bake', 'jitter', 'rate'].some((key) => file.take(key) !== undefined)
   return hasTiming ? presetFor(nodes) : 'auto'
+}
+
+/** A paced preset's steps and its risk per step suit only each other, so a file gets both or none. */
+function setsStepsOrRisk(file: Section, gate: Section): boolean {
+  const stages = file.take('stages')
+  const hasStages = Array.isArray(stages) && stages.length > 0
+  return hasStages || gate.take('riskPerStage') !== undefined
 }
 
 /** Channel names follow the same rules as names in signed records. */

@@ -3,11 +3,13 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { isPaced } from '../../../../lib/core/records/authority/pace-extension.ts'
+import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { analysisSettings } from '../../../../lib/core/rollout/analysis/settings.ts'
 import { expectedDuration } from '../../../../lib/core/rollout/plan/duration.ts'
 import { compilePlan, presetFor } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { smallSteps } from '../../../../lib/core/rollout/plan/small-steps.ts'
+import { checkPolicy } from '../../../../lib/core/rollout/plan/validate-policy.ts'
 import {
   MeasuringFleet,
   passesInThreeMinutes
@@ -22,7 +24,7 @@ const paced = (file: object) => isPaced(readPolicyFile(file, { nodes: 100 }).pol
 const noTraffic = () => ({ state: 'not-measured' }) as const
 
 test('auto signs the steps of the preset for its size, which older nodes follow', (t) => {
-  for (const nodes of [1, 50, 51, 200, 3_000]) {
+  for (const nodes of [1, 50, 200, 3_000]) {
     const auto = compilePlan('auto', { nodes })
     const preset = presetFor(nodes)
     const stages = compilePlan(preset, { nodes }).plan.stages.map((stage, i) =>
@@ -31,6 +33,47 @@ test('auto signs the steps of the preset for its size, which older nodes follow'
     t.alike(auto.plan.stages, stages)
     t.is(analysisSettings(auto).periodMs, 15 * MINUTE)
     t.ok(auto.ext.length === 1 && auto.ext.every(({ tag }) => tag >= 128), 'not critical')
+  }
+})
+
+for (const preset of ['auto', 'urgent'] as const) {
+  test(`under ${preset}, no fleet is planned to take a fifth longer than a larger one`, (t) => {
+    const sizes = Array.from({ length: 250 }, (_, i) => i + 1)
+    const durations = sizes.map((nodes) => expectedDuration(compilePlan(preset, { nodes })))
+    for (const field of ['withTrafficMs', 'withoutTrafficMs'] as const) {
+      const times = durations.map((duration) => duration[field])
+      const slower = sizes.filter((_, i) => times[i]! > 1.2 * Math.min(...times.slice(i)))
+      t.alike(slower, [], field)
+    }
+  })
+}
+
+const stepsOf = ({ plan, gate }: Policy) => ({
+  shares: plan.stages.map(({ sharePpm }) => sharePpm / 10_000),
+  risk: gate.riskPerStagePpm / 10_000
+})
+
+test('below 200 nodes, auto keeps five stages and allows a larger risk per step', (t) => {
+  const risks = { 51: 10, 60: 10, 100: 8.6, 199: 5 }
+  for (const [nodes, risk] of Object.entries(risks)) {
+    const policy = compilePlan('auto', { nodes: Number(nodes) })
+    t.alike(stepsOf(policy), { shares: [5, 10, 25, 55, 100], risk })
+    checkPolicy(policy)
+  }
+})
+
+const stepsOfFile = (file: object) => stepsOf(readPolicyFile(file, { nodes: 60 }).policy)
+
+test('a plan file with its own stages or risk gets neither from a paced preset', (t) => {
+  const short = stepsOfFile({ plan: 'short' })
+  t.alike(short, { shares: [5, 10, 15, 25, 40, 60, 80, 100], risk: 2.5 })
+  for (const plan of ['auto', 'urgent']) {
+    t.alike(stepsOfFile({ plan, stages: stagesOf([5, 100], '1h') }), {
+      shares: [5, 100],
+      risk: 2.5
+    })
+    t.alike(stepsOfFile({ plan, gate: { riskPerStage: 2 } }), { ...short, risk: 2 })
+    t.alike(stepsOfFile({ plan, consent: 'notify' }), stepsOf(compilePlan('auto', { nodes: 60 })))
   }
 })
 

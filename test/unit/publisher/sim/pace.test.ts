@@ -8,12 +8,13 @@ const targets = [
   { requestRate: 0, nodes: 3, minutes: 25, runs: 5 },
   { requestRate: 0, nodes: 10, minutes: 35, runs: 5 },
   { requestRate: 0, nodes: 50, minutes: 60, runs: 1 },
-  { requestRate: 0, nodes: 60, minutes: 120, runs: 1 },
-  { requestRate: 0, nodes: 200, minutes: 120, runs: 1 },
+  { requestRate: 0, nodes: 60, minutes: 105, runs: 1 },
+  { requestRate: 0, nodes: 200, minutes: 105, runs: 1 },
   { requestRate: 0.02, nodes: 3, minutes: 25, runs: 5 },
   { requestRate: 1, nodes: 3, minutes: 20, runs: 5 },
   { requestRate: 1, nodes: 10, minutes: 30, runs: 5 },
-  { requestRate: 10, nodes: 10, minutes: 15, runs: 5 }
+  { requestRate: 10, nodes: 10, minutes: 15, runs: 5 },
+  { requestRate: 10, nodes: 60, minutes: 35, runs: 1 }
 ]
 
 for (const { requestRate, nodes, minutes, runs } of targets) {
