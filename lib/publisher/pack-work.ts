@@ -1,7 +1,8 @@
 /** Runs compression with the home's cache and on all cores, and reports its progress. */
+import type { Manifest } from '../core/artifact/manifest.ts'
 import { packTree, type Pack } from '../core/artifact/pack.ts'
 import type { KnownHashes } from '../core/artifact/scan.ts'
-import { errorMessage } from '../core/base/errors.ts'
+import { errorMessage, orNull } from '../core/base/errors.ts'
 import { formatProgress } from '../core/base/format-progress.ts'
 import { FileCache } from '../host/system/file-cache.ts'
 import { CompressPool } from '../host/workers/compress-pool.ts'
@@ -18,22 +19,54 @@ export function workCache({ paths }: PublisherContext, { dryRun, out }: PackOper
   })
 }
 
-/** The hashes of the files in staged images, which their layers record. */
-const stagedHashes = new WeakMap<PublisherPaths, Map<string, KnownHashes>>()
+/** What a staged image's folder holds, according to its layers. */
+export interface StagedContent {
+  readonly hashes: KnownHashes
+  /** False if a file has been added, removed or resized since, or has another mode. */
+  readonly matches: (manifest: Manifest) => boolean
+}
+
+interface StagedFolder extends StagedContent {
+  /** Makes the folder anew from the image. */
+  readonly stageAgain: () => Promise<unknown>
+}
+
+const stagedFolders = new WeakMap<PublisherPaths, Map<string, StagedFolder>>()
 
 /** Spares `packWithCache` the reading of a folder that this command has staged. */
-export function rememberHashes(
+export function rememberStaged(
   { paths }: PublisherContext,
   folder: string,
-  known: KnownHashes
+  staged: StagedFolder
 ): void {
-  stagedHashes.set(paths, new Map(stagedHashes.get(paths)).set(folder, known))
+  stagedFolders.set(paths, new Map(stagedFolders.get(paths)).set(folder, staged))
 }
 
 /** Like `packTree`. Only data that this home has not packed before is compressed. */
 export async function packWithCache(
   publisher: PublisherContext,
-  { folder, platform }: { readonly folder: string; readonly platform: string },
+  tree: { readonly folder: string; readonly platform: string },
+  operation: PackOperation
+): Promise<Pack> {
+  const staged = stagedFolders.get(publisher.paths)?.get(tree.folder)
+  const pack = (): Promise<Pack> =>
+    packOnce(publisher, { ...tree, known: staged?.hashes ?? null }, operation)
+  if (staged === undefined) return await pack()
+  const first = await orNull(pack, 'HASH_MISMATCH')
+  if (first !== null && staged.matches(first.manifest)) return first
+  await staged.stageAgain()
+  return await pack()
+}
+
+interface TreeToPack {
+  readonly folder: string
+  readonly platform: string
+  readonly known: KnownHashes | null
+}
+
+async function packOnce(
+  publisher: PublisherContext,
+  { folder, platform, known }: TreeToPack,
   operation: PackOperation
 ): Promise<Pack> {
   const pool = new CompressPool()
@@ -41,7 +74,7 @@ export async function packWithCache(
   try {
     return await packTree(publisher.disk, folder, platform, {
       cache,
-      known: stagedHashes.get(publisher.paths)?.get(folder) ?? null,
+      known,
       encode: pool.compress,
       concurrency: pool.concurrency,
       signal: operation.signal,

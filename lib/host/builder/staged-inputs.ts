@@ -32,10 +32,14 @@ export async function markStagedInput(
       .slice(0, maxFolders)
     for (const item of found) {
       if (kept.includes(item) || item.usedMs > nowMs - minAgeMs) continue
-      // A partly removed folder must not be taken for a complete one.
-      const removed = `${item.path}.${process.pid}.old`
-      await nullIfMissing(rename(item.path, removed))
-      await disk.remove(removed)
+      await discardStagedInput(disk, item.path)
     }
   })
+}
+
+/** Renames it first, because a partly removed folder must not be taken for a complete one. */
+export async function discardStagedInput(disk: Disk, folder: string): Promise<void> {
+  const removed = `${folder}.${process.pid}.old`
+  await onDisk('remove', folder, () => nullIfMissing(rename(folder, removed)))
+  await disk.remove(removed)
 }

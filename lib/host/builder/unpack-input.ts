@@ -4,7 +4,8 @@ import { basename, dirname, join } from 'node:path'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { hashFile } from '../../core/artifact/scan.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { hashFile, scanTree } from '../../core/artifact/scan.ts'
 import { fromText, toHex } from '../../core/base/bytes.ts'
 import { OtaError, orNull } from '../../core/base/errors.ts'
 import { otaJsonBytesMax } from '../../core/base/limits.ts'
@@ -18,7 +19,7 @@ import { nullIfMissing } from '../system/disk.ts'
 import { onDisk, errnoOf } from '../system/system-errors.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { windowsPrograms } from '../system/user-folders.ts'
-import { markStagedInput } from './staged-inputs.ts'
+import { discardStagedInput, markStagedInput } from './staged-inputs.ts'
 
 /** Files that accompany a single file, or an archive without `ota.json`. */
 const sidecarNames = ['ota.json', 'params.json']
@@ -56,7 +57,7 @@ const noSidecars: Sidecars = { files: [], words: [], isData: false }
 
 /**
  * A folder is returned as is. An archive, or a file with the `ota.json` beside it, is unpacked below
- * `into` and cached by name and content. Throws `BAD_TREE` for an unreadable archive and `USAGE` if
+ * `into`, to a folder that its name and content determine. Throws `BAD_TREE` for an unreadable archive and `USAGE` if
  * a single file has no `ota.json`.
  */
 export async function unpackInput(disk: Disk, path: string, into: string): Promise<string> {
@@ -117,11 +118,12 @@ async function stage(
     parts.push(name, toHex(await hashFile(disk, path, (await disk.stat(path))?.size ?? 0)))
   }
   const folder = join(into, toHex(hash([fromText(parts.join('/'))])).slice(0, 40))
-  if ((await disk.stat(folder)) === null) await create(disk, input, sidecars, folder)
+  await create(disk, input, sidecars, folder)
   await markStagedInput(disk, folder)
   return folder
 }
 
+/** An earlier copy is not trusted: it may have been edited, or cut short by a power failure. */
 async function create(
   disk: Disk,
   input: NamedFile,
@@ -138,11 +140,21 @@ async function create(
         if ((await disk.stat(copy)) === null) await disk.clone(copy, path, 0o644)
       }
     }
-    // Another command may have been quicker.
-    if ((await disk.stat(folder)) === null) await disk.rename(root, folder)
+    if ((await disk.stat(folder)) !== null) {
+      // Another command may be reading it.
+      if (await isSameTree(disk, root, folder)) return
+      await discardStagedInput(disk, folder)
+    }
+    await disk.rename(root, folder)
   } finally {
     await disk.remove(partial)
   }
+}
+
+async function isSameTree(disk: Disk, first: string, second: string): Promise<boolean> {
+  const scan = (folder: string) => orNull(() => scanTree(disk, folder), 'BAD_TREE')
+  const expected = await scan(first)
+  return expected !== null && isDeepStrictEqual(expected, await scan(second))
 }
 
 /** Unpacks or copies the input into `folder`, and returns the top of the tree. */

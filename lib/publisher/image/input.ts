@@ -1,32 +1,24 @@
 /** Turns an image that a user names into one folder for each platform. */
 import { basename, dirname, join, resolve } from 'node:path'
-import { copyFileSync, linkSync } from 'node:fs'
 import { OtaError, isOtaError, attempt } from '../../core/base/errors.ts'
-import { markStagedInput } from '../../host/builder/staged-inputs.ts'
-import { fromText, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { discardStagedInput, markStagedInput } from '../../host/builder/staged-inputs.ts'
+import { type Bytes } from '../../core/base/bytes.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { tooManyEntries } from '../../core/artifact/manifest.ts'
-import { treeEntriesMax } from '../../core/base/limits.ts'
-import { batchDisk } from '../../host/system/batch-disk.ts'
-import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
-import { encodeImageMetadata, imageMetadataFile } from '../../core/records/image/metadata.ts'
-import { hash } from '../../core/trust/hash.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Operation } from '../operation.ts'
 import type { SuggestedOtaJson } from '../release/suggest-ota-json.ts'
 import { withWorkFolder } from '../work-folder.ts'
 import { paramsFile } from '../pack.ts'
-import { rememberHashes } from '../pack-work.ts'
-import { readingImage, showPath, badImage, withMessage } from './errors.ts'
+import { rememberStaged } from '../pack-work.ts'
+import { readingImage, showPath, withMessage } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
 import { pullImage } from './pull.ts'
-import { holdsImage, selectImage, type SelectedImage, type Build } from './select.ts'
-import { planTree, type Losses, type TreePlan } from './tree-plan.ts'
-import { readSmall, toImageConfig } from './documents.ts'
-import { RootFileSystem } from './flatten.ts'
-import { loadLayer, moveIntoPlace } from './layers.ts'
+import { holdsImage, selectImage, type SelectedImage } from './select.ts'
+import type { Losses } from './tree-plan.ts'
+import { readSmall } from './documents.ts'
+import { stageBuild, type StagedBuild } from './stage-build.ts'
 import { listFirst } from '../../core/base/format-text.ts'
 
 const maxShownPaths = 20
@@ -62,6 +54,33 @@ export async function stageImage(
   publisher: PublisherContext,
   request: ImageRequest
 ): Promise<readonly ImageTree[] | null> {
+  const cached = new Set<string>()
+  const stageAgain = async (): Promise<readonly ImageTree[] | null> => {
+    operation.out.note('unpacking the image again, without the cache')
+    for (const folder of cached) await discardStagedInput(publisher.disk, folder)
+    return await stageTrees(operation, publisher, request, { cached, stageAgain })
+  }
+  try {
+    return await stageTrees(operation, publisher, request, { cached, stageAgain })
+  } catch (error) {
+    if (!isOtaError(error, 'HASH_MISMATCH') || cached.size === 0) throw error
+    return await stageAgain()
+  }
+}
+
+interface Recovery {
+  /** Collects the folders of the home on whose content the result depends. */
+  readonly cached: Set<string>
+  /** Discards those folders and starts over. */
+  readonly stageAgain: () => Promise<unknown>
+}
+
+async function stageTrees(
+  operation: Operation,
+  publisher: PublisherContext,
+  request: ImageRequest,
+  { cached, stageAgain }: Recovery
+): Promise<readonly ImageTree[] | null> {
   const { input, platform } = request
   const location = await locateImage(publisher.disk, input)
   if (location === null || !(await mayBeImage(location))) return null
@@ -85,7 +104,7 @@ export async function stageImage(
     }
     refuseChanges(request)
     const { files, image } = await readingImage(input, () =>
-      select(operation, publisher, { location, local, platform, work })
+      select(operation, publisher, { location, local, platform, work, cached })
     )
     const { files: sidecars, otaJson } = found ?? (await offerOtaJson(request, image, local))
     const isIsolated = Boolean(otaJson.image?.isolation)
@@ -94,8 +113,9 @@ export async function stageImage(
     const trees: ImageTree[] = []
     let lastLayer: string | undefined
     for (const [name, build] of image.builds) {
-      const stage = { files, build, sidecars, isIsolated, scratch: `${work}/new` }
+      const stage = { files, build, sidecars, isIsolated, cached, scratch: `${work}/new` }
       const staged = await readingImage(input, () => stageBuild(operation, publisher, stage))
+      rememberStaged(publisher, staged.folder, { ...staged.content, stageAgain })
       lastLayer = staged.layers.at(-1)
       trees.push({
         folder: staged.folder,
@@ -147,20 +167,22 @@ interface Source {
   readonly local: LocalImage | null
   readonly platform: string | null
   readonly work: string
+  readonly cached: Set<string>
 }
 
 async function select(
   operation: Operation,
   publisher: PublisherContext,
-  { location, local, platform, work }: Source
+  { location, local, ...pull }: Source
 ): Promise<{ readonly files: ImageFiles; readonly image: SelectedImage }> {
+  const { platform } = pull
   if (location.tag === 'path') {
     const { path, imageTag: tag } = location
     const files = local?.files ?? folderFiles(path)
     return { files, image: await selectImage(files, { path, tag, platform }) }
   }
   const { reference } = location
-  const { files, skipped } = await pullImage(operation, publisher, { reference, platform, work })
+  const { files, skipped } = await pullImage(operation, publisher, { ...pull, reference })
   const image = await selectImage(files, { path: reference, tag: null, platform })
   const name = reference.replace(/^[a-z-]+:(?:\/\/)?/, '').replace(/@.*/, '')
   return {
@@ -319,113 +341,4 @@ async function locateImage(disk: Disk, input: string): Promise<ImageLocation | n
 
 function referenceHint(name: string): string {
   return `for an image, write docker-daemon:${name} if Docker has it here, or docker://${name} for Docker Hub`
-}
-
-interface StageRequest {
-  readonly files: ImageFiles
-  readonly build: Build
-  /** `ota.json` and `params.json`. */
-  readonly sidecars: ReadonlyMap<string, Bytes>
-  readonly isIsolated: boolean
-  /** A path that does not exist, in the home. */
-  readonly scratch: string
-}
-
-interface StagedBuild {
-  readonly folder: string
-  /** The folders of its layers. */
-  readonly layers: readonly string[]
-  readonly losses: Losses
-}
-
-/** The folder is named after its content, and shares its files with the unpacked layers. */
-async function stageBuild(
-  operation: Operation,
-  publisher: PublisherContext,
-  request: StageRequest
-): Promise<StagedBuild> {
-  const { disk, paths } = publisher
-  const { build, sidecars, scratch } = request
-  const { root, layers } = await applyLayers(operation, publisher, request)
-  const plan = planTree(root.list(), request.isIsolated)
-  if (plan.entries.length > treeEntriesMax) throw tooManyEntries(plan.entries.length)
-  const metadata = encodeImageMetadata({
-    config: toImageConfig(build.config),
-    entries: plan.entries
-  })
-  const generated = new Map([...sidecars, [imageMetadataFile, metadata]])
-  const parts = [...generated.values(), ...layers.map(fromText)].map((bytes) => hash([bytes]))
-  const folder = `${paths.laid}/${toHex(hash(parts)).slice(0, 40)}`
-  if ((await disk.stat(folder)) === null) {
-    await writeTree(operation, scratch, generated, plan)
-    await moveIntoPlace(disk, scratch, folder)
-  }
-  await markStagedInput(disk, folder)
-  const nodes = new Map([...plan.files].map(([node, path]) => [path, node]))
-  rememberHashes(publisher, folder, {
-    get(path, { size }) {
-      const node = nodes.get(path)
-      return node?.header.size === size ? node.hash : null
-    }
-  })
-  return { folder, layers, losses: plan.losses }
-}
-
-async function applyLayers(
-  operation: Operation,
-  publisher: PublisherContext,
-  { files, build, scratch }: StageRequest
-): Promise<{ readonly root: RootFileSystem; readonly layers: readonly string[] }> {
-  const diffIds = build.config.rootfs.diff_ids
-  if (diffIds.length !== build.layers.length) {
-    throw badImage(
-      `it has ${build.layers.length} layers, but its configuration lists ${diffIds.length}`
-    )
-  }
-  const root = new RootFileSystem()
-  const layers: string[] = []
-  for (const [index, blob] of build.layers.entries()) {
-    const name = `layer ${index + 1} of ${diffIds.length}`
-    operation.signal.throwIfAborted()
-    operation.out.progress('unpacking', name)
-    await readingImage(name, async () => {
-      const diffId = diffIds[index] ?? ''
-      const layer = await loadLayer(operation, publisher, { files, blob }, { diffId, scratch })
-      root.apply(layer)
-      layers.push(layer.folder)
-    })
-  }
-  return { root, layers }
-}
-
-async function writeTree(
-  { signal }: Operation,
-  into: string,
-  generated: ReadonlyMap<string, Bytes>,
-  { files }: TreePlan
-): Promise<void> {
-  const disk = batchDisk()
-  await disk.makeFolder(into)
-  for (const [name, bytes] of generated) await disk.create(`${into}/${name}`, bytes, 0o644)
-  for (const folder of new Set([...files.values()].map(dirname))) {
-    await disk.makeFolder(`${into}/${folder}`)
-    await disk.syncFolder(`${into}/${folder}`)
-  }
-  for (const [{ source }, path] of files) {
-    signal.throwIfAborted()
-    await onDisk('create', `${into}/${path}`, () =>
-      Promise.resolve(linkOrCopy(source, `${into}/${path}`))
-    )
-  }
-  await disk.flush()
-}
-
-function linkOrCopy(from: string, to: string): void {
-  try {
-    linkSync(from, to)
-  } catch (error) {
-    if (!['EXDEV', 'EPERM', 'ENOTSUP', 'EMLINK', 'EISDIR'].includes(errnoOf(error) ?? ''))
-      throw error
-    copyFileSync(from, to)
-  }
 }

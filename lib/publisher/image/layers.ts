@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { utimes } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { alloc, concat, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'
+import { alloc, concat, equal, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'
 import { fileBytesMax, treeEntriesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
@@ -23,6 +23,8 @@ export interface Layer {
   readonly entries: readonly TarHeader[]
   /** The hash of each entry's content, 32 bytes each. */
   readonly hashes: Bytes
+  /** Whether an earlier command unpacked it. */
+  readonly isCached: boolean
 }
 
 export const hashBytes = 32
@@ -60,19 +62,32 @@ export async function loadLayer(
   const range = isNamed ? { ...found, digest: blob.digest } : await openBlob(files, blob)
   const key = toHex(hash([fromText(`${range.digest} ${range.size} ${diffId}`)])).slice(0, 40)
   const folder = `${layersFolder(publisher)}/${key}`
-  const stored = await disk.read(`${folder}/list.json`)
-  const list = stored && json.parseOr(listFormat, toText(stored), () => null)
-  const hashes = await disk.read(`${folder}/hashes`)
-  if (list !== null && hashes?.byteLength === hashBytes * list.entries.length) {
+  const stored = await readListing(disk, folder)
+  if (stored !== null) {
     // Pruning keeps the layers that were used last.
     await onDisk('mark', folder, () => utimes(folder, new Date(), new Date()))
-    return { folder, entries: list.entries, hashes }
+    return { folder, ...stored, isCached: true }
   }
   if (isNamed) await openBlob(files, blob)
   const layer = await unpack(operation, range, diffId, scratch)
   if ((await disk.stat(folder)) !== null) await disk.remove(folder)
   await moveIntoPlace(disk, scratch, folder)
-  return { folder, ...layer }
+  return { folder, ...layer, isCached: false }
+}
+
+type Listing = Pick<Layer, 'entries' | 'hashes'>
+
+/** Null if it is missing or damaged. The file `hashes` ends with a checksum of both files. */
+async function readListing(disk: Disk, folder: string): Promise<Listing | null> {
+  const [text, stored] = [
+    await disk.read(`${folder}/list.json`),
+    await disk.read(`${folder}/hashes`)
+  ]
+  if (text === null || stored === null) return null
+  const hashes = stored.subarray(0, -hashBytes)
+  if (!equal(stored.subarray(-hashBytes), hash([text, hashes]))) return null
+  const list = json.parseOr(listFormat, toText(text), () => null)
+  return list && { entries: list.entries, hashes }
 }
 
 async function unpack(
@@ -80,7 +95,7 @@ async function unpack(
   blob: FileRange,
   diffId: string,
   into: string
-): Promise<Omit<Layer, 'folder'>> {
+): Promise<Listing> {
   const disk = batchDisk()
   const [algorithm = ''] = diffId.split(':')
   const hasher = createHash(algorithm)
@@ -101,9 +116,10 @@ async function unpack(
     await reader.close()
   }
   checkDigest('its content', `${algorithm}:${hasher.digest('hex')}`, diffId)
-  await disk.create(`${into}/list.json`, fromText(json.stringify(listFormat, { entries })), 0o644)
+  const text = fromText(json.stringify(listFormat, { entries }))
   const layer = { entries, hashes: concat(hashes) }
-  await disk.create(`${into}/hashes`, layer.hashes, 0o644)
+  await disk.create(`${into}/list.json`, text, 0o644)
+  await disk.create(`${into}/hashes`, concat([layer.hashes, hash([text, layer.hashes])]), 0o644)
   await disk.flush()
   return layer
 }

@@ -27,6 +27,8 @@ interface Request {
   readonly platform: string | null
   /** An empty folder. */
   readonly work: string
+  /** Receives the folder from which layers of an earlier pull are taken. */
+  readonly cached: Set<string>
 }
 
 /** Like Docker, it accepts plain HTTP only from this machine. */
@@ -61,7 +63,7 @@ export async function pullImage(
 async function pullFromRegistry(
   operation: Operation,
   publisher: PublisherContext,
-  { reference, platform, work }: Request
+  { reference, platform, work, cached }: Request
 ): Promise<Pulled> {
   const { disk } = publisher
   const repository = reference.replace(/@.*/, '').replace(/:[^:/]*$/, '')
@@ -83,6 +85,7 @@ async function pullFromRegistry(
       ? [source]
       : [...choice.chosen.values()].map(({ digest }) => `${repository}@${digest}`)
   const cache = `${layersFolder(publisher)}/registry-${toHex(hash([fromText(repository)])).slice(0, 32)}`
+  if ((await disk.stat(cache)) !== null) cached.add(cache)
   await linkBlobs(publisher, cache, `${work}/layout`)
   const manifests = []
   const layout = folderFiles(`${work}/layout`)

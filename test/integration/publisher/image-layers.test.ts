@@ -322,3 +322,30 @@ test('a layer that was packed before is not read again', async (t) => {
   await pack('used', 'one')
   t.alike(await pack('used', 'two', false), await pack('new', 'two'))
 })
+
+test('no damage to unpacked layers changes a release, or makes it fail', async (t) => {
+  const top = await t.tmp()
+  fs.writeFileSync(join(top, 'ota.json'), JSON.stringify(imageOtaJson))
+  const layers = [tarOf([{ name: 'page', text: 'one', uid: 7 }]), tarOf(named('other'))]
+  const input = writeFolder(join(top, 'image'), layoutOf({ layers }))
+  const home = join(top, 'home')
+  const pack = async () => {
+    const publisher = openContext(home, {})
+    const [tree] = (await stageImage(operation, publisher, { input, platform: null, changes: [] }))!
+    return (await packWithCache(publisher, tree!, operation)).core
+  }
+  const expected = await pack()
+  for (const damage of [
+    'echo longer >laid/*/rootfs/page',
+    'printf two >laid/*/rootfs/page; rm -r cache',
+    'rm laid/*/rootfs/page',
+    'chmod +x laid/*/rootfs/page',
+    'for f in laid/*; do touch $f/more; done',
+    'sed -i s/7/8/ laid/*/image.json',
+    'sed -i s/:7,/:8,/ layers/*/list.json',
+    'rm -r laid layers/*/0'
+  ]) {
+    execFileSync('bash', ['-ec', damage], { cwd: home })
+    t.alike(await pack(), expected, damage)
+  }
+})

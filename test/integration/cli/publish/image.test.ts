@@ -363,6 +363,13 @@ test(
     t.alike(await digests(`${name}:1.4`), expected)
     t.alike(await digests(`docker://${name}:1.4@${index.digest}`), expected)
     t.is(layers.length, 3, 'the base layer and one for each platform')
+    const cache = `${team.person('a').home}/layers`
+    for (const folder of fs.readdirSync(cache)) {
+      const blobs = `${cache}/${folder}/blobs/sha256`
+      if (!fs.existsSync(blobs)) fs.rmSync(`${cache}/${folder}`, { recursive: true })
+      else for (const blob of fs.readdirSync(blobs)) fs.writeFileSync(`${blobs}/${blob}`, 'damaged')
+    }
+    t.alike(await digests(`${name}:1.4`), expected, 'damaged downloads are replaced')
     t.ok(/skopeo cannot fetch the image/.test((await team.run('a', 'pack', `${name}:none`)).stderr))
 
     const path = process.env['PATH']

@@ -202,6 +202,16 @@ test('a program is staged under its current name', async (t) => {
   t.alike(await namesOf('site/c'), ['c', 'ota.json'], 'a link gives its own name')
 })
 
+test('damage to an unpacked archive does not reach the next release of it', async (t) => {
+  const { sh, treeOf } = await workspace(t, { 'ota.json': otaJson('./b'), b: { exec: 'one' } })
+  sh('tar -cf site.tar -C site .')
+  const expected = await treeOf('site.tar')
+  for (const damage of ['printf two >b', ': >b', 'rm b', 'chmod -x b', 'touch c', 'mkfifo c']) {
+    sh(`cd staged/*; ${damage}`)
+    t.alike(await treeOf('site.tar'), expected, damage)
+  }
+})
+
 test('only the ten unpacked inputs last used, and those of today, are kept', async (t) => {
   const top = await t.tmp()
   const staged = join(top, 'staged')
