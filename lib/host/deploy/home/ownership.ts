@@ -6,7 +6,7 @@ import type { Log } from '../../../core/base/ports.ts'
 import { nullIfMissing } from '../../system/disk.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { isGen } from './generation-meta.ts'
-import { isInAny, walkState, type StateEntry, type Owner } from './walk.ts'
+import { isInAny, isSameFile, walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
@@ -59,10 +59,9 @@ async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
   if (!(await fs.lstat(top)).isDirectory()) return
   const pending = new Map<string, { path: string; links: number; why: string }>()
   await walkState(top, async (found) => {
-    const { stats, path } = found
+    const { stats, path, inode } = found
     const change = rule(stats, path)
     if (change === null) return
-    const inode = `${stats.dev}:${stats.ino}`
     const links = (pending.get(inode)?.links ?? 0) + 1
     const isShared = !stats.isDirectory() && links < stats.nlink
     const why = isShared ? 'it has a hard link outside this folder' : await apply(found, change)
@@ -76,10 +75,8 @@ async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
 }
 
 /** Returns why it failed, or null. */
-async function apply(
-  { at, stats }: StateEntry,
-  { uid, gid, mode }: Change
-): Promise<string | null> {
+async function apply(entry: StateEntry, { uid, gid, mode }: Change): Promise<string | null> {
+  const { at, stats } = entry
   let file: fs.FileHandle | undefined
   try {
     if (!stats.isFile() && !stats.isDirectory()) {
@@ -87,7 +84,7 @@ async function apply(
       return null
     }
     file = await fs.open(at, stats.isFile() ? O_RDONLY | O_NOFOLLOW | O_NONBLOCK : O_RDONLY)
-    if ((await file.stat()).ino !== stats.ino) return 'it was replaced'
+    if (!(await isSameFile(file, entry))) return 'it was replaced'
     await file.chown(uid, gid)
     if (mode !== undefined) await file.chmod(mode)
     return null

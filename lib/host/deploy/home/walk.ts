@@ -1,6 +1,6 @@
 /** Symlink-safe operations on folders that the app can modify concurrently. */
 import { createHash } from 'node:crypto'
-import { constants, type Stats } from 'node:fs'
+import { constants, type BigIntStats, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
@@ -23,6 +23,29 @@ export interface StateEntry {
   /** A path through the open parent folder, so that no symlink is followed. */
   readonly at: string
   readonly stats: Stats
+  /** The exact device and inode numbers, which `stats` rounds above 2^53. */
+  readonly inode: string
+}
+
+function inodeOf({ dev, ino }: Stats | BigIntStats): string {
+  return `${dev}:${ino}`
+}
+
+function isExact({ dev, ino }: Stats): boolean {
+  return Number.isSafeInteger(dev) && Number.isSafeInteger(ino)
+}
+
+/** Whether `file` is the one that the walk saw. */
+export async function isSameFile(file: fs.FileHandle, { inode }: StateEntry): Promise<boolean> {
+  return inodeOf(await file.stat({ bigint: true })) === inode
+}
+
+/** Null if it is gone. */
+async function readEntry(path: string, at: string): Promise<StateEntry | null> {
+  const stats = await unlessGone(fs.lstat(at))
+  if (stats === null) return null
+  const exact = isExact(stats) ? stats : await unlessGone(fs.lstat(at, { bigint: true }))
+  return exact && { path, at, stats, inode: inodeOf(exact) }
 }
 
 /**
@@ -44,14 +67,14 @@ async function walk(
   await withFile(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, async (folder) => {
     const base = await descriptorPath(folder.fd, real)
     for (const name of (await fs.readdir(base)).toSorted()) {
-      const at = join(base, name)
-      const below = path === '' ? name : `${path}/${name}`
-      const stats = await unlessGone(fs.lstat(at))
-      if (stats === null) continue
-      if (stats.isDirectory()) await walk(at, below, visit)
-      else await visit({ path: below, at, stats })
+      const entry = await readEntry(path === '' ? name : `${path}/${name}`, join(base, name))
+      if (entry === null) continue
+      if (entry.stats.isDirectory()) await walk(entry.at, entry.path, visit)
+      else await visit(entry)
     }
-    await visit({ path, at: base, stats: await folder.stat() })
+    const stats = await folder.stat()
+    const inode = inodeOf(isExact(stats) ? stats : await folder.stat({ bigint: true }))
+    await visit({ path, at: base, stats, inode })
   })
 }
 
@@ -106,7 +129,8 @@ export async function sealTree(
   appOwner: Owner | null,
   skipped: readonly string[]
 ): Promise<void> {
-  await walkState(root, async ({ path, at, stats }) => {
+  await walkState(root, async (entry) => {
+    const { path, at, stats } = entry
     const owner = isInAny(skipped, path) ? null : appOwner
     if (stats.isSymbolicLink()) {
       if (owner !== null) await fs.lchown(at, owner.uid, owner.gid)
@@ -121,8 +145,7 @@ export async function sealTree(
     }
     const flags = stats.isDirectory() ? O_RDONLY | O_DIRECTORY : O_RDONLY | O_NOFOLLOW | O_NONBLOCK
     await withFile(at, flags, async (file) => {
-      const opened = await file.stat()
-      if (opened.ino !== stats.ino || opened.dev !== stats.dev) {
+      if (!(await isSameFile(file, entry))) {
         throw new OtaError('NO_PERMISSION', `"${path}" of the state changed while it was sealed`)
       }
       if (owner !== null) await file.chown(owner.uid, owner.gid)

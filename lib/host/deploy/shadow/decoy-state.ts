@@ -31,8 +31,8 @@ export type EntryFingerprints = ReadonlyMap<string, string>
 /** Fingerprints every entry. Includes ctime, which a program cannot set. */
 export async function fingerprintEntries(folder: string): Promise<EntryFingerprints> {
   const fingerprints = new Map<string, string>()
-  await walkState(folder, ({ path, stats: { ino, size, mode, ctimeMs } }) => {
-    fingerprints.set(path, `${ino} ${size} ${mode} ${ctimeMs}`)
+  await walkState(folder, ({ path, inode, stats: { size, mode, ctimeMs } }) => {
+    fingerprints.set(path, `${inode} ${size} ${mode} ${ctimeMs}`)
   })
   return fingerprints
 }

@@ -119,11 +119,11 @@ async function play(top: string, kind: FileSystemKind, steps: readonly Step[]): 
 
 test('in any history of edits, on any file system, the cache changes no byte', async (t) => {
   const top = await t.tmp()
-  let [count, unread] = [0, 0]
+  let count = 0
   const [again, settle] = [['release'] as const, ['wait', 1_500] as const]
   const edits: Step[][] = [
     [again, ['leak', 'a'], settle, again, ['swap', 'a', 'b'], again],
-    [settle, again, again, ['replace', 'c'], again],
+    [settle, again, ['replace', 'c'], again, ['leak', 'a'], settle, again],
     [['write', 'a', 9, 1], ['wait', 1_200], again, ['write', 'a', 9, 2], again]
   ]
   const kinds: FileSystemKind[] = [
@@ -135,17 +135,24 @@ test('in any history of edits, on any file system, the cache changes no byte', a
       fileSystemKinds,
       fc.array(step, { maxLength: 16, size: 'max' }),
       async (kind, steps) => {
-        unread += await play(`${top}/${count++}`, kind, steps)
+        await play(`${top}/${count++}`, kind, steps)
       }
     ),
     {
-      numRuns: 50,
+      numRuns: 45,
       examples: kinds.flatMap((kind) =>
         edits.map((steps): [FileSystemKind, Step[]] => [kind, steps])
       )
     }
   )
-  t.ok(unread >= 3, `${unread} releases skipped a file`)
+  for (const numbering of ['small', 'large', 'perDevice'] as const) {
+    const unread = await play(`${top}/${numbering}`, { numbering, clock: 'fine' }, [
+      settle,
+      again,
+      again
+    ])
+    t.is(unread, 1, `the cache is used with ${numbering} inode numbers`)
+  }
 })
 
 const stampedBySize: Disk = {

@@ -4,6 +4,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
+import { walkState } from '../../../../lib/host/deploy/home/walk.ts'
 import { blockingDisk } from '../../../../lib/host/system/blocking-disk.ts'
 import { compareTree, type IntactFiles } from '../../../../lib/host/system/compare-tree.ts'
 import { hasReliableChangeTimes } from '../../../../lib/host/system/file-stamp.ts'
@@ -104,6 +105,22 @@ test('a file that replaces another becomes newer, and a shared one keeps its tim
     })
     const isNewer = (path: string): boolean => fs.statSync(`${next}/${path}`).mtimeMs > 1_000
     t.alike(['page', 'shared'].map(isNewer), [true, false], JSON.stringify(kind))
+  }
+})
+
+test('a walk gives two names one inode only if they are hard links', async (t) => {
+  for (const numbering of ['small', 'large', 'perDevice'] as const) {
+    const [folder, inodes] = [await t.tmp(), [] as string[]]
+    await CollidingFiles.with({ numbering, clock: 'fine' }, async (files) => {
+      for (const path of ['a', 'b']) files.write(`${folder}/${path}`, path)
+      fs.linkSync(`${folder}/a`, `${folder}/c`)
+      await walkState(folder, ({ inode }) => void inodes.push(inode))
+    })
+    t.alike(
+      inodes.map((inode) => inodes.indexOf(inode)),
+      [0, 1, 0, 3],
+      numbering
+    )
   }
 })
 
