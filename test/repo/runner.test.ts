@@ -1,4 +1,5 @@
 /** Tests the test runner: result counting, batches, selection, scheduling and source maps. */
+import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -108,6 +109,7 @@ test('files are selected by suite or path, and the longest starts first', (t) =>
   ]
   const all = [e2e, long, service, unit]
   t.alike(files.selectFiles(all, 'default', []), [unit])
+  t.alike(files.selectFiles(all, 'rest', []), [e2e, service])
   t.alike(files.selectFiles(all, 'e2e', []), [e2e])
   t.alike(files.selectFiles(all, 'all', []), [e2e, service, unit])
   t.alike(files.selectFiles(all, 'default', ['long']), [long])
@@ -134,6 +136,33 @@ test('the shards together run every file once', (t) => {
   }
   t.alike(files.batchesOf(all.toReversed()), batches, 'whatever the order of the folder listing')
   t.is(batches.find((batch) => batch.files[0]?.includes('peer-seeding'))?.lane, 'fleet')
+})
+
+const bothRuns = (args: string): string[] =>
+  ['npm test --', 'node dist/test/support/run.js --suite rest'].map((line) =>
+    `${line} ${args}`.trim()
+  )
+
+test('`.ci/run` runs `npm test` and then the rest, and fails if either does', (t) => {
+  const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
+  const select = (suite: files.Suite): string[] => files.selectFiles(all, suite, [])
+  t.alike([...select('default'), ...select('rest')].toSorted(), select('all').toSorted())
+
+  // Every program counts as installed, and the two that start tests only report their arguments.
+  const mocks = `command() { :; }; exec() { "$@"; exit; }
+    npm() { echo "npm $*"; [ "$1" != "$FAILS" ]; }
+    node() { echo "node $*"; [ "$FAILS" != rest ]; }`
+  const ci = (args: string, FAILS = ''): unknown[] => {
+    const env = { PATH: process.env['PATH'], OTA_OTHER_NODES: 'none', FAILS }
+    const script = `${mocks}; source .ci/run ${args}`
+    const { status, stdout } = spawnSync('bash', ['-c', script, '.ci/run'], { env })
+    return [status, ...String(stdout).trim().split('\n').slice(1)]
+  }
+  for (const args of ['', '--shard 2/3', '--seed=4 --shard 1/2'])
+    t.alike(ci(args), [0, ...bothRuns(args)])
+  for (const failing of ['test', 'rest']) t.alike(ci('', failing), [1, ...bothRuns('')])
+  for (const args of ['--suite opt-in --shard 2/6', '--shard 1/2 compat'])
+    t.alike(ci(args), [0, `npm run --silent test:all -- ${args}`])
 })
 
 test('every job runs, and never more than two fleets at once', async (t) => {

@@ -18,7 +18,8 @@ import { sourceFiles } from './sources.ts'
  *   node dist/test/support/run.js [--suite NAME] [--shard I/N] [--seed N] [PATH_PART ...]
  *
  * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
- * `all` includes lint and short runs of the opt-in suites. With `opt-in`, parts select scripts.
+ * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`.
+ * With `opt-in`, parts select scripts.
  */
 const options = {
   suite: { type: 'string', default: 'default' },
@@ -86,7 +87,7 @@ async function runTests({ suite, parts, seed, shard }: Selection): Promise<void>
     }
   }))
   const commands: readonly Command[] =
-    suite === 'all' && parts.length === 0
+    (suite === 'all' || suite === 'rest') && parts.length === 0
       ? shard([{ line: 'lint', lane: 'compute' }, ...optInCommands('short')])
       : []
   await runAll([

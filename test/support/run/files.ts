@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Lane } from './scheduler.ts'
 
-export const suites = ['default', 'e2e', 'all', 'opt-in'] as const
+export const suites = ['default', 'rest', 'e2e', 'all', 'opt-in'] as const
 export type Suite = (typeof suites)[number]
 
 /** Wall seconds of earlier runs, by test file. */
@@ -45,8 +45,9 @@ export function selectFiles(
   return files.filter((file) => {
     if (parts.length > 0) return parts.some((part) => file.includes(part))
     if (optIn.test(file) || suite === 'opt-in') return false
-    if (suite === 'default')
-      return /^test\/(?:unit|repo)\//.test(file) || endToEndSample.includes(file)
+    const isDefault = /^test\/(?:unit|repo)\//.test(file) || endToEndSample.includes(file)
+    if (suite === 'default') return isDefault
+    if (suite === 'rest') return !isDefault
     return suite === 'all' || file.startsWith('test/e2e/')
   })
 }
