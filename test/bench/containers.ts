@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runcArgv } from '../../lib/host/container/command.ts'
+import { runtimeArgv } from '../../lib/host/container/runtime.ts'
 import { bundleFolder, containerId } from '../../lib/host/container/job.ts'
 import type { Cluster } from '../e2e/acceptance/cluster.ts'
 import { farAddress, onFarMachine, withFarMachine } from '../e2e/containers/far-machine.ts'
@@ -29,12 +29,18 @@ import { quantile } from './handover/load.ts'
  * Compares a node with Debian's podman: the pause of an exclusive handover of a 450 MB image, and
  * outbound TCP throughput.
  *
- *   npm run bench:containers [-- --rounds 3]
+ *   npm run bench:containers [-- --rounds 3 --outbound]
  *
  * Needs root, and installs its programs. Each figure is the median of the rounds. Fails if the pause
- * is over 2 s longer than podman's, or the throughput is below that of rootless podman.
+ * is over 2 s longer than podman's, or the throughput is below that of rootless podman. `--outbound`
+ * leaves out the handovers.
  */
-const { values: flags } = readFlags({ options: { rounds: { type: 'string', default: '3' } } })
+const { values: flags } = readFlags({
+  options: {
+    rounds: { type: 'string', default: '3' },
+    outbound: { type: 'boolean', default: false }
+  }
+})
 const versions = Array.from({ length: Number(flags.rounds) + 1 }, (_, index) => `${index + 1}.0.0`)
 const print = (text: string): boolean => process.stdout.write(`${text}\n`)
 const median = (values: readonly number[]): number =>
@@ -62,7 +68,7 @@ async function nodePauses(cluster: Cluster): Promise<readonly number[]> {
   const archive = join(cluster.shell.folder, 'large.tar')
   const pauses: number[] = []
   await writeFastPlan(cluster)
-  for (const version of versions) {
+  for (const version of flags.outbound ? versions.slice(0, 1) : versions) {
     await buildImage('large', `localhost/large:${version}`, `VERSION=${version}`)
     fs.rmSync(archive, { force: true })
     await podman('save', '--output', archive, `localhost/large:${version}`)
@@ -161,7 +167,7 @@ async function rootlessPodman(folder: string): Promise<readonly string[]> {
 async function compareNetworks({ nodes, shell }: Cluster): Promise<boolean> {
   const slots = ['a', 'b'].map((name) => ({ home: `${nodes[0]?.home}`, name }))
   const live = slots.find((slot) => fs.existsSync(join(bundleFolder(slot), 'pid'))) ?? assert.fail()
-  const inApp = runcArgv(live, 'exec', [containerId(live)])
+  const inApp = runtimeArgv(live, 'exec', [containerId(live)])
   const rootless = await rootlessPodman(shell.folder)
   const [plain, ours, theirs] = [
     await throughput([]),
@@ -169,14 +175,11 @@ async function compareNetworks({ nodes, shell }: Cluster): Promise<boolean> {
     await throughput(rootless)
   ]
   await output('env', ...rootless.slice(0, rootless.indexOf('run')), 'system', 'migrate')
-  // The node falls back within 10 s.
-  await output('sh', '-c', 'iptables -F FORWARD; iptables -P FORWARD ACCEPT; sleep 12')
   const pasta =
     'pasta -qf4 --runas 0 --netns-only --config-net -m 65520 -a 10.0.2.100 -n 24 -g 10.0.2.2 -t none -u none -T none -U none --'
   const rows = Object.entries({
     process: plain,
     node: ours,
-    'node, through slirp4netns': await throughput(inApp),
     'rootless podman': theirs,
     pasta: await throughput(pasta.split(' '))
   }).map(([name, [sent, received]]) => [
@@ -190,9 +193,10 @@ async function compareNetworks({ nodes, shell }: Cluster): Promise<boolean> {
 async function run({ folder, signal }: CaseContext): Promise<void> {
   await withCluster({ folder, signal, nodes: 1, isQuick: true }, async (cluster) => {
     const ours = await nodePauses(cluster)
-    print(`pause under a node: ${ours.map((time) => time.toFixed(2)).join(', ')} s`)
     const isFast = await withFarMachine(async () => await compareNetworks(cluster))
     await cluster.stopNodes()
+    if (flags.outbound) return assert.ok(isFast, "the throughput is below rootless podman's")
+    print(`pause under a node: ${ours.map((time) => time.toFixed(2)).join(', ')} s`)
     const theirs = await podmanPauses()
     print(`pause under podman: ${theirs.map((time) => time.toFixed(2)).join(', ')} s`)
     assert.ok(median(ours) <= median(theirs) + 2, "the pause is over 2 s longer than podman's")

@@ -3,6 +3,7 @@ import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import { managesCgroup } from '../doctor/inspect-machine.ts'
+import { enforceable, limitsWarning } from '../../host/container/cgroups.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { Home } from '../../host/deploy/home/home.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
@@ -69,7 +70,9 @@ export async function readDeploymentView(
   for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
   const { paths } = folders.written
   const { phase } = folders.command
+  const unenforced = isIsolated && spec !== null ? limitsWarning(spec.limits) : null
   const warnings = [...(running === null ? [] : deployer.warningsOf(running)), ...folders.warnings]
+  if (unenforced !== null) warnings.push(`${unenforced.text}; ${unenforced.remedy}`)
   return {
     ...added,
     ...(isIsolated && { isolation }),
@@ -83,7 +86,11 @@ export async function readDeploymentView(
     limits:
       spec === null || !hasProgram(spec)
         ? null
-        : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
+        : enforcedLimits(
+            isIsolated ? enforceable(spec.limits) : spec.limits,
+            { ...capabilities, cgroup: group },
+            user
+          ),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: deployer.failures.all,
     params: await readActiveParams(disk, home, running),

@@ -1,4 +1,4 @@
-/** Assembles a container's root file system and runc bundle, in the starter's mount namespace. */
+/** Assembles a container's root file system and OCI bundle, in the starter's mount namespace. */
 import * as fs from 'node:fs'
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -21,7 +21,7 @@ import {
   type BindMount,
   type ContainerJob
 } from './job.ts'
-import { useLayer } from './layer.ts'
+import { useLayer, type Layer } from './layer.ts'
 import { mountOverlay } from './overlay.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
@@ -46,7 +46,9 @@ export async function createBundle(job: ContainerJob, command: Command): Promise
   if (denial) throw new OtaError('NO_PERMISSION', `${denial.text}; ${denial.remedy}`)
   const bundle = bundleFolder(job)
   const hostname = containerHostname(job)
-  const root = await mountRoot(job, join(bundle, 'root'))
+  // Stays in use until this process exits.
+  const layer = await useLayer(job.home, job.release)
+  const root = mountRoot(job, layer, join(bundle, 'root'))
   const user = resolveUser(job.image.user, {
     passwd: readInRoot(root, '/etc/passwd'),
     group: readInRoot(root, '/etc/group')
@@ -73,6 +75,7 @@ export async function createBundle(job: ContainerJob, command: Command): Promise
     hostname,
     isolation,
     terminal: job.input === 'terminal',
+    has32Bit: layer.has32Bit,
     mounts
   })
   fs.writeFileSync(join(bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 })
@@ -84,9 +87,7 @@ export function refreshEras(job: ContainerJob): void {
   copyIfChanged(join(job.home, 'eras'), sharedPath(job, containerPaths.eras))
 }
 
-async function mountRoot({ home, name, release }: ContainerJob, root: string): Promise<string> {
-  // Stays in use until this process exits.
-  const { folders } = await useLayer(home, release)
+function mountRoot({ home, name }: ContainerJob, { folders }: Layer, root: string): string {
   mountOverlay(join(writableFolder(home), name), folders, root)
   // The root of an overlay has the attributes of its top layer.
   const { uid, gid, mode } = fs.statSync(folders[0])

@@ -1,32 +1,33 @@
-/** Usage: `check-main.js HOME NAME`. Creates a container without starting it, to test the host. */
+/** Usage: `check-main.js HOME NAME [limits]`. Creates a container without starting it, to test the host. */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
-import { KIB, MINUTE } from '../../core/base/units.ts'
-import { noLimits } from '../sandbox/privileges/limits.ts'
-import { runcArgv } from './command.ts'
+import { KIB, MIB, MINUTE } from '../../core/base/units.ts'
+import { noLimits, type Limits } from '../sandbox/privileges/limits.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
 import { mountOverlay } from './overlay.ts'
 import { lockPath, removeLocked } from './remove.ts'
 import { runtimeConfig } from './runtime-config.ts'
+import { runtimeArgv } from './runtime.ts'
 import { unmount } from './syscalls.ts'
 import { waitForLock } from '../system/file-lock.ts'
 
 const sampleBytes = 128 * KIB
 const blockBytes = 512
+const sampleLimits: Limits = { memory: 256 * MIB, pids: 256, nofile: null }
 
 await runHelper('', async () => {
-  const [home = '', name = ''] = process.argv.slice(2)
+  const [home = '', name = '', subject] = process.argv.slice(2)
   const container = { home, name }
   fs.mkdirSync(runtimeFolder(home), { recursive: true, mode: 0o700 })
   await waitForLock(lockPath(container), MINUTE)
   await removeLocked(container)
   try {
-    create(container, mountSample(container))
+    create(container, mountSample(container), subject === 'limits' ? sampleLimits : noLimits)
   } finally {
     await removeLocked(container)
   }
@@ -46,7 +47,7 @@ function mountSample(container: ContainerName): string {
   return root
 }
 
-function create(container: ContainerName, root: string): void {
+function create(container: ContainerName, root: string, limits: Limits): void {
   const [bundle, id] = [bundleFolder(container), containerId(container)]
   const config = runtimeConfig({
     id,
@@ -56,13 +57,13 @@ function create(container: ContainerName, root: string): void {
     workdir: '/',
     user: { uid: 0, gid: 0, groups: [], home: '/' },
     umask: 0o022,
-    limits: noLimits,
+    limits,
     hostname: 'check',
     mounts: []
   })
   fs.writeFileSync(join(bundle, 'config.json'), JSON.stringify(config))
-  const [program = '', ...args] = runcArgv(container, 'create', [`--bundle=${bundle}`, id])
+  const [program = '', ...args] = runtimeArgv(container, 'create', [`--bundle=${bundle}`, id])
   const { status } = spawnSync(program, args, { env: helperEnv, stdio: ['ignore', 1, 2] })
   unmount(root)
-  if (status !== 0) throw new OtaError('INTERNAL', 'runc cannot create a container')
+  if (status !== 0) throw new OtaError('INTERNAL', `${program} cannot create a container`)
 }

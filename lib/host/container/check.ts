@@ -2,15 +2,17 @@
 import { EXIT } from '../../core/base/error-codes.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
+import { installRemedy } from '../system/install-command.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'
+import { installedRuntime } from './runtime.ts'
 
 export interface ContainerObstacle {
   readonly text: string
   readonly remedy: string
 }
 
-const packages = { runc: 'runc', unshare: 'util-linux', setpriv: 'util-linux' }
+const packages = { unshare: 'util-linux', setpriv: 'util-linux' }
 
 /** What is missing, as far as can be told without trying. */
 export async function missingForContainers(): Promise<ContainerObstacle | null> {
@@ -21,7 +23,8 @@ export async function missingForContainers(): Promise<ContainerObstacle | null> 
     const remedy = 'run the node as root, for example with: sudo ota-node setup'
     return { text: 'container images need a node that runs as root', remedy }
   }
-  return await missingProgram('container images', packages)
+  const runtime = installedRuntime() === null && { runc: 'runc' }
+  return await missingProgram('container images', { ...runtime, ...packages })
 }
 
 /** `programs` maps each program to its Debian package. */
@@ -32,17 +35,26 @@ export async function missingProgram(
   for (const [program, name] of Object.entries(programs)) {
     if ((await findProgram(program, systemPath)) !== null) continue
     const text = `${feature} need the program "${program}", which is not installed`
-    return { text, remedy: `install it: apt install ${name}` }
+    return { text, remedy: installRemedy(name) }
   }
   return null
 }
 
-/** Creates a container in the home and removes it again. Null if that works. */
-export async function containerObstacle(home: string): Promise<ContainerObstacle | null> {
+/**
+ * Creates a container in the home and removes it again. Null if that works. If `subject` is `limits`,
+ * it has a memory and a process limit.
+ */
+export async function containerObstacle(
+  home: string,
+  subject = ''
+): Promise<ContainerObstacle | null> {
   const missing = await missingForContainers()
   if (missing !== null) return missing
   const bounds = { cwd: '/', env: helperEnv, timeMs: MINUTE }
-  const { end, output } = await runBounded(helperArgv('check-main', [home, 'check']), bounds)
+  const { end, output } = await runBounded(
+    helperArgv('check-main', [home, 'check', subject]),
+    bounds
+  )
   if (end.exit === 0) return null
   if (output.includes('koffi')) {
     const remedy = 'reinstall Upswell with its optional dependencies'

@@ -3,11 +3,13 @@ import { randomUUID } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nullIfMissing } from '../system/disk.ts'
+import { readStat } from '../system/proc.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../system/run-bounded.ts'
 import { signalGroup } from '../system/signal-group.ts'
 import { helperArgv, helperEnv } from './helper.ts'
 import { bundleFolder, containerId, type ContainerJob, type ContainerName } from './job.ts'
 import { removeContainer } from './remove.ts'
+import { runtimeArgv } from './runtime.ts'
 import type { Command, Environment } from '../sandbox/privileges/app-environment.ts'
 
 /** Carries the app's variables through the starter, whatever their names, without affecting it. */
@@ -62,20 +64,12 @@ export async function execInContainer(
   const pidFile = join(bundleFolder(container), `exec-${randomUUID()}`)
   const args = [`--pid-file=${pidFile}`, containerId(container), ...argv]
   const bounds = { cwd: '/', env: helperEnv, timeMs }
-  const result = await runBounded(runcArgv(container, 'exec', args), bounds)
+  const result = await runBounded(runtimeArgv(container, 'exec', args), bounds)
   if (result.end.exit === null) {
-    // The command has its own session, so it has survived runc.
+    // The command has its own session, so it has survived the runtime. Under crun it is not the leader.
     const pid = Number(await nullIfMissing(readFile(pidFile, 'utf8')))
-    if (pid > 1) signalGroup(pid, 'SIGKILL')
+    if (pid > 1) signalGroup(readStat(pid)?.group || pid, 'SIGKILL')
   }
   await rm(pidFile, { force: true })
   return result
-}
-
-export function runcArgv(
-  container: ContainerName,
-  command: string,
-  args: readonly string[]
-): readonly string[] {
-  return ['runc', `--root=${join(bundleFolder(container), 'runc')}`, command, ...args]
 }

@@ -61,6 +61,9 @@ export const containerPaths = {
 /** The folder of a state generation that holds volumes. Only root can enter it. */
 export const volumesFolder = 'image-volumes'
 
+/** A file beside a metadata layer, if the image has no 32-bit program. */
+export const only64BitMark = 'only-64-bit'
+
 /** Holds a folder for each release; see `useLayer`. */
 export function layersFolder(home: string): string {
   return join(home, 'containers', 'layers')
@@ -72,18 +75,29 @@ export function writableFolder(home: string): string {
 }
 
 /**
- * Holds each container's runc bundle and state. They name processes, so they must neither survive a
+ * Holds each container's OCI bundle and state. They name processes, so they must neither survive a
  * reboot nor be copied with the home.
  */
 export function runtimeFolder(home: string): string {
   return join('/run/upswell-containers', homeId(home))
 }
 
+/** The name of the container that this process runs for the operator. */
+export function execName(): string {
+  return `exec-${process.pid}`
+}
+
+/** The process that got this name from `execName`, or null. */
+export function callerOf({ name }: ContainerName): number | null {
+  const pid = /^exec-(\d+)$/.exec(name)?.[1]
+  return pid === undefined ? null : Number(pid)
+}
+
 export function bundleFolder({ home, name }: ContainerName): string {
   return join(runtimeFolder(home), name)
 }
 
-/** Unique on the host. It names the container for runc, and its cgroup. */
+/** Unique on the host. It names the container for the runtime, and its cgroup. */
 export function containerId({ home, name }: ContainerName): string {
   return `upswell-${homeId(home)}-${name}`
 }

@@ -15,7 +15,9 @@ import {
 } from '../../core/records/image/metadata.ts'
 import { toChars } from '../../core/base/bytes.ts'
 import type { ImageEntry, Inode } from '../../core/records/image/types.ts'
+import { withFileSync } from '../system/files.ts'
 import { runHelper } from './helper.ts'
+import { only64BitMark } from './job.ts'
 import { setAttribute } from './syscalls.ts'
 
 type FileEntry = Extract<ImageEntry, { tag: 'file' }>
@@ -25,6 +27,7 @@ const metacopy = 'trusted.overlay.metacopy'
 const redirect = 'trusted.overlay.redirect'
 /** Below every file system's limit of links to one inode. */
 const whiteoutsPerInode = 1_000
+const elf32Start = Buffer.from('\x7fELF\x01', 'latin1')
 
 /**
  * Fills the empty folder `layer` for decoded `entries`, whose data is in `files`. Changes the working
@@ -89,6 +92,13 @@ function setInode(path: Buffer, { uid, gid, mtime, mode }: Inode & { mode?: numb
   fs.lutimesSync(path, mtime, mtime)
 }
 
+function is32BitProgram(entry: ImageEntry): boolean {
+  if (entry.tag !== 'file' || (entry.mode & 0o111) === 0) return false
+  const start = Buffer.alloc(elf32Start.length)
+  withFileSync(storedPath(entry), 'r', (fd) => fs.readSync(fd, start))
+  return start.equals(elf32Start)
+}
+
 function storedPath(entry: FileEntry): Buffer {
   return entry.storedAs === null ? pathOf(entry) : Buffer.from(entry.storedAs)
 }
@@ -107,4 +117,6 @@ await runHelper('', () => {
   const layer = join(folder, 'layer')
   mkdirSync(layer, { recursive: true, mode: 0o700 })
   writeLayer(entries, files, layer)
+  process.chdir(files)
+  if (!entries.some(is32BitProgram)) fs.writeFileSync(join(folder, only64BitMark), '')
 })

@@ -13,7 +13,7 @@ import { tryLockFile, type FileLock, waitForLock } from '../system/file-lock.ts'
 import { readProc } from '../system/proc.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'
-import { layersFolder } from './job.ts'
+import { layersFolder, only64BitMark } from './job.ts'
 import { removeDeep } from './remove.ts'
 
 const buildTimeoutMs = 10 * MINUTE
@@ -21,6 +21,8 @@ const buildTimeoutMs = 10 * MINUTE
 export interface Layer extends FileLock {
   /** The folders to mount, topmost first. They stay until `close`. */
   readonly folders: readonly [metadata: string, files: string]
+  /** Whether the image may have 32-bit programs. */
+  readonly has32Bit: boolean
 }
 
 /** Builds the layer if needed. Throws `BAD_TREE`, `NO_SPACE` or `HOST_UNSUPPORTED`. */
@@ -37,7 +39,8 @@ export async function useLayer(home: string, release: string): Promise<Layer> {
     await removeUnused(parent, isBuilt ? name : null)
     if (!isBuilt) await build(tree, folder)
     const lock = tryLockFile(join(folder, 'complete'), { shared: true })
-    return { folders: [join(folder, 'layer'), files], close: () => lock?.close() }
+    const has32Bit = !existsSync(join(folder, only64BitMark))
+    return { folders: [join(folder, 'layer'), files], has32Bit, close: () => lock?.close() }
   } finally {
     building.close()
   }

@@ -1,4 +1,4 @@
-/** Removes containers. It does not need runc, which may have been uninstalled since their start. */
+/** Removes containers, without the help of their runtime. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
@@ -11,19 +11,13 @@ import { tryLockFile } from '../system/file-lock.ts'
 import { runningSince } from '../system/proc.ts'
 import { signalEach } from '../system/process-tag.ts'
 import { helperEnv } from './helper.ts'
-import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
+import { bundleFolder, callerOf, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
+import { readState, type ContainerState } from './runtime.ts'
 import { unlessGone } from '../system/files.ts'
 
 const pollMs = 10
 const slowPollMs = 1_000
-
-/** The fields of runc's `state.json` that identify what a container occupies. */
-interface RuncState {
-  readonly init_process_pid: number
-  readonly init_process_start: number
-  readonly cgroup_paths: Readonly<Record<string, string>>
-}
 
 /** Held by a container's starter for as long as it runs. */
 export function lockPath(container: ContainerName): string {
@@ -37,6 +31,11 @@ export async function removeContainer(container: ContainerName): Promise<void> {
   if (lock === null) return
   try {
     await removeLocked(container)
+    // No other starter can come to wait for this lock.
+    const caller = callerOf(container)
+    if (caller === process.pid || (caller !== null && runningSince(caller) === null)) {
+      await fs.rm(lockPath(container), { force: true })
+    }
   } finally {
     lock.close()
   }
@@ -50,8 +49,10 @@ export async function removeAbandoned(home: string, strays: readonly string[] = 
   if (process.getuid?.() !== 0) return
   for (const name of strays) await kill(await readState({ home, name }))
   const names = [...(await list(writableFolder(home))), ...(await list(runtimeFolder(home)))]
-  for (const name of new Set(names)) {
-    if (!name.endsWith('.lock')) await removeContainer({ home, name })
+  const containers = new Set(names.map((name) => name.replace(/\.lock$/, '')))
+  for (const name of containers) {
+    const container = { home, name }
+    if (names.includes(name) || callerOf(container) !== null) await removeContainer(container)
   }
 }
 
@@ -65,10 +66,10 @@ export async function removeLocked(container: ContainerName): Promise<void> {
 }
 
 /** Waits for the container's last process, which may be writing to a volume. */
-async function kill(state: RuncState | null): Promise<void> {
+async function kill(state: ContainerState | null): Promise<void> {
   if (state === null) return
-  const pid = state.init_process_pid
-  const isAlive = (): boolean => runningSince(pid) === String(state.init_process_start)
+  const { pid, start } = state
+  const isAlive = (): boolean => runningSince(pid) === start
   // The first process of a PID namespace exits only after all the others.
   if (isAlive()) signalEach([pid], 'SIGKILL')
   for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
@@ -101,16 +102,9 @@ export async function removeDeep(path: string): Promise<void> {
   }
 }
 
-function cgroupsOf(container: ContainerName, state: RuncState | null): readonly string[] {
+function cgroupsOf(container: ContainerName, state: ContainerState | null): readonly string[] {
   const id = containerId(container)
-  return Object.values(state?.cgroup_paths ?? {}).filter((path) => basename(path) === id)
-}
-
-async function readState(container: ContainerName): Promise<RuncState | null> {
-  const path = join(bundleFolder(container), 'runc', containerId(container), 'state.json')
-  const text = await unlessGone(fs.readFile(path, 'utf8'))
-  // runc writes the file atomically, in a folder that only root can enter.
-  return text ? (JSON.parse(text) as RuncState) : null
+  return (state?.cgroups ?? []).filter((path) => basename(path) === id)
 }
 
 async function list(folder: string): Promise<readonly string[]> {

@@ -1,7 +1,9 @@
-/** Builds the `config.json` that runc creates a container from. */
-import { existsSync, statSync } from 'node:fs'
+/** Builds the `config.json` that the runtime creates a container from. */
+import { statSync } from 'node:fs'
 import type { Limits } from '../sandbox/privileges/limits.ts'
+import { enforceable, isUnified } from './cgroups.ts'
 import type { BindMount } from './job.ts'
+import { cgroupsPath } from './runtime.ts'
 import { seccompProfile } from './seccomp.ts'
 import type { ContainerUser } from './user.ts'
 import {
@@ -23,6 +25,8 @@ export interface RuntimeOptions {
   readonly mounts: readonly BindMount[]
   readonly isolation?: Isolation | undefined
   readonly terminal?: boolean
+  /** Whether the image has 32-bit programs. */
+  readonly has32Bit?: boolean
 }
 
 const systemMounts = [
@@ -82,13 +86,12 @@ export function runtimeConfig(options: RuntimeOptions): object {
         // Named, so that `runc exec` joins it too.
         { type: 'network', path: `/proc/${process.pid}/ns/net` }
       ],
-      // Relative, so that the container stays inside the node's systemd unit.
-      cgroupsPath: id,
+      cgroupsPath: cgroupsPath(id),
       devices,
-      resources: resources(limits, devices),
+      resources: resources(enforceable(limits), devices),
       maskedPaths,
       readonlyPaths,
-      seccomp: seccompProfile(capabilities)
+      seccomp: seccompProfile(capabilities, options.has32Bit === true)
     }
   }
 }
@@ -136,9 +139,8 @@ function hostDevice(path: string): Device & Record<string, unknown> {
 }
 
 function resources({ memory, pids }: Limits, devices: readonly Device[]): object {
-  const isUnified = existsSync('/sys/fs/cgroup/cgroup.controllers')
   return {
-    // runc adds the harmless ones, such as `/dev/null`.
+    // The runtime adds the harmless ones, such as `/dev/null`.
     devices: [
       { allow: false, access: 'rwm' },
       ...devices.map(({ type, major, minor }) => ({
@@ -151,7 +153,7 @@ function resources({ memory, pids }: Limits, devices: readonly Device[]): object
     ],
     ...(memory !== null && { memory: { limit: memory } }),
     // An OOM kill takes down the whole app, not one of its processes.
-    ...(memory !== null && isUnified && { unified: { 'memory.oom.group': '1' } }),
+    ...(memory !== null && isUnified() && { unified: { 'memory.oom.group': '1' } }),
     ...(pids !== null && { pids: { limit: pids } })
   }
 }

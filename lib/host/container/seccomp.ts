@@ -49,7 +49,7 @@ const allowed = {
   system: `getrandom sysinfo uname`,
   only32Bit: `_llseek _newselect fadvise64_64 fcntl64 fstat64 fstatat64 fstatfs64 ftruncate64 ipc
     lstat64 mmap2 nice readdir recv send sendfile64 sigaction signal sigpending sigprocmask
-    sigreturn sigsuspend socketcall stat64 statfs64 truncate64 ugetrlimit waitpid`,
+    sigreturn sigsuspend stat64 statfs64 truncate64 ugetrlimit waitpid`,
   wideIds: `chown32 fchown32 getegid32 geteuid32 getgid32 getgroups32 getresgid32 getresuid32
     getuid32 lchown32 setfsgid32 setfsuid32 setgid32 setgroups32 setregid32 setresgid32 setresuid32
     setreuid32 setuid32`,
@@ -101,14 +101,19 @@ interface Condition {
   readonly valueTwo?: number
 }
 
-/** The `linux.seccomp` section of an OCI runtime configuration. */
-export function seccompProfile(capabilities: readonly string[]): object {
+/**
+ * The `linux.seccomp` section of an OCI runtime configuration. 32-bit x86 programs create sockets with
+ * `socketcall`, which hides the family from a filter. So only an image that has some may do that.
+ */
+export function seccompProfile(capabilities: readonly string[], has32Bit: boolean): object {
   const architectures = process.arch === 'arm64' ? ['AARCH64', 'ARM'] : ['X86_64', 'X86', 'X32']
   return {
     defaultAction: 'SCMP_ACT_ERRNO',
     defaultErrnoRet: ENOSYS,
     architectures: architectures.map((name) => `SCMP_ARCH_${name}`),
     syscalls: [
+      // First, so that it overrides the rules that libseccomp derives from those for socket calls.
+      rule('socketcall', has32Bit ? null : EPERM),
       rule(Object.values(allowed).join(' '), null),
       rule(denied, EPERM),
       ...personalities.map((value) =>

@@ -5,16 +5,20 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdirSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { readChildren } from '../system/proc.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { createBundle, refreshEras } from './bundle.ts'
-import { appVariables, runcArgv } from './command.ts'
+import { limitsWarning } from './cgroups.ts'
+import { appVariables } from './command.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, type ContainerJob } from './job.ts'
 import { lockPath, removeLocked } from './remove.ts'
-import { signalContainer, signalNumber, type InitProcess } from './signals.ts'
+import { runtimeArgv } from './runtime.ts'
+import { signalContainer, signalNumber } from './signals.ts'
+import { relayStreams, type StreamRelay } from './stream-relay.ts'
 import { adoptOrphans, tryWait, type ExitStatus } from './syscalls.ts'
 import { waitForLock } from '../system/file-lock.ts'
 
@@ -31,49 +35,74 @@ await runHelper('cannot start the container: ', async () => {
   await waitForLock(lockPath(job), MINUTE)
   await removeLocked(job)
   const isShell = await createBundle(job, { argv, env: appVariables(process.env) })
-  const started = start(job).then((pid): InitProcess => ({ pid, isShell }))
-  for (const name of job.input === 'terminal' ? [] : forwarded) {
-    const signal = signalNumber(name === 'SIGTERM' ? job.image.stopSignal : name)
-    process.on(name, () => void started.then(async (init) => await signalContainer(init, signal)))
+  const warning = limitsWarning(job.limits)
+  if (warning !== null) writeSync(2, `ota-node: ${warning.text}; ${warning.remedy}\n`)
+  const relay = job.input === 'stream' ? relayStreams() : null
+  const started = start(job, relay)
+  const send = async (name: string): Promise<void> => {
+    const pid = await started
+    if (typeof pid === 'number') await signalContainer({ pid, isShell }, signalNumber(name))
   }
-  supervise(job, await started)
+  if (job.input === 'terminal') void send('SIGHUP')
+  for (const name of job.input === 'terminal' ? [] : forwarded) {
+    process.on(name, () => void send(name === 'SIGTERM' ? job.image.stopSignal : name))
+  }
+  const first = await started
+  const status = typeof first === 'number' ? await supervise(job, first) : first
+  const isOutputLost = (await relay?.delivered) === false
+  exitLike(isOutputLost && status.code === 0 ? { code: 1, isSignal: false } : status, isShell)
 })
 
-/** Returns the PID of the container's first process, which is then a child of this one. */
-async function start(job: ContainerJob): Promise<number> {
+/**
+ * Returns the PID of the container's first process, which is then a child of this one, or how the
+ * runtime exited if there is none. With a terminal, it returns a PID only after a hangup.
+ */
+async function start(job: ContainerJob, relay: StreamRelay | null): Promise<number | ExitStatus> {
   const bundle = bundleFolder(job)
   const pidFile = join(bundle, 'pid')
   const passed = Array.from({ length: job.descriptors }, (_, index) => 3 + index)
-  const [program = '', ...args] = runcArgv(job, 'run', [
+  const hasTerminal = job.input === 'terminal'
+  const [program = '', ...args] = runtimeArgv(job, 'run', [
     // Attached, runc would replace the output pipes with ones that only the first user can reopen.
     // Only then does it connect a terminal, though, and it exits when the container does.
-    ...(job.input === 'terminal' ? [] : ['--detach']),
+    ...(hasTerminal ? [] : ['--detach']),
     `--bundle=${bundle}`,
     `--pid-file=${pidFile}`,
     `--preserve-fds=${passed.length}`,
     containerId(job)
   ])
   adoptOrphans()
-  const input = job.input === undefined ? 'ignore' : 0
-  const runc = spawn(program, args, { env: helperEnv, stdio: [input, 1, 2, ...passed] })
-  await once(runc, 'exit')
-  if (runc.exitCode !== 0 || job.input === 'terminal') process.exit(runc.exitCode ?? 1)
+  const streams = relay?.stdio ?? ([hasTerminal ? 0 : 'ignore', 1, 2] as const)
+  const runtime = spawn(program, args, { env: helperEnv, stdio: [...streams, ...passed] })
+  // The container's terminal hangs up when the runtime, which holds it, is gone.
+  if (hasTerminal) process.on('SIGHUP', () => runtime.kill('SIGKILL'))
+  for (const fd of new Set(relay?.stdio)) closeSync(fd)
+  await once(runtime, 'exit')
+  const isRunning = hasTerminal ? runtime.killed && existsSync(pidFile) : runtime.exitCode === 0
+  if (!isRunning) return { code: runtime.exitCode ?? 1, isSignal: false }
   // A socket must close when the app closes it.
   for (const fd of passed) closeSync(fd)
   return Number(readFileSync(pidFile, 'utf8'))
 }
 
-function supervise(job: ContainerJob, init: InitProcess): void {
-  const check = (): void => {
-    const status = tryWait(init.pid)
-    if (status !== null) exitLike(status, init)
-  }
-  process.on('SIGCHLD', check)
+async function supervise(job: ContainerJob, pid: number): Promise<ExitStatus> {
   setInterval(() => bestEffort(() => refreshEras(job)), SECOND)
-  check()
+  return await new Promise((resolve) => {
+    const check = (): void => {
+      // crun leaves a process of its own behind.
+      const others = job.input === undefined ? readChildren(process.pid) : []
+      for (const other of others) if (other !== pid) tryWait(other)
+      const status = tryWait(pid)
+      if (status === null) return
+      process.off('SIGCHLD', check)
+      resolve(status)
+    }
+    process.on('SIGCHLD', check)
+    check()
+  })
 }
 
-function exitLike({ code, isSignal }: ExitStatus, { isShell }: InitProcess): never {
+function exitLike({ code, isSignal }: ExitStatus, isShell: boolean): never {
   const signal = mirrored.find((name) => signalNumber(name) === code - 128)
   if (signal !== undefined && (isSignal || isShell)) {
     process.removeAllListeners(signal)

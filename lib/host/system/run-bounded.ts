@@ -4,8 +4,10 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
+import { noop } from '../../core/base/noop.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { openOutputPipes, outputFlushed, spawnWithOutput } from './output-pipes.ts'
+import { ScriptTerminal } from './script-terminal.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
@@ -132,7 +134,8 @@ export async function runBounded(
       watchdog.onOutput(text.length)
     })
   }
-  const { error, ...end } = await exitOf(child, watchdog)
+  const { error, ...end } = await exitOf(child)
+  watchdog.stop()
   if (error === undefined) {
     // Kill the rest of the group, and do not wait for processes that left it.
     kill()
@@ -152,15 +155,28 @@ async function runAttached(
 ): Promise<CommandResult> {
   const line = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
   const inTerminal = [script, '--quiet', '--return', '--command', `exec ${line}`, '/dev/null']
-  const [program = '', ...args] = hasTerminal() && existsSync(script) ? inTerminal : argv
+  const hasScript = hasTerminal() && existsSync(script)
+  const [program = '', ...args] = hasScript ? inTerminal : argv
   const child = spawn(program, args, { cwd, env, uid, gid, detached: true, stdio: 'inherit' })
-  const signal = (name: NodeJS.Signals): void => void (child.pid && signalGroup(child.pid, name))
+  const terminal = hasScript ? new ScriptTerminal(child) : null
+  const signal = (name: NodeJS.Signals): void => {
+    if (terminal !== null) terminal.signal(name)
+    else if (child.pid !== undefined) signalGroup(child.pid, name)
+  }
   for (const name of forwarded) process.on(name, signal)
   const watchdog = new Watchdog(() => signal('SIGKILL'), { timeMs })
-  const { error, ...end } = await exitOf(child, watchdog)
+  const { error, ...end } = await exitOf(child)
+  await terminal?.untilUnused()
+  watchdog.stop()
   for (const name of forwarded) process.off(name, signal)
+  // A hangup can come twice, and must not interrupt the caller's clean-up.
+  process.on('SIGHUP', noop)
   if (error !== undefined) process.stderr.write(`${error}\n`)
-  return resultOf(end, watchdog, '')
+  return resultOf(
+    terminal?.hasHungUp === true ? { exit: null, signal: 'SIGHUP' } : end,
+    watchdog,
+    ''
+  )
 }
 
 export function hasTerminal(): boolean {
@@ -169,11 +185,11 @@ export function hasTerminal(): boolean {
 
 type Exit = Pick<ProcessExit, 'exit' | 'signal'>
 
-async function exitOf(child: ChildProcess, watchdog: Watchdog): Promise<Exit & { error?: string }> {
+async function exitOf(child: ChildProcess): Promise<Exit & { error?: string }> {
   return await new Promise<Exit & { error?: string }>((resolve) => {
     child.once('error', ({ message }) => resolve({ exit: 127, signal: null, error: message }))
     child.once('exit', (exit, signal) => resolve({ exit, signal }))
-  }).finally(() => watchdog.stop())
+  })
 }
 
 function resultOf(end: Exit, { timedOut, overflowed }: Watchdog, output: string): CommandResult {

@@ -1,12 +1,15 @@
 // `ota-node exec`, the link to the current release, and who can read a private one.
-import { spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import test, { type TestContext } from 'brittle'
+import { runtimeFolder } from '../../../lib/host/container/job.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { createHome, outputAs } from '../../../lib/host/sandbox/privileges/home-access.ts'
+import { runningSince } from '../../../lib/host/system/proc.ts'
 import { openNode } from '../../support/host/container-node.ts'
 import { cannotRunContainers } from '../../support/host/image-tree.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
@@ -14,6 +17,7 @@ import { local } from '../../support/host/test-host.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { binPath } from '../../support/paths.ts'
+import { skipWithout } from '../../support/programs.ts'
 
 const isRoot = process.getuid?.() === 0
 const slow = { timeout: 180_000 }
@@ -26,6 +30,22 @@ const id = (letter: string): string => letter.repeat(52)
 function inTerminal(args: readonly string[]) {
   const line = `tty; ${[process.execPath, ...args].map((word) => `'${word}'`).join(' ')}`
   return spawnSync('/usr/bin/script', ['-qec', line, '/dev/null'], { stdio: ['ignore', 'pipe'] })
+}
+
+/** Runs Node on a terminal that closes after the word `started`. Prints how Node ends. */
+const hangUp = `import os, pty, sys
+pid, fd = pty.fork()
+if pid == 0: os.execv(sys.argv[1], sys.argv[1:])
+seen = b''
+while b'started' not in seen: seen += os.read(fd, 999)
+os.close(fd)
+print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`
+
+/** The command takes its time over the hangup, and then writes the file `mark`. */
+async function afterHangup(args: readonly string[], mark: string): Promise<string> {
+  const script = `trap 'sleep 0.3; echo > ${mark}; exit' HUP; echo started; while :; do sleep 0.1; done`
+  const argv = ['-c', hangUp, process.execPath, ...args, script]
+  return (await promisify(execFile)('python3', argv)).stdout
 }
 
 /** `open` starts a daemon, which knows the releases `x`, `y` and `z`. */
@@ -96,6 +116,24 @@ test('a command runs as the app does, and outlives upgrades', slow, async (t) =>
   t.absent(fs.existsSync(daemon.deployer.home.tree(id('x'))), 'until it has ended')
 })
 
+test('a command ends with its terminal, and leaves no file', slow, async (t) => {
+  if (skipWithout(t, 'python3')) return
+  const node = await createNode(t)
+  await node.open(false)
+  await node.install('x')
+  const folder = await t.tmp()
+  fs.chmodSync(folder, 0o777)
+  t.is(await afterHangup(node.argv('sh', '-c'), join(folder, 'mark')), '-1\n')
+  t.alike(
+    [fs.readdirSync(folder), fs.readdirSync(join(node.home, 'run', 'commands'))],
+    [['mark'], []]
+  )
+  const ignores = `trap '' HUP; echo "pid $$"; exec sleep 600`
+  const late = inTerminal(node.argv('--timeout', '3s', 'sh', '-c', ignores))
+  const pid = Number(/pid (\d+)/.exec(String(late.stdout))?.[1] ?? 0)
+  t.alike([late.status, runningSince(pid)], [75, null], 'the time limit also ends it')
+})
+
 test('a private release is closed to other users', { ...slow, skip: !isRoot }, async (t) => {
   const node = await createNode(t)
   /** Tries every file by its name, since the folders cannot be listed. */
@@ -146,4 +184,37 @@ test('a command of an image runs in a container that outlives the app', containe
   const [output, exit] = await Promise.all([text(child.stdout), once(child, 'exit')])
   t.alike([output, exit[0]], ['started\nin 1234 /data blue x y\n', 7])
   t.is(inTerminal([...exec, ': </dev/tty && exit 3']).status, 3)
+})
+
+test("a command of an image leaves the caller's streams as they are", containers, async (t) => {
+  if (skipWithout(t, 'python3')) return
+  const node = await openNode(t, { x: {} })
+  t.is(await node.install('x'), 'installed')
+  const cwd = await t.tmp()
+  const exec = ['--', binPath('ota-node'), 'exec', '--home', node.home, 'sh', '-c']
+  const run = async (script: string, input = ''): Promise<string> => {
+    const args = ['-c', `run() { "$0" "\${exec[@]}" "$1"; }; exec=("$@"); ${script}`]
+    const call = promisify(execFile)('bash', [...args, process.execPath, ...exec], { cwd })
+    call.child.stdin?.end(input)
+    return (await call).stdout
+  }
+  const files = `umask 77; seq 100000 > in; mkfifo fifo; cat fifo > out &
+    run 'cat /dev/stdin; chmod 777 /dev/stdin /dev/stdout /dev/stderr' < in > fifo 2> log; wait
+    cmp in out && stat -c '%u %a' in fifo log | uniq`
+  t.is(await run(files), '0 600\n')
+  const skips = "run 'echo a; echo b >&2; echo c' 2>&1; run 'head -n 1'"
+  t.is(await run(`{ ${skips}; } < in`), 'a\nb\nc\n1\n', 'unread input stays in a file')
+  t.is(await run('seq 2 | { run :; cat; stat -Lc %u /dev/stdin; }'), '1\n2\n0\n', 'in a pipe')
+  t.is(await run('run :; cat', 'kept'), 'kept', 'and in a socket')
+  const failures = "run 'echo a' > /dev/full; echo $?; run yes | head -n 1; echo $PIPESTATUS"
+  t.is(await run(failures), '1\ny\n141\n')
+
+  t.is(await afterHangup(exec, '/data/mark'), '-1\n')
+  t.is(await node.get('/mark'), '\n', 'the command has handled the hangup')
+  const folders = [runtimeFolder(node.home), join(node.home, 'containers', 'writable')]
+  const left = folders.flatMap((folder) => fs.readdirSync(folder))
+  t.alike(
+    left.filter((name) => name.startsWith('exec')),
+    []
+  )
 })

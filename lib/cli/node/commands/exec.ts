@@ -1,6 +1,7 @@
 /** `ota-node exec`: runs a command as the installed release runs its app. */
 import { statSync } from 'node:fs'
 import { constants } from 'node:os'
+import { isatty } from 'node:tty'
 import { OtaError } from '../../../core/base/errors.ts'
 import { readConfig } from '../../../host/config/read-config.ts'
 import { launchedUser } from '../../../daemon/launched-user.ts'
@@ -21,7 +22,8 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   const installed = await findInstallation(context)
   const { home, spec, gen, paths } = installed
   if (context.dryRun) return { message: `would run ${argv.join(' ')} in ${paths.tree}` }
-  markInUse(home, spec.release)
+  const unmark = markInUse(home, spec.release)
+  const terminals = [0, 1, 2].filter((fd) => isatty(fd))
   const { TERM } = context.terminal.env
   const env = { ...(TERM !== undefined && { TERM }), ...spec.env }
   const app = { ...installed, spec: { ...spec, env } }
@@ -29,10 +31,13 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   for (const name of ['SIGINT', 'SIGTERM']) process.removeAllListeners(name)
   const bounds = { timeMs: context.timeoutMs ?? Infinity, isAttached: true }
   const order = spawnOrder(app.spec, gen, paths)
-  const { end, output } = await (runners
-    .of(spec)
-    .program?.run(app, argv, { ...bounds, isLiteral: true }) ??
-    home.commands.run(argv, { ...bounds, cwd: order.cwd, env: order.env }))
+  const { end, output } = await (
+    runners.of(spec).program?.run(app, argv, { ...bounds, isLiteral: true }) ??
+    home.commands.run(argv, { ...bounds, cwd: order.cwd, env: order.env })
+  ).finally(unmark)
+  // An ordinary exit fails to restore the settings of a terminal that has hung up.
+  if (!terminals.every((fd) => isatty(fd)))
+    process.removeAllListeners('SIGHUP').kill(process.pid, 'SIGHUP')
   if (end.timedOut) throw new OtaError('TIMEOUT', 'the command was killed at its time limit')
   if (output !== '') context.out.warn(output)
   const signals: Readonly<Record<string, number>> = { ...constants.signals }

@@ -3,9 +3,11 @@ import { join } from 'node:path'
 import { listPidFiles, removePidFile, writePidFile } from '../../launcher/pid-files.ts'
 import type { Home } from './home.ts'
 
-/** Lasts until this process exits. */
-export function markInUse(home: Home, release: string): void {
-  writePidFile(join(home.run, 'commands'), `${release}.${process.pid}`, process.pid)
+/** Lasts until the returned function is called, or this process exits. */
+export function markInUse(home: Home, release: string): () => void {
+  const [folder, name] = [join(home.run, 'commands'), `${release}.${process.pid}`]
+  writePidFile(folder, name, process.pid)
+  return () => removePidFile(folder, name)
 }
 
 /** Also forgets the commands that have ended. */

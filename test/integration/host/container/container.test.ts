@@ -24,6 +24,7 @@ import {
   removeAbandoned,
   removeContainer
 } from '../../../../lib/host/container/remove.ts'
+import { readState } from '../../../../lib/host/container/runtime.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 import { readChildren, readStat } from '../../../../lib/host/system/proc.ts'
 import {
@@ -33,6 +34,7 @@ import {
   writeImageTree,
   type ImageFiles
 } from '../../../support/host/image-tree.ts'
+import { skipWithout } from '../../../support/programs.ts'
 import { removeTree } from '../../../support/remove-tree.ts'
 
 const asRoot = { user: '', workdir: '/', volumes: [], stopSignal: 'SIGTERM' }
@@ -221,9 +223,8 @@ test('a cgroup that is removed while it is read shows no memory limit hit', { sk
   const { exited } = await start(job, 'exec dd if=/dev/zero of=/dev/null bs=2000M count=1')
   await exited
   const runc = join(bundleFolder(job), 'runc', containerId(job))
-  const state = JSON.parse(fs.readFileSync(join(runc, 'state.json'), 'utf8'))
-  const group = state.cgroup_paths.memory ?? state.cgroup_paths['']
-  const file = fs.openSync(join(group, 'cgroup.procs'), 'r')
+  const group = (await readState(job))?.cgroups.find((path) => fs.existsSync(`${path}/memory.stat`))
+  const file = fs.openSync(`${group}/cgroup.procs`, 'r')
   t.teardown(() => fs.closeSync(file))
   await removeContainer(job)
 
@@ -231,9 +232,52 @@ test('a cgroup that is removed while it is read shows no memory limit hit', { sk
   const removed = join(job.home, containerId(job))
   for (const folder of [removed, runc]) fs.mkdirSync(folder, { recursive: true })
   fs.symlinkSync(`/proc/self/fd/${file}`, join(removed, 'memory.events'))
-  fs.writeFileSync(
-    join(runc, 'state.json'),
-    JSON.stringify({ ...state, cgroup_paths: { removed } })
-  )
+  fs.writeFileSync(join(runc, 'state.json'), JSON.stringify({ cgroup_paths: { removed } }))
   t.absent(await hasHitMemoryLimit(job))
 })
+
+/** A command prefix, whose script changes the mounts that the container's starter sees. */
+const behind = (script: string): readonly string[] => [
+  'unshare',
+  '--mount',
+  'sh',
+  '-ec',
+  `${script}; exec "$@"`,
+  'sh'
+]
+
+test('a container runs without a limit that the kernel lacks, and says so', { skip }, async (t) => {
+  const job = { ...createJob(t), limits: { ...noLimits, memory: 32 * MIB } }
+  const hide = `cd /sys/fs/cgroup
+    if [ -d memory ]; then umount memory; else mount --bind /dev/null cgroup.controllers; fi`
+  const bounds = { env: {}, timeMs: 60_000 }
+  const { end, output } = await runInContainer(job, ['echo', 'runs'], bounds, behind(hide))
+  t.is(end.exit, 0)
+  t.ok(/without its memory limit.*cgroup_enable=memory.*\nruns\n$/.test(output), output)
+  t.is(await containerObstacle(job.home, 'limits'), null)
+})
+
+/** Exits with the errno of `socketcall(SYS_SOCKET, {AF_INET, SOCK_STREAM, 0})`, or with 0. */
+const socketcallSource = `static int args[] = { 2, 1, 0 };
+void _start(void) {
+  int result;
+  __asm__ volatile("int $0x80" : "=a"(result) : "a"(102), "b"(1), "c"(args) : "memory");
+  __asm__ volatile("int $0x80" : : "a"(1), "b"(result < 0 ? -result : 0));
+}`
+
+test(
+  'only an image with 32-bit programs can use socketcall',
+  { skip: skip || process.arch !== 'x64' },
+  async (t) => {
+    if (skipWithout(t, 'gcc')) return
+    const file = join(await t.tmp(), 'program')
+    const results: string[] = []
+    for (const width of ['-m64', '-m32']) {
+      const flags = [width, '-static', '-nostdlib', '-fno-pie', '-no-pie', '-xc', '-', '-o', file]
+      execFileSync('gcc', flags, { input: socketcallSource })
+      const job = createJob(t, { program: { text: fs.readFileSync(file), mode: 0o755 } })
+      results.push(await sh(job, '/program; echo $?'))
+    }
+    t.alike(results, ['1', '0'])
+  }
+)

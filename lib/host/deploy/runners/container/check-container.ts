@@ -14,8 +14,9 @@ import { isolationFormat } from './container-spec.ts'
 
 type Fault = Omit<HostFault, 'requirement'>
 
-export async function checkContainer(home: string): Promise<Fault | null> {
-  const obstacle = await containerObstacle(home)
+/** `subject` is that of `containerObstacle`. */
+export async function checkContainer(home: string, subject: string): Promise<Fault | null> {
+  const obstacle = await containerObstacle(home, subject)
   if (obstacle !== null) return { reason: 'runtime', ...obstacle }
   const launcher = readLaunchFile(home)
   return launcher && launcher.containers !== true

@@ -1,6 +1,6 @@
 /** Runs the app of an image release and its other commands, each inside a container. */
 import { execInContainer, runInContainer } from '../../../container/command.ts'
-import { containerPaths, type ContainerJob } from '../../../container/job.ts'
+import { containerPaths, execName, type ContainerJob } from '../../../container/job.ts'
 import { portExpander, expandEnv } from '../../../launcher/ports.ts'
 import type { SpawnOrder } from '../../../launcher/types.ts'
 import { defaultUmask } from '../../../sandbox/privileges/drop.ts'
@@ -71,7 +71,7 @@ export async function execInApp(
 
 /** Several can run at once, and SIGTERM means SIGTERM to them. */
 function attachedJob(app: Installation): ContainerJob {
-  const job = containerJob(app, `exec-${process.pid}`)
+  const job = containerJob(app, execName())
   const image = { ...job.image, stopSignal: 'SIGTERM' }
   return { ...job, image, input: hasTerminal() ? 'terminal' : 'stream' }
 }

@@ -6,6 +6,7 @@ import type { Argv } from '../../../../core/records/ota-json/types.ts'
 import { diskMarginBytes } from '../../../../core/base/limits.ts'
 import { MIB } from '../../../../core/base/units.ts'
 import * as json from '../../../../core/records/json-format.ts'
+import { limitsWarning } from '../../../container/cgroups.ts'
 import { missingForContainers } from '../../../container/check.ts'
 import {
   volumesFolder,
@@ -16,6 +17,7 @@ import {
 } from '../../../container/job.ts'
 import { useLayer } from '../../../container/layer.ts'
 import { removeAbandoned, removeDeep } from '../../../container/remove.ts'
+import { installedRuntime } from '../../../container/runtime.ts'
 import { onDisk } from '../../../system/system-errors.ts'
 import { containerCommand } from '../../../container/command.ts'
 import type { Jail } from '../../../sandbox/jail/jail.ts'
@@ -51,6 +53,11 @@ function describeIsolation(spec: RunSpec): string {
   return `a container, as its user ${settingsOf(spec).user || 'root'}`
 }
 
+/** A host can have cgroups that the runtime cannot set limits in. */
+function limitsSubject({ limits }: RunSpec): string | null {
+  return limits.memory === null && limits.pids === null ? null : 'limits'
+}
+
 /** A node that runs no image needs nothing, so it is only told what it would need. */
 async function checkContainers(
   { home }: Site,
@@ -60,34 +67,38 @@ async function checkContainers(
     const missing = (await missingForContainers()) ?? (await missingForNetwork())
     const text =
       missing === null
-        ? 'runc and slirp4netns are installed, for container images'
+        ? `${installedRuntime()} and slirp4netns are installed, for container images`
         : `not in use: ${missing.text} (${missing.remedy})`
     return [finding('containers', 'ok', text)]
   }
   const { ports, isolation } = settingsOf(installed)
   const fault =
     (isolation && deniedToContainer(home.path, isolation)) ??
-    (await checkContainer(home.path)) ??
+    (await checkContainer(home.path, limitsSubject(installed) ?? '')) ??
     (ports ? await checkNetwork(isolation ? 'isolated' : '') : null)
+  const warning = limitsWarning(installed.limits)
   return [
     finding('isolation', 'ok', `the app runs in ${describeIsolation(installed)}`),
-    finding('limits', 'ok', 'limits are enforced by a control group'),
+    warning === null
+      ? finding('limits', 'ok', 'limits are enforced by a control group')
+      : finding('limits', 'warn', warning.text, warning.remedy),
     fault === null
-      ? finding('containers', 'ok', 'runc can run the installed image')
+      ? finding('containers', 'ok', `${installedRuntime()} can run the installed image`)
       : finding('containers', 'fail', fault.text, fault.remedy)
   ]
 }
 
 /** The programs that run before the image's own code, as they name themselves in errors. */
-const startError = /\b(?:cannot start the container|runc|unshare|koffi)\b/
+const startError = /\b(?:cannot start the container|runc|crun|unshare|koffi)\b/
 
 /** What a container needs from the host. Its programs and files come from the image. */
 function containerRequirements({ spec }: Installation): readonly Requirement[] {
   const { ports, isolation } = settingsOf(spec)
+  const limits = limitsSubject(spec)
   const subject = isolation && json.stringify(isolationFormat, isolation)
   return [
     ...(subject ? [{ check: 'container-isolation', subject }] : []),
-    { check: 'container' },
+    { check: 'container', ...(limits && { subject: limits }) },
     ...(ports ? [{ check: 'container-network', ...(isolation && { subject: 'isolated' }) }] : [])
   ].map((item) => ({ kind: 'runner', ...item }))
 }
@@ -226,7 +237,7 @@ async function collectLayers({ disk, home }: Site, keep: readonly string[]): Pro
   }
 }
 
-/** Container images, which run under runc. */
+/** Container images, which run under runc or crun. */
 export const containerRunner: Runner = {
   accepts: isImageRelease,
   owns: ({ runner }) => runner === runnerName,
@@ -241,7 +252,7 @@ export const containerRunner: Runner = {
   collect: collectLayers,
   requirements: containerRequirements,
   checks: {
-    container: async (_subject, home) => await checkContainer(home.path),
+    container: async (subject, home) => await checkContainer(home.path, subject),
     'container-isolation': async (subject, home) => checkIsolation(subject, home.path),
     'container-network': checkNetwork
   },
