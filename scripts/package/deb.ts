@@ -81,7 +81,7 @@ Architecture: ${arch.debian}
 Maintainer: ${maintainer}
 Installed-Size: ${Math.ceil(bytes / 1_024)}
 Depends: ${depends.join(', ')}
-Recommends: iptables, runc, slirp4netns
+Recommends: runc | crun, slirp4netns
 Suggests: git
 Section: admin
 Priority: optional

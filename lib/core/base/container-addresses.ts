@@ -18,3 +18,5 @@ export const containerSubnet = '169.254.64.0/18'
 export const proxyAddress = '10.213.236.129'
 /** The name of that link in the container. */
 export const containerLink = 'upswell-proxy'
+/** The links of an isolated container's gateway. No rule of the host's firewall names them. */
+export const gatewayLinks = { inner: 'gateway-in', outer: 'gateway-out' } as const

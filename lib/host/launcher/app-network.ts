@@ -37,7 +37,7 @@ export async function openAppNetwork(
     report(`cannot set up the container's network: ${namespace}`)
     return noNetworkErrno
   }
-  if (container?.isolation) await namespace.forward()
+  await namespace.watch(report)
   // In case spawning throws.
   const unused = setTimeout(() => namespace.close(), lingerMs * 60).unref()
   return {

@@ -1,38 +1,74 @@
-/**
- * Lets the kernel forward and masquerade the outbound traffic of containers, as Docker does. That is
- * faster than slirp4netns and passes TCP keepalives on, but depends on the host's firewall.
- */
-import { containerSubnet } from '../../core/base/container-addresses.ts'
-import { systemPath } from '../sandbox/jail/system-mounts.ts'
-import { runBounded } from '../system/run-bounded.ts'
+/** Undoes what Upswell 0.10.0 set so that the kernel forwarded the traffic of containers. */
+import { containerLink, containerSubnet } from '../../core/base/container-addresses.ts'
+import { listPids, readProc } from '../system/proc.ts'
+import { forwardChains, iptablesTarget } from './forward-rules.ts'
+import { runTool, type HostFirewall } from './gateway-firewall.ts'
+
+const filterRules = [
+  '-o upswell+ -m conntrack ! --ctstate RELATED,ESTABLISHED -j DROP',
+  '-o upswell+ -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT',
+  `-s ${containerSubnet} -i upswell+ ! -o upswell+ -j ACCEPT`
+]
+const natRule = `POSTROUTING -s ${containerSubnet} ! -o upswell+ -j MASQUERADE`
+/** It added this rule, and set the policy to `DROP`, only when it turned forwarding on. */
+const dnatRule = '-m conntrack --ctstate DNAT -j ACCEPT'
+
+/** Linux resets `accept_redirects` whenever `ip_forward` changes. */
+const turnOff = `cd /proc/sys/net/ipv4
+redirects=$(cat conf/all/accept_redirects)
+echo 0 > ip_forward
+echo $redirects > conf/all/accept_redirects`
 
 /**
- * No iptables rule overrides a chain of another nftables table, such as firewalld's. A host that did
- * not forward must not become a router for others, but the ports that podman publishes must work.
+ * Does nothing while a container of an older launcher depends on the rules. The policy stays `DROP`,
+ * since the earlier one is unknown.
  */
-const script = `
-set -eu
-nft list chains 2>/dev/null | awk '$1 == "table" { table = $2 " " $3 }
-  / hook forward / && table !~ /^(ip6 |bridge |ip (filter|mangle|security)$)/ { exit 1 }'
-rule() { iptables -w -C "$@" 2>/dev/null || { [ "$0" = enable ] && iptables -w -I "$@"; }; }
-rule FORWARD -o upswell+ -m conntrack ! --ctstate RELATED,ESTABLISHED -j DROP
-rule FORWARD -o upswell+ -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
-rule FORWARD -i upswell+ ! -o upswell+ -s ${containerSubnet} -j ACCEPT
-rule POSTROUTING -t nat ! -o upswell+ -s ${containerSubnet} -j MASQUERADE
-if grep -qx 0 /proc/sys/net/ipv4/ip_forward; then
-  [ "$0" = enable ]
-  iptables -w -A FORWARD -m conntrack --ctstate DNAT -j ACCEPT
-  iptables -w -P FORWARD DROP
-  echo 1 > /proc/sys/net/ipv4/ip_forward
-fi
-`
-
-/** Whether the host forwards. `enable` first adds what is missing, and `check` changes nothing. */
-export async function forwarding(action: 'enable' | 'check'): Promise<boolean> {
-  return await succeeds(['sh', '-c', script, action])
+export async function undoForwarding({ iptables, legacy, nft }: HostFirewall): Promise<void> {
+  if (iptables === null || legacy === null || nft === null) return
+  const hasDnat = / -j DNAT |\bdnat (?:\w+ )*?to /.test(iptables + legacy + nft)
+  const commands = [
+    ...undoCommands('iptables-nft', iptables, hasDnat),
+    ...undoCommands('iptables-legacy', legacy, hasDnat)
+  ]
+  if (commands.length === 0 || listPids().some(routesThroughHost)) return
+  await runTool(['sh', '-ec', commands.join('\n')], '')
 }
 
-export async function succeeds(argv: readonly string[]): Promise<boolean> {
-  const { end } = await runBounded(argv, { cwd: '/', env: { PATH: systemPath }, timeMs: 20_000 })
-  return end.exit === 0
+function undoCommands(program: string, saved: string, hasDnat: boolean): readonly string[] {
+  const rules = forwardChains(saved).get('FORWARD') ?? []
+  const own = rules.filter((rule) => filterRules.includes(rule))
+  const remove = (rule: string): string => `${program} -w -D FORWARD ${rule}`
+  const turnsOff =
+    own.length > 0 && rules.includes(dnatRule) && !hasDnat && forwardsNothingElse(saved)
+  return [
+    ...(turnsOff ? [turnOff, remove(dnatRule)] : []),
+    ...own.map(remove),
+    ...(saved.includes(`\n-A ${natRule}\n`) ? [`${program} -w -t nat -D ${natRule}`] : [])
+  ]
+}
+
+const opens = (rule: string): boolean =>
+  iptablesTarget(rule) === 'ACCEPT' &&
+  ![...filterRules, dnatRule].includes(rule) &&
+  // ufw always has these.
+  !/^(?:-m conntrack --ctstate RELATED,ESTABLISHED -j|-p icmp) /.test(rule)
+
+/** Docker, a VPN or the operator may have come to rely on forwarding since. */
+function forwardsNothingElse(saved: string): boolean {
+  return (
+    /^\*filter\n(?::.*\n)*:FORWARD DROP /m.test(saved) &&
+    ![...forwardChains(saved).values()].flat().some(opens)
+  )
+}
+
+function routesThroughHost(pid: number): boolean {
+  return readProc(`${pid}/net/route`).includes(`\n${containerLink}\t00000000\t`)
+}
+
+/**
+ * A launcher of 0.10.0 that outlives a package upgrade loads this file when it starts a container,
+ * and asks whether the host forwards.
+ */
+export async function forwarding(): Promise<boolean> {
+  return false
 }

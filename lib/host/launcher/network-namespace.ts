@@ -1,13 +1,13 @@
 /**
  * A network namespace for one container. Proxies and probes reach it over a veth pair. Its own
- * connections leave through slirp4netns, which needs nothing from the host's firewall, or for an
- * isolated container over the veth pair while the host forwards them.
+ * connections leave through slirp4netns, as those of a program on the host. So they need no rule or
+ * setting of the host's, outlast a reload of its firewall, and suit the MTU of any link.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   containerLink,
+  gatewayLinks,
   outboundSubnet,
   proxyAddress,
   hostAddress,
@@ -15,7 +15,6 @@ import {
 } from '../../core/base/container-addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
-import { noop } from '../../core/base/noop.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
 
 /** The size of `containerSubnet`. */
@@ -23,32 +22,37 @@ const addressCount = 64 * 256
 const addressTakenCode = 98
 const attemptsMax = 5
 const setupMs = 30_000
-const forwardingCheckMs = 10_000
+const watchMs = 10_000
 const [gatewayAddress, outboundAddress] = [100, 101].map((last) =>
   hostAddress.replace(/\d+$/, `${last}`)
 )
 
-const slirp = `$host slirp4netns --configure --cidr=${outboundSubnet} --mtu=65520 --enable-sandbox \\
-  --enable-seccomp --exit-fd=3 --ready-fd=4 $$ eth0 3<&0 4>&1 >/dev/null`
+const { inner, outer } = gatewayLinks
+
+const slirp = (
+  link: string
+): string => `$host slirp4netns --configure --cidr=${outboundSubnet} --mtu=65520 --enable-sandbox \\
+  --enable-seccomp --exit-fd=3 --ready-fd=4 $$ ${link} 3<&0 4>&1 >/dev/null`
 
 /**
  * Runs in a namespace between an isolated container and slirp4netns, and passes on only the named
- * ports of the host's loopback interface. Raw sockets could evade a filter inside the container.
+ * ports of the host's loopback interface. It also holds the forward rules copied from the host. Raw
+ * sockets could evade a filter inside the container.
  */
 const gatewayScript = `
 set -eu
 container=$1 host=$2
 shift 2
-ip tuntap add eth0 mode tap
+ip tuntap add ${outer} mode tap
 # Linux reports the carrier at once only if both ends differ in their index.
-ip link add inner index 9 mtu 65520 type veth peer name eth0 mtu 65520 netns "$container"
+ip link add ${inner} index 9 mtu 65520 type veth peer name eth0 mtu 65520 netns "$container"
 cd /proc/sys/net/ipv4
-echo 1 | tee ip_forward conf/eth0/proxy_arp >/dev/null
-echo 0 | tee icmp_ratelimit neigh/eth0/proxy_delay >/dev/null
+echo 1 | tee ip_forward conf/${outer}/proxy_arp >/dev/null
+echo 0 | tee icmp_ratelimit neigh/${outer}/proxy_delay >/dev/null
 ip -batch - <<END
-address add ${gatewayAddress} peer ${outboundAddress} dev inner
-link set inner up
-rule add iif inner to ${outboundSubnet} prohibit priority 2
+address add ${gatewayAddress} peer ${outboundAddress} dev ${inner}
+link set ${inner} up
+rule add iif ${inner} to ${outboundSubnet} prohibit priority 2
 rule add to ${nameServerAddress} dport 53 lookup main priority 1
 $(for port; do echo rule add to ${hostAddress} ipproto 6 dport $port lookup main priority 1; done)
 END
@@ -57,9 +61,10 @@ link set lo up
 address add ${outboundAddress} peer ${gatewayAddress} dev eth0
 link set eth0 up
 route add ${outboundSubnet} via ${gatewayAddress}
-route add default via ${gatewayAddress} metric 2
+route add default via ${gatewayAddress}
 END
-${slirp}
+${slirp(outer)}
+exit
 `
 
 /**
@@ -74,6 +79,11 @@ ip link add ${containerLink} type veth peer name "$link" netns "$3" ||
 trap 'ip link delete ${containerLink}' EXIT
 echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start
 echo 0 2147483647 > /proc/sys/net/ipv4/ping_group_range || :
+# The link carries only the host's own traffic, even if the host is a router or obeys IPv6 routers.
+echo 0 > /proc/sys/net/ipv4/conf/all/rp_filter
+echo 1 > /proc/sys/net/ipv4/conf/${containerLink}/rp_filter
+$host sh -c "echo 0 > /proc/sys/net/ipv4/conf/$link/forwarding
+  [ ! -d /proc/sys/net/ipv6/conf/$link ] || echo 1 > /proc/sys/net/ipv6/conf/$link/disable_ipv6"
 ip -batch - <<END
 address add $address peer ${proxyAddress} dev ${containerLink} scope link
 link set ${containerLink} up
@@ -88,7 +98,7 @@ case $(realpath -m /etc/resolv.conf) in /etc/* | /run/*) ;; *)
   mount -n -t tmpfs upswell /etc
   echo "$servers" > /etc/resolv.conf
 esac
-if [ -n "$4" ]; then unshare --net sh -c "$4" sh $$ "$host" $5; else ${slirp}; fi
+if [ -n "$4" ]; then unshare --net sh -c "$4" sh $$ "$host" $5; else ${slirp('eth0')}; fi
 `
 
 type Isolated = Pick<Isolation, 'hostPorts'>
@@ -99,6 +109,7 @@ export class NetworkNamespace {
   /** Resolves with the last error message once the network is gone. */
   readonly ended: Promise<string>
   readonly #holder: ChildProcess
+  readonly #hasGateway: boolean
 
   private constructor(index: number, isolation: Isolated | undefined) {
     this.host = `169.254.${64 + (index >> 8)}.${index & 0xff}`
@@ -120,6 +131,7 @@ export class NetworkNamespace {
       env: { PATH: systemPath }
     })
     this.#holder = holder
+    this.#hasGateway = isolation !== undefined
     let errors = ''
     // For lack of descriptors, `spawn` can return a child without streams, which then emits an error.
     holder.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -150,18 +162,18 @@ export class NetworkNamespace {
     return ['nsenter', `--net=/proc/${this.#holder.pid}/ns/net`, '--']
   }
 
-  /** Routes outbound traffic through the host, until a change of its firewall prevents that. */
-  async forward(): Promise<void> {
-    const { forwarding, succeeds } = await import('./forwarding.ts')
-    const target = ['default', 'via', proxyAddress, 'src', this.host, 'metric', '1']
-    const route = async (action: string): Promise<boolean> =>
-      await succeeds([...this.enter, 'ip', 'route', action, ...target])
-    const watch = async (): Promise<void> => {
-      do await sleep(forwardingCheckMs, null, { ref: false })
-      while (this.#isOpen && (await forwarding('check')))
-      if (this.#isOpen) await route('delete')
-    }
-    if ((await forwarding('enable')) && this.#isOpen && (await route('add'))) watch().catch(noop)
+  /** Call before the container starts; see `watchOutbound`. */
+  async watch(report: (text: string) => void, everyMs = watchMs): Promise<void> {
+    const { watchOutbound } = await import('./outbound.ts')
+    const { pid } = this.#holder
+    if (pid === undefined) return
+    await watchOutbound({
+      pid,
+      hasGateway: this.#hasGateway,
+      everyMs,
+      isOpen: () => this.#isOpen,
+      report
+    })
   }
 
   get #isOpen(): boolean {

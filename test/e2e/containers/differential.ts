@@ -33,12 +33,13 @@ const explained: Readonly<Record<string, RegExp>> = {
     /^(?:status Cap(?:Prm|Eff|Amb): 0+28002000 -> 0+|socket (?:raw|packet): works -> fails)$/,
   'Masked paths': /^mount \/(?:proc|sys)\/\S+: none -> /,
   'Refused calls':
-    /^(?:call (?:clone3?|modify_ldt|pivot_root|u?mount2?|keyctl|unshare|fanotify_mark|setns|open_tree|fsconfig|fsmount|pidfd_getfd|mount_setattr): allowed -> refused|32-bit keyctl: False -> True)$/,
+    /^(?:call (?:clone3?|modify_ldt|pivot_root|u?mount2?|keyctl|unshare|fanotify_mark|setns|open_tree|fsconfig|fsmount|pidfd_getfd|mount_setattr): allowed -> refused|32-bit keyctl: False -> True|32-bit socket: 0 -> 1)$/,
   'Allowed calls':
     /^call (?:vmsplice|io_pgetevents|futex_waitv|set_mempolicy_home_node|45[1-6]|462): refused -> allowed$/,
   Limits: /^limit (?:CORE|NOFILE|NPROC): /,
   'Host services':
     /^reach (?:named loopback port at host\S+: fails -> open|public port at host\S+: open -> fails)$/,
+  'Outbound TCP': /^keepalive: arrives -> is lost$/,
   'Client address': /^client: 192\.0\.2\.2 -> 10\.213\.236\.129$/,
   "podman's extras":
     /^(?:mount (?:\/run\/\.containerenv|\/sys\/dev\/block): \w+ -> none|mount \/(?:dev|proc\/\w+): nosuid noexec -> nosuid|mode \/: 40555 0:0 -> 40755 0:0)$/

@@ -14,6 +14,10 @@ createServer((socket) => socket.on('error', noop).end(`${socket.remoteAddress}`)
   7004,
   '0.0.0.0'
 )
+createServer({ allowHalfOpen: true }, (socket) =>
+  socket.on('error', noop).end(Buffer.alloc(2_000_000)).resume()
+).listen(7006)
+createServer((socket) => socket.on('error', noop).pipe(socket)).listen(7007)
 createServer((socket) => {
   socket.on('error', noop)
   setTimeout(() => {

@@ -1,5 +1,5 @@
-// `npm run test:containers`: compares a node with podman, releases images under load, and upgrades
-// a systemd unit through `activate`.
+// `npm run test:containers`: compares a node with podman, releases images under load and behind
+// firewalls, and upgrades a systemd unit through `activate`.
 import { spawnSync } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
 import { nginxPackages, redisPackages } from '../../support/host/images/images.ts'
@@ -13,11 +13,12 @@ import {
   type CaseContext,
   type Case
 } from '../install/matrix.ts'
-import { run } from '../machines/debian.ts'
+import { firewallDownloads, installPrograms, prepareContainers, run } from '../machines/debian.ts'
 import { ImageScenario } from './scenario.ts'
 import { nginx, redis } from './services.ts'
 import { withCluster } from './site.ts'
 import { runDifferential } from './differential.ts'
+import { runFirewalls } from './firewalls.ts'
 import { isolateHost, preparePodman } from './podman.ts'
 import { runRealApp } from './real-apps.ts'
 
@@ -27,7 +28,8 @@ const imageCases: Readonly<Record<string, Case['run']>> = {
   django: (context) => runRealApp('django', context),
   worker: (context) => runRealApp('worker', context),
   nginx: (context) => runImage(nginx, context),
-  redis: (context) => runImage(redis, context)
+  redis: (context) => runImage(redis, context),
+  firewalls: runFirewalls
 }
 const cases = [...Object.keys(imageCases), 'activate']
 const { values: flags } = readFlags({
@@ -46,8 +48,13 @@ function prepareImages(): void {
   run('apt-get', ['update'])
   if (missing.length > 0)
     run('apt-get', ['install', '--yes', '--no-install-recommends', ...missing])
-  const built = names.filter((name) => !['nginx', 'redis', 'activate'].includes(name))
+  const built = names.filter((name) => !['nginx', 'redis', 'firewalls', 'activate'].includes(name))
   if (built.length > 0) preparePodman(built)
+  if (names.includes('firewalls')) {
+    installPrograms({ busybox: 'busybox-static' })
+    prepareContainers()
+    firewallDownloads()
+  }
   if (names.includes('redis')) redisPackages()
   if (names.includes('nginx'))
     for (const libssl of ['previous', 'newest'] as const) nginxPackages(libssl)

@@ -123,11 +123,10 @@ async function doJob({ shell }: Cluster): Promise<string> {
   }
 }
 
-/** A reboot takes the runtime state and the firewall rules, and changes the boot ID. */
+/** A reboot takes the runtime state, and changes the boot ID. */
 async function reboot(cluster: Cluster): Promise<void> {
   await cluster.stopNodes()
   const script = `rm -rf /run/upswell-containers
-    iptables -F; iptables -t nat -F; iptables -P FORWARD ACCEPT; echo 0 > /proc/sys/net/ipv4/ip_forward
     echo ${randomUUID()} > /run/boot-$$; mount --bind /run/boot-$$ /proc/sys/kernel/random/boot_id`
   await output('sh', '-ec', script)
   await cluster.startNodes()

@@ -106,8 +106,8 @@ function debsIn(folder: string): readonly string[] {
  */
 export function downloads(): string {
   const base = minimalDebian()
-  // The last three are what the package recommends.
-  const wanted = ['iproute2', 'libatomic1', 'iptables', 'runc', 'slirp4netns']
+  // The last two are what the package recommends.
+  const wanted = ['iproute2', 'libatomic1', 'runc', 'slirp4netns']
   return cached(`downloads-${wanted.join('-')}`, (root) => {
     writeAptRoot(root, 'bookworm')
     fs.copyFileSync(join(base, 'var/lib/dpkg/status'), join(root, 'var/lib/dpkg/status'))
@@ -123,12 +123,21 @@ export function downloads(): string {
 
 /** The packages that `dailyScenario` installs, to be used in place of `downloads`. */
 export function dailyDownloads(): string {
+  return downloadsOf('daily', ['acl', 'caddy', 'git', 'iproute2', 'libatomic1', 'postgresql'])
+}
+
+/** The same for `runFirewalls`. */
+export function firewallDownloads(): string {
+  const wanted = ['busybox', 'iproute2', 'libatomic1', 'nftables', 'runc', 'slirp4netns', 'ufw']
+  return downloadsOf('firewalls', wanted)
+}
+
+function downloadsOf(name: string, wanted: readonly string[]): string {
   const base = minimalDebian()
-  return cached('downloads-daily', (root) => {
+  return cached(`downloads-${name}`, (root) => {
     writeAptRoot(root, 'bookworm')
     fs.copyFileSync(join(base, 'var/lib/dpkg/status'), join(root, 'var/lib/dpkg/status'))
     aptAt(root, 'amd64', ['update'])
-    const wanted = ['acl', 'caddy', 'git', 'iproute2', 'libatomic1', 'postgresql']
     aptAt(root, 'amd64', ['install', '--download-only', '--no-install-recommends', ...wanted])
   })
 }

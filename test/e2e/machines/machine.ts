@@ -55,6 +55,8 @@ export class Container extends Machine {
   readonly root: string
   #nspawn: ChildProcess | null = null
   #cgroups: string[] = []
+  #env: Readonly<Record<string, string>> = {}
+  #flags: readonly string[] = []
   readonly #name: string
   readonly #mounts: Readonly<Record<string, string>>
 
@@ -78,6 +80,15 @@ export class Container extends Machine {
     }
   }
 
+  /** Lets the machine run runc, and change the network settings of the suite's namespace. */
+  allowContainers(): void {
+    this.#env = {
+      SYSTEMD_NSPAWN_API_VFS_WRITABLE: 'network',
+      SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1'
+    }
+    this.#flags = ['--system-call-filter=bpf @keyring']
+  }
+
   async boot(): Promise<void> {
     const { folder, root } = this.context
     const hasSystemd = fs.existsSync('/run/systemd/system')
@@ -86,6 +97,7 @@ export class Container extends Machine {
       ...'--boot --register=no --console=read-only --resolv-conf=off --link-journal=no'.split(' '),
       // Jails configure their own loopback interface.
       '--capability=CAP_NET_ADMIN',
+      ...this.#flags,
       ...(hasSystemd ? [] : ['--keep-unit']),
       `--machine=${basename(root)}${this.#name}`,
       `--directory=${this.root}`,
@@ -95,6 +107,7 @@ export class Container extends Machine {
     const joins = this.#cgroups.map((cgroup) => `echo $$ > '${cgroup}/cgroup.procs'; `).join('')
     const log = fs.openSync(join(folder, 'console.log'), 'a')
     const nspawn = spawn('sh', ['-ec', `${joins}exec systemd-nspawn "$@"`, 'sh', ...flags], {
+      env: { ...process.env, ...this.#env },
       stdio: ['ignore', log, log]
     })
     this.#nspawn = nspawn

@@ -10,7 +10,6 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'
 import { checkIsolation } from '../../../../lib/host/deploy/runners/container/check-container.ts'
 import { runInContainer } from '../../../../lib/host/container/command.ts'
-import { forwarding } from '../../../../lib/host/launcher/forwarding.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 import type { Isolation } from '../../../../lib/core/records/image/isolation.ts'
@@ -20,11 +19,8 @@ import {
   writeImageTree
 } from '../../../support/host/image-tree.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
-import { until } from '../../../support/wait.ts'
 
 const skip = cannotRunContainers || !enterOwnNetwork(['ip', 'slirp4netns'])
-const lacksFirewall =
-  skip || !['iptables', 'nft'].every((name) => fs.existsSync(`/usr/sbin/${name}`))
 if (!skip) execFileSync('mount', ['-t', 'tmpfs', 'run', '/run'])
 const plain: Isolation = { hostPorts: [], capabilities: [], devices: [], mounts: [], shmBytes: MIB }
 
@@ -145,28 +141,3 @@ test('a capability, device or host folder needs the operator', { skip }, async (
   t.is(await run(script, all), 'works\n')
   t.alike(fs.readdirSync(source), ['file'])
 })
-
-test(
-  'the host forwards only while its firewall lets it',
-  { skip: lacksFirewall, timeout: 120_000 },
-  async (t) => {
-    const network = await openNetwork(t)
-    const isForwarded = async (): Promise<boolean> =>
-      (await inside(network, 'ip route get 192.0.2.2')).includes(`via ${proxyAddress}`)
-    execFileSync('sh', ['-c', 'echo 0 > /proc/sys/net/ipv4/ip_forward'])
-    const firewall = 'add table inet f; add chain inet f c { type filter hook forward priority 0; }'
-    execFileSync('nft', [firewall])
-    await network.forward()
-    t.absent(await isForwarded())
-    t.is(fs.readFileSync('/proc/sys/net/ipv4/ip_forward', 'utf8'), '0\n')
-    execFileSync('nft', ['flush ruleset'])
-    await network.forward()
-    t.ok(await isForwarded())
-    t.ok(await forwarding('enable'))
-    const rules = execFileSync('iptables', ['-S', 'FORWARD'], { encoding: 'utf8' })
-    t.ok(rules.startsWith('-P FORWARD DROP\n'), 'and for nobody else')
-    t.is(rules.match(/upswell.*/g)?.length, 3, 'no rule is added twice')
-    execFileSync('nft', ['flush ruleset'])
-    await until(async () => !(await isForwarded()))
-  }
-)

@@ -12,6 +12,7 @@ import type { CommandBounds, RunningApp } from '../../runner/runner.ts'
 import type { Installation } from '../../spec/installation.ts'
 import { expandPaths, settingsOf } from './container-spec.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
+import { noop } from '../../../../core/base/noop.ts'
 import { isWithin } from '../../../../core/records/build-recipe.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
@@ -93,7 +94,8 @@ export async function runOnItsOwn(
     return { end, output: `cannot start the container: ${network}` }
   }
   try {
-    await network.forward()
+    // The app's log already names the rules that apply.
+    await network.watch(noop)
     return await runInContainer(job, command, options, network.enter)
   } finally {
     network.close()
