@@ -177,3 +177,9 @@ function hexKey({ key }: Pick<Member, 'key'>): string {
 function labels(members: readonly Member[], separator: string): string {
   return members.map(({ label }) => label).join(separator)
 }
+
+/** The members whose signature would bring the draft closer to being complete. */
+export function neededSigners(count: Tally): readonly Member[] {
+  const open = count.quorums.filter(({ have, need }) => have < need)
+  return [...count.drawSigners, ...open.flatMap(({ missing }) => missing)]
+}

@@ -8,6 +8,8 @@ import type { Trust } from '../core/records/authority/trust.ts'
 import type { PublisherContext } from './context.ts'
 import { draftFromStatement, readRequest, type Draft } from './drafts/request.ts'
 import { listTrustDrafts, readTrustDraft } from './sign.ts'
+import type { KnownRelease } from '../core/trust/state/known-statement.ts'
+import { compareOrder, conflictingReleases } from '../core/trust/state/release-order.ts'
 import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../core/trust/join-string.ts'
 import { findByIdPrefix } from '../core/trust/find-by-id-prefix.ts'
@@ -201,9 +203,16 @@ function referencedTrustId({ body }: Draft): Bytes | null {
 /** Resolves a release label, `CHANNEL/LABEL` or id prefix. */
 export function resolveRelease(trustState: TrustState, arg: string): Bytes {
   // Only labels of releases with a quorum are trusted.
-  const [labelled, ...others] = trustState.releases.filter(
+  const all = trustState.releases.filter(
     ({ body }) => body.label === arg || `${body.channel}/${body.label}` === arg
   )
+  // A release that shared its number stands behind the one that was published in its place.
+  const isReissued = (known: KnownRelease): boolean =>
+    conflictingReleases(trustState, known).length > 0 &&
+    all.some(
+      ({ body }) => body.channel === known.body.channel && compareOrder(body, known.body) > 0
+    )
+  const [labelled, ...others] = all.filter((known) => !isReissued(known))
   if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
   if (arg !== '' && labelled !== undefined) {
     const names = [labelled, ...others].map(

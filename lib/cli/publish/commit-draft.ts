@@ -1,9 +1,10 @@
 import { dirname, join } from 'node:path'
-import { isZero } from '../../core/base/bytes.ts'
+import { isZero, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, type OtaError } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
+import type { PublisherNetworkOptions } from '../../publisher/network/publisher-peer.ts'
 import { requireRelease } from '../../publisher/drafts/release.ts'
 import { draftFromStatement, draftName, type Draft } from '../../publisher/drafts/request.ts'
 import { requireAuthority } from '../../publisher/trust-store.ts'
@@ -60,10 +61,22 @@ export async function commitDraft(
   }
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await readNetworkOptions(context, publisher)
-  const committed = await publishCommit(context, publisher, verified, online)
+  const committed = await publish(context, publisher, verified, online)
   await afterCommit?.()
   const { trustState } = afterCommit === undefined ? committed : await requireAuthority(publisher)
   return report(context, draft, counted, { ...committed, trustState })
+}
+
+async function publish(
+  context: CommandContext,
+  publisher: PublisherContext,
+  commit: Commit,
+  network: PublisherNetworkOptions | null
+): Promise<Committed & { readonly id?: Bytes }> {
+  if (commit.draft.body.tag !== 'release' || network === null)
+    return await publishCommit(context, publisher, commit, network)
+  const { publishReleaseCommit } = await import('../../publisher/operations/commit-release.ts')
+  return await publishReleaseCommit(context, publisher, commit, { network, openKey: null })
 }
 
 /** Writes the requests that the error's hint names, beside the trust's own. */
@@ -101,14 +114,14 @@ function report(
   context: CommandContext,
   draft: Draft,
   counted: ReturnType<typeof tallyData>,
-  { feeds, copies, trustState }: Committed
+  { feeds, copies, trustState, id = draft.id }: Committed & { readonly id?: Bytes }
 ): CommandResult {
   const { network, trust } = trustState
   const joinString = formatJoin(network, trust && { version: trust.body.version, id: trust.id })
   const { whole, patches } = copies
   const data = {
     ...counted,
-    id: draft.id,
+    id,
     network,
     join: joinString,
     feeds,

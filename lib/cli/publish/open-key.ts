@@ -43,7 +43,8 @@ const earlyKeys = new WeakMap<CommandContext['flags'], EarlyKey>()
 export class Passphrases {
   readonly #context: CommandContext
   #lines: Bytes[] | null = null
-  #used = 0
+  /** The keys that were asked for, in order. */
+  readonly #labels: string[] = []
 
   constructor(context: CommandContext) {
     this.#context = context
@@ -60,7 +61,8 @@ export class Passphrases {
     this.#lines ??= (await readPassphraseLines(fd, PASSPHRASES_BYTES_MAX)).filter(
       ({ length }) => length > 0
     )
-    const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
+    if (!this.#labels.includes(label)) this.#labels.push(label)
+    const line = this.#lines[this.#lines.length === 1 ? 0 : this.#labels.indexOf(label)]
     if (line !== undefined) return copy(line)
     throw new OtaError('USAGE', `descriptor ${fd} has no passphrase for ${label}`, {
       hint: 'give one line for all keys, or one line per key in the order they are asked for'

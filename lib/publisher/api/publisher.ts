@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { noop } from '../../core/base/noop.ts'
 import { equal, fromText, toText, copy, type Bytes } from '../../core/base/bytes.ts'
-import { HOUR, SECOND } from '../../core/base/units.ts'
+import { HOUR } from '../../core/base/units.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { decodeAnswer, decodeRequest, encodeAnswer } from '../../core/records/signer-exchange.ts'
 import { fromLine, toLine } from '../../core/trust/z32-file.ts'
@@ -10,7 +10,6 @@ import { parseCount } from '../../core/base/quantities.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { assert } from '../../core/base/assert.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
-import { sleep } from '../../core/base/sleep.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import type { Operation } from '../operation.ts'
@@ -40,16 +39,15 @@ import {
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
 import { publishCommit, verifySigned } from '../operations/commit.ts'
-import { readJoin, requireAuthority, resolveRelease } from '../trust-store.ts'
+import { publishReleaseCommit } from '../operations/commit-release.ts'
+import { findBlockedRollout, type KeyOpener } from '../operations/settle-clash.ts'
+import { readJoin } from '../trust-store.ts'
 import { fetchReplaced, withChannel } from '../release/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { stageImage } from '../image/input.ts'
-import { requireRelease } from '../drafts/release.ts'
-import { withObserver } from '../fleet/with-observer.ts'
-import { rolloutVerdict, timeoutMessage } from '../release/rollout-result.ts'
 import { openExternalKey, unlockKey, wipeKey, type SigningKey } from '../keys/key-store.ts'
 import { readerPairOf, selectReaderKey } from '../keys/reader-key.ts'
 import type {
@@ -64,15 +62,11 @@ import type {
   PublisherOptions,
   ReleaseRequest,
   RequestSignature,
-  SignOptions,
-  FinishedRollout,
-  WaitOptions
+  SignOptions
 } from './types.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
-
-/** Without the fleet's verdicts, a completed release that has a successor would seem replaced. */
-const syncMsMax = 30 * SECOND
+import { waitForRollout } from './wait.ts'
 
 /** Opens nothing until a method is called. */
 export function createPublisher(options: PublisherOptions = {}): Publisher {
@@ -104,7 +98,9 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
     commit: (request, signatures, settings = {}) =>
       keepAlive(signal, () => commit(home, request, signatures, settings)),
     wait: (release, settings = {}) =>
-      keepAlive(signal, () => waitForRollout(home, release, settings)),
+      keepAlive(signal, () =>
+        waitForRollout(home, release, settings.timeoutMs, keyOpener(publisher, settings.signAgain))
+      ),
     seed: (settings = {}) => keepAlive(signal, () => openSeeder(home, settings))
   }
 }
@@ -196,7 +192,8 @@ async function propose(
       ...settings,
       ...content,
       nodes: nodes ?? (await countChannel(operation, peers, settings.channel)),
-      defaultKind: 'code' as const
+      defaultKind: 'code' as const,
+      blocked: findBlockedRollout(peers, settings.channel)
     }
     const { trustState } = peers.authority
     const proposed = await draftRelease(operation, publisher, trustState, request)
@@ -237,7 +234,7 @@ async function commit(
   home: Home,
   request: FileText,
   signatures: readonly FileText[],
-  { seeds = 0, timeoutMs }: CommitOptions
+  { seeds = 0, timeoutMs, signAgain }: CommitOptions
 ): Promise<Publication> {
   const { publisher } = home
   const operation = { ...home.operation, timeoutMs: timeoutMs ?? null }
@@ -252,13 +249,14 @@ async function commit(
   const verified = await verifySigned(operation, publisher, draft, entries)
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
-  const { copies } = await publishCommit(
-    operation,
-    publisher,
-    { ...verified, wait: seeds || 'alone' },
-    isSeeded ? null : ((await home.network?.()) ?? null)
-  )
-  return { id: toZ32(draft.id), copies: copies.whole }
+  const network = isSeeded ? null : ((await home.network?.()) ?? null)
+  const checked = { ...verified, wait: seeds || ('alone' as const) }
+  const options = { network, openKey: keyOpener(publisher, signAgain) }
+  const { copies, id } =
+    draft.body.tag === 'release'
+      ? await publishReleaseCommit(operation, publisher, checked, options)
+      : { ...(await publishCommit(operation, publisher, checked, network)), id: draft.id }
+  return { id: toZ32(id), copies: copies.whole }
 }
 
 async function resolveNetwork(
@@ -298,40 +296,8 @@ async function keepAlive<T>(signal: AbortSignal, work: () => Promise<T>): Promis
   }
 }
 
-/** Implements `Publisher.wait`. */
-async function waitForRollout(
-  { operation, publisher, network }: Home,
-  name: string,
-  { timeoutMs = Infinity }: WaitOptions
-): Promise<FinishedRollout> {
-  if (network === null) throw new OtaError('USAGE', 'wait needs a network')
-  if (typeof name !== 'string') throw new OtaError('USAGE', "wait needs a release's label or id")
-  if (!(timeoutMs > 0)) throw new OtaError('USAGE', 'timeoutMs must be a positive number')
-  const { clock } = publisher
-  const endMs = clock.steadyMs() + timeoutMs
-  const authority = await requireAuthority(publisher)
-  const release = requireRelease(authority.trustState, resolveRelease(authority.trustState, name))
-  const options = { publisher, authority, network: await network() }
-  const limited = { ...operation, timeoutMs: Math.min(timeoutMs, syncMsMax) }
-  return await withObserver(limited, options, async ({ observer, sync }) => {
-    await sync('rollouts')
-    let shown = ''
-    while (clock.steadyMs() < endMs) {
-      const status = observer.poll().find(({ channel }) => channel === release.body.channel)
-      const verdict = rolloutVerdict(release, status, observer.outcomeOf(release))
-      if (verdict !== null) {
-        const { result, code, message, summary } = verdict
-        if (code === null) return { result, summary }
-        throw new OtaError(code, message, { facts: { result, summary } })
-      }
-      if (status !== undefined && status.summary !== shown)
-        operation.out.progress(status.summary, '')
-      shown = status?.summary ?? ''
-      await sleep(clock, SECOND / 2, operation.signal)
-      operation.signal.throwIfAborted()
-    }
-    throw new OtaError('TIMEOUT', timeoutMessage(release))
-  })
+function keyOpener(publisher: PublisherContext, options?: SignOptions): KeyOpener | null {
+  return options === undefined ? null : ({ label }) => openKey(publisher, label, options)
 }
 
 /** The caller wipes the key. */

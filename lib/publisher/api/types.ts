@@ -99,9 +99,12 @@ export interface CommitOptions {
   readonly seeds?: number
   /** Limits that wait. Default: ten minutes. */
   readonly timeoutMs?: number
+  /** Signs the release again if another job has used its number. Default: reject with `STALLED`. */
+  readonly signAgain?: SignOptions
 }
 
 export interface Publication {
+  /** That of the request, unless the files had to be published again. */
   readonly id: string
   /** Peers with a full copy; counted only with `seeds`. */
   readonly copies: number
@@ -110,12 +113,25 @@ export interface Publication {
 export interface WaitOptions {
   /** Default: no limit. */
   readonly timeoutMs?: number
+  /** As for `commit`. */
+  readonly signAgain?: SignOptions
 }
 
 export interface FinishedRollout {
   /** `completed`, or `announced` for a release of level `notify`. */
   readonly result: string
   readonly summary: string
+  /** The release that has the files. Another than the named one, if they were published again. */
+  readonly id?: string
+  /** The known nodes that do not serve the release. */
+  readonly lacking?: readonly {
+    readonly key: string
+    readonly name: string
+    readonly state: string
+    /** The label of the release that it has. */
+    readonly version: string | null
+    readonly detail: string
+  }[]
 }
 
 /** Methods reject with `OtaError`. They may be used while the home is seeding. */

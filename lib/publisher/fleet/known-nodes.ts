@@ -12,7 +12,7 @@ const maxNodes = 8_192
 const maxNames = 8
 const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
-const retentionMs = 7 * DAY
+export const retentionMs = 7 * DAY
 
 export interface Sighting {
   readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
@@ -27,6 +27,8 @@ const nodeFormat = json.struct({
   names: json.array(json.struct({ name: json.string, seenMs: json.number })),
   /** Every slot that was certified for the key, revoked or not. */
   slots: json.array(slotFormat),
+  /** The channel in its last status. */
+  channel: json.optional(json.string),
   /** Whether its last status said that its invite file is still on the machine. */
   hasInvite: json.optional(json.boolean),
   seenMs: json.number
@@ -75,8 +77,14 @@ export function mergeNodes(
     // A private name may not have arrived yet.
     const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
     const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
-    const { hasInvite = entry.hasInvite } = status.report
-    nodes.set(entry.key, { ...entry, names, seenMs, ...(hasInvite !== undefined && { hasInvite }) })
+    const { channel, hasInvite = entry.hasInvite } = status.report
+    nodes.set(entry.key, {
+      ...entry,
+      names,
+      channel,
+      seenMs,
+      ...(hasInvite !== undefined && { hasInvite })
+    })
   }
   return [...nodes.values()]
     .filter(({ slots, seenMs }) => slots.length > 0 || nowMs - seenMs < retentionMs)

@@ -7,7 +7,7 @@ import { buildNodeRows } from './node-rows.ts'
 import type { NodeList } from './types.ts'
 
 /** The time that nodes have to answer a poll. */
-const answerMs = 6 * SECOND
+export const answerMs = 6 * SECOND
 
 /** Polls the fleet for node status for as long as `read` is called, about once a second. */
 export class NodePoller {

@@ -26,6 +26,8 @@ export interface ObservedRollout {
   readonly label: string
   readonly isFirst: boolean
   readonly peers: number
+  /** The labels of other releases with its number. */
+  readonly rivals?: readonly string[]
   /** The result according to statements and evidence. */
   readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
   readonly view: RolloutView
@@ -66,6 +68,7 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
 
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
+  if (isBlocked(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
   if (state !== 'filling' && state !== 'baking') return state
   const { view, release, isSuspended = false } = rollout
   const failed = failedNodes(rollout)
@@ -73,6 +76,10 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
     failed.length === 0 ? view.failures > 0 : failed.some((node) => !isUnable(node, release))
   if (hasFailed && view.good === 0) return 'failing'
   return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
+}
+
+function isBlocked({ rivals = [], outcome }: ObservedRollout): boolean {
+  return rivals.length > 0 && outcome === null
 }
 
 /** Conditions of a node that end at no planned time. */
@@ -167,8 +174,8 @@ function firstInstallState(rollout: ObservedRollout, online: readonly NodeRow[])
   )
   if (installed.length > 0 && expected.every(({ release }) => release === rollout.release))
     return 'completed'
-  const isBlocked = failedNodes(rollout).length === 0 && blockingNodes(rollout).length > 0
-  return isBlocked ? 'stalled' : 'installing'
+  const isStalled = failedNodes(rollout).length === 0 && blockingNodes(rollout).length > 0
+  return isStalled ? 'stalled' : 'installing'
 }
 
 /** The evidence behind a halt. */
@@ -199,6 +206,10 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
     return `${label} was halted ${cause}${remaining}.`
   }
   if (state === 'completed') return `${label} is complete and runs on ${share}${caveats}.`
+  if (isBlocked(rollout)) {
+    const others = rollout.rivals?.join(' and ') ?? ''
+    return `${label} has the same number as ${others}, so nodes wait for a new release${remaining}.`
+  }
   if (state === 'failed') return `${label} ${failure ?? 'failed'}.`
   if (nodes.length === 0) return `${label} is published, but no node has reported yet.`
   if (state === 'rejected')

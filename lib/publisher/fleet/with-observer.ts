@@ -5,7 +5,7 @@ import type { PublisherContext } from '../context.ts'
 import { tryHomeLock } from '../home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { RolloutObserver } from '../network/rollout-observer.ts'
-import { withPeer } from '../network/peer-session.ts'
+import { withPeer, type PeerSession } from '../network/peer-session.ts'
 import type { OperationOptions } from '../operation.ts'
 import type { PublisherHome } from '../trust-store.ts'
 
@@ -22,6 +22,7 @@ export interface ObserverOptions extends PublisherHome {
 export interface Observation {
   readonly observer: RolloutObserver
   readonly peer: PublisherPeer
+  readonly session: PeerSession
   /** Waits until the view is current. A timeout is not an error. */
   readonly sync: (needs: 'nodes' | 'rollouts') => Promise<void>
 }
@@ -34,13 +35,17 @@ export async function withObserver<T>(
 ): Promise<T> {
   const { publisher, authority, network } = options
   const feeds = options.mayOpenStore === true && (await canRestoreEvidence(publisher))
-  return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
-    const observer = new RolloutObserver(publisher, authority, peer)
-    await observer.steps.load()
-    const sync: Observation['sync'] = (needs) =>
-      syncView(context, publisher, { peer, observer }, needs === 'rollouts')
-    return await work({ observer, peer, sync })
-  })
+  return await withPeer(
+    context,
+    { publisher, authority, network, feeds },
+    async (peer, session) => {
+      const observer = new RolloutObserver(publisher, authority, peer)
+      await observer.steps.load()
+      const sync: Observation['sync'] = (needs) =>
+        syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+      return await work({ observer, peer, session, sync })
+    }
+  )
 }
 
 async function canRestoreEvidence(publisher: PublisherContext): Promise<boolean> {

@@ -93,6 +93,18 @@ export async function highestSigned(
   return highest
 }
 
+/** The highest numbers with which local keys have signed a release. */
+export async function signedNumbers(
+  publisher: PublisherContext,
+  network: Bytes,
+  { channel, epoch }: { readonly channel: string; readonly epoch: number }
+): Promise<{ readonly seq: number; readonly draw: number }> {
+  return {
+    seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
+    draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
+  }
+}
+
 function slotOf(network: Bytes, kind: SequenceKind): string {
   const head = `${kind.tag} ${toZ32(network)}`
   if (kind.tag === 'release') return `${head} ${kind.channel} ${kind.epoch}`

@@ -255,12 +255,12 @@ interface WithPeerOptions extends SessionOptions {
 export async function withPeer<T>(
   operation: OperationOptions,
   { feeds = true, ...options }: WithPeerOptions,
-  work: (peer: PublisherPeer) => Promise<T>
+  work: (peer: PublisherPeer, session: PeerSession) => Promise<T>
 ): Promise<T> {
   return await withSession(operation, options, async (session) => {
-    if (feeds) return await session.withStore('online', () => work(session.peer))
+    if (feeds) return await session.withStore('online', () => work(session.peer, session))
     await session.connect(null)
-    return await work(session.peer)
+    return await work(session.peer, session)
   })
 }
 

@@ -16,7 +16,7 @@ import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/decide/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
 import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
@@ -202,6 +202,9 @@ export class RolloutObserver {
       label: label || toShortZ32(id),
       isFirst: facts.first,
       peers: list.peers,
+      rivals: conflictingReleases(trustState, release).map(
+        (other) => other.body.label || toShortZ32(other.id)
+      ),
       outcome: this.outcomeOf(release),
       view,
       isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),

@@ -65,6 +65,13 @@ export interface Copies {
   readonly of: string
 }
 
+interface CopyRequest {
+  readonly draft: Draft
+  readonly wait: 'alone' | number
+  /** Ends the wait early. */
+  readonly isInterrupted?: () => boolean
+}
+
 /**
  * Throws `NOT_SEEDED` on timeout; the statement stays published. Only trees are awaited, because
  * patches are an optimisation.
@@ -73,7 +80,7 @@ export async function waitForCopies(
   context: OperationOptions,
   publisher: PublisherContext,
   peer: PublisherPeer,
-  { draft, wait }: { readonly draft: Draft; readonly wait: 'alone' | number }
+  { draft, wait, isInterrupted }: CopyRequest
 ): Promise<Copies> {
   if (wait === 'alone' || peer.gossip === null) return { whole: 0, patches: null, of: '' }
   const count = (): Copies => countCopies(peer, draft)
@@ -83,7 +90,7 @@ export async function waitForCopies(
     const { whole, of } = count()
     const peers = pluralize(peer.gossip?.peers().length ?? 0, 'peer')
     context.out.progress(`waiting for copies${of}`, `${whole} of ${wait}, ${peers}`)
-    return whole >= wait
+    return whole >= wait || isInterrupted?.() === true
   }
   const late = (): OtaError => {
     const { whole, of } = count()

@@ -17,7 +17,7 @@ import { createDraft, draftName, type Draft } from '../drafts/request.ts'
 import { estimateFleetSize, type FleetSize } from '../fleet-size.ts'
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
-import { highestSigned } from '../keys/signing-journal.ts'
+import { signedNumbers } from '../keys/signing-journal.ts'
 import type { Operation } from '../operation.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
 import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
@@ -54,6 +54,8 @@ type DraftRequest = ReleaseSettings &
   ReleaseContent & {
     /** The kind if none is given and the previous release is unavailable. Default: fail. */
     readonly defaultKind?: Release['kind']
+    /** A rollout that can never finish. The release ends it, unless it ends another. */
+    readonly blocked?: Bytes | null
   }
 
 export interface ProposedRelease {
@@ -144,15 +146,12 @@ async function toProposal(
     channel,
     kind,
     policy: fixes === null ? plan.policy : withFixes(plan.policy),
-    supersedes,
+    supersedes: supersedes ?? (fixes === null ? (request.blocked ?? null) : null),
     fixes,
     inService: await storedInService(publisher, trustState, channel),
     floor: parseFloor(trustState, request.floor ?? plan.floor),
     // A key never signs one number twice.
-    signed: {
-      seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
-      draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
-    },
+    signed: await signedNumbers(publisher, network, { channel, epoch }),
     nowMs: publisher.clock.wallMs()
   }
 }

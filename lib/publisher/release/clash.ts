@@ -10,7 +10,12 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { outcomesToName, type FleetKnowledge } from '../../core/rollout/decide/in-service.ts'
+import {
+  knownOutcome,
+  outcomesToName,
+  type FleetKnowledge
+} from '../../core/rollout/decide/in-service.ts'
+import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { withQuotas } from '../../core/rollout/plan/presets.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { heldReleases } from '../../core/trust/state/derive-state.ts'
@@ -87,11 +92,9 @@ export function findClash(input: ClashInput): Clash | null {
   const all = admittedReleases(trustState, release.body.channel)
   const later = all.filter(({ body }) => compareOrder(body, release.body) > 0)
   const [successor = null] = [...later.filter((other) => hasSameFiles(other, release)), ...later]
-  const followers = (known: KnownRelease): number => countFollowers(input, known, nodeRows)
-  const blocked = all
-    .filter((known) => conflictingReleases(trustState, known).length > 0)
-    .filter((known) => compareOrder(known.body, release.body) <= 0 && followers(known) > 0)
-    .toSorted((a, b) => followers(b) - followers(a))
+  const blocked = blockedRollouts(input, release.body.channel, nodeRows).filter(
+    ({ body }) => compareOrder(body, release.body) <= 0
+  )
   const isStopped =
     refusals(trustState, release.id).paused.length > 0 || pool.brakes(toHex(release.id), nowMs).acts
   const common = { successor, awaited: blocked[0] ?? null, isStopped }
@@ -102,9 +105,28 @@ export function findClash(input: ClashInput): Clash | null {
     const ahead = rivals.filter((rival) => byPriority(trustState, rival, release) < 0)
     return { ...common, kind: 'number', rivals, delayMs: listenMs + ahead.length * turnMs }
   }
-  // Once any node has begun this release, the others leave the earlier ones.
-  if (blocked.length === 0 || successor !== null || followers(release) > 0) return null
+  if (blocked.length === 0 || successor !== null) return null
   return { ...common, kind: 'queue', rivals: blocked, delayMs: turnMs }
+}
+
+/** The releases that nodes are rolling out although they share a number, most followed first. */
+export function blockedRollouts(
+  fleet: FleetKnowledge,
+  channel: string,
+  nodeRows: readonly NodeRow[]
+): readonly KnownRelease[] {
+  const followers = (known: KnownRelease): number => countFollowers(fleet, known, nodeRows)
+  const all = channelReleases(fleet.trustState, channel)
+  if (all.every(({ equals }) => equals === 0)) return []
+  // Once any node has begun a later release, the others leave the earlier ones.
+  const begun = all.findLastIndex(
+    (facts) =>
+      facts.equals === 0 && (followers(facts.known) > 0 || knownOutcome(fleet, facts) !== null)
+  )
+  return all
+    .filter(({ equals, known }, index) => index > begun && equals > 0 && followers(known) > 0)
+    .map(({ known }) => known)
+    .toSorted((a, b) => followers(b) - followers(a))
 }
 
 export function clashStep(clash: Clash, own: ClashingPublisher): ClashStep {

@@ -7,7 +7,7 @@ export type LackingNode = {
   readonly name: string
   /** As in `ota-publish nodes`. */
   readonly state: string
-  /** The label of the release that it has; null if it has none. */
+  /** The label of the release that it has; null if it has none, or that is unknown. */
   readonly version: string | null
   /** Its state and the reason, in a few words. It quotes the node, so escape it for a terminal. */
   readonly detail: string

@@ -1,5 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
@@ -45,7 +46,7 @@ export interface RolloutVerdict {
   readonly message: string
   /** The result and its reason in a sentence. It quotes nodes, so escape it for a terminal. */
   readonly summary: string
-  /** After `completed`, the known nodes that serve neither the release nor a later one. */
+  /** After a success, the known nodes that serve neither the release nor a later one. */
   readonly lacking: readonly LackingNode[]
 }
 
@@ -76,7 +77,8 @@ export function rolloutVerdict(
   const brief = `release ${releaseName(release)} ${result === 'failed' ? 'failed to install' : `was ${result}`}`
   const isShown = status !== undefined && equal(status.release.id, release.id)
   const summary = isShown && result !== 'announced' ? status.summary : brief
-  const lacking = result === 'completed' && status ? findLacking(release, status) : []
+  const isSuccess = result === 'completed' || result === 'announced'
+  const lacking = isSuccess && status ? findLacking(release, status) : []
   if (result !== 'stalled')
     return { result, code: resultCodes[result], message: brief, summary, lacking }
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
@@ -89,6 +91,11 @@ function findLacking(release: KnownRelease, status: Status): readonly LackingNod
     nodeRows,
     [release, ...later].map(({ id }) => toZ32(id))
   )
+}
+
+/** The error for a verdict that is no success. */
+export function verdictError({ code, message, result, summary }: RolloutVerdict): OtaError {
+  return new OtaError(code ?? 'INTERNAL', message, { facts: { result, summary } })
 }
 
 export function timeoutMessage(release: KnownRelease): string {

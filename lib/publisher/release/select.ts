@@ -76,7 +76,7 @@ export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): st
 
 /** Says why a release should not be published again, or returns null. */
 export function findObjection(
-  { trustState, failureOf }: ReleaseHistory,
+  { trustState, failureOf, wasServed }: ReleaseHistory,
   release: KnownRelease
 ): string | null {
   const { aborted, paused, floor } = refusals(trustState, release.id)
@@ -85,6 +85,8 @@ export function findObjection(
   if (floor !== null) return `is below the floor of ${release.body.channel}`
   const failure = failureOf(release)
   if (failure !== null) return failure
+  if (conflictingReleases(trustState, release).length > 0 && wasServed(release) !== true)
+    return 'has the same number as another release, so nodes did not install it'
   const fix = trustState.releases.find((other) => {
     const faulty = other.body.fixes ?? rolledBackBy(trustState, other)
     return faulty !== null && equal(faulty, release.id)

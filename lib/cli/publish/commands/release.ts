@@ -46,7 +46,8 @@ import { baseTreeFinder } from '../../../publisher/release/published-trees.ts'
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
-import { toShortZ32 } from '../../../core/trust/z32.ts'
+import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 
 /** `release`: takes a folder or image, or a request that awaited signatures, all the way to the nodes. */
 export async function release(context: CommandContext): Promise<CommandResult> {
@@ -132,9 +133,15 @@ async function resume(
   )
 }
 
-/** Returns null for a folder, an archive or an executable. */
-async function tryReadRequest({ disk }: PublisherContext, path: string): Promise<Draft | null> {
+/** Also accepts the id of a published release. Returns null for a folder, an archive or an executable. */
+async function tryReadRequest(publisher: PublisherContext, path: string): Promise<Draft | null> {
+  const { disk } = publisher
   const stat = await disk.stat(path)
+  if (stat === null && /^[a-z0-9]{8,52}$/.test(path)) {
+    const { trustState } = await requireAuthority(publisher)
+    const [named, other] = heldReleases(trustState).filter(({ id }) => toZ32(id).startsWith(path))
+    if (named !== undefined && other === undefined) return draftFromStatement(named.statement)
+  }
   if (stat?.type !== 'file' || stat.size > MIB) return null
   try {
     return await readRequest(disk, path)

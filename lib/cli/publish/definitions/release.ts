@@ -98,11 +98,12 @@ const republishFlags = {
 export const releaseCommands: readonly Command[] = [
   {
     name: 'release',
-    synopsis: ['DIR|IMAGE', 'DIR|IMAGE|REQ SIG...'],
+    synopsis: ['DIR|IMAGE', 'DIR|IMAGE|REQ SIG...', 'ID'],
     description: `Packs DIR, shows the review, signs, commits, and seeds until it is stopped, showing
 the rollout. If another command is seeding this home, it exits when the rollout ends. If others must
 sign, it writes a request and exits 10; the second form continues. Repeating the command never
-publishes twice.
+publishes twice, unless another release has the same number: then it publishes the files under the
+next one, and so does the third form.
 
 IMAGE is an OCI layout or an archive of "docker save", as PATH or PATH:TAG; docker-daemon:NAME for
 an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`,

@@ -3,7 +3,7 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND, MINUTE } from '../../../core/base/units.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
-import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
+import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
 import {
   timeoutMessage,
@@ -19,12 +19,16 @@ import { describeReason } from '../../../publisher/fleet/node-rows.ts'
 import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
+import { ClashWatcher } from '../../../publisher/operations/settle-clash.ts'
+import { confirmSuccess } from '../../../publisher/release/confirm-success.ts'
+import { restoreCores } from '../../../publisher/release/published-trees.ts'
 import { blockingRelease } from '../../../publisher/release/queue.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { toZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { openKey, type Passphrases } from '../open-key.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
@@ -42,40 +46,115 @@ const CONNECT_MS = 15 * SECOND
 const STATUS_MS = 3 * SECOND
 const FAILURES_SHOWN = 10
 
+export interface FollowedRelease {
+  readonly draft: Draft
+  readonly origin: ReleaseOrigin
+  /** For signing it again. They are wiped once the rollout has ended. */
+  readonly passphrases: Passphrases
+}
+
+type Data = Readonly<Record<string, OutputValue>>
+
 /**
  * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
- * or another command is seeding, and after enough copies with `--seeds`.
+ * or another command is seeding, and after enough copies with `--seeds`. If another job has used the
+ * release's number, it follows the release that has the files in the end.
  */
 export async function followRelease(
   context: CommandContext,
   session: PeerSession,
-  { draft, origin }: { readonly draft: Draft; readonly origin: ReleaseOrigin },
-  data: Readonly<Record<string, OutputValue>>
+  followed: FollowedRelease,
+  first: Data
 ): Promise<CommandResult> {
-  const { flags, out, signal } = context
+  const { flags, out, timeoutMs } = context
   const { publisher, authority, peer } = session
-  const { clock } = publisher
-  if (flags.has('seeds')) {
-    const whole = await seedUntilCopied(context, session, draft)
-    out.note(`${pluralize(whole, 'peer')} with a full copy`)
-    return { data: { ...data, copies: whole } }
+  const { draft, passphrases } = followed
+  const observer = new RolloutObserver(publisher, authority, peer)
+  const watcher = new ClashWatcher(context, session, {
+    release: requireRelease(authority.trustState, draft.id),
+    observer,
+    openKey: (info, draws) => openKey(context, publisher, info, { passphrases, draws })
+  })
+  const limitMs = timeoutMs ?? (flags.has('seeds') ? 10 * MINUTE : Infinity)
+  const watch = { ...followed, observer, watcher, endMs: publisher.clock.steadyMs() + limitMs }
+  if (!flags.has('seeds')) {
+    const address = peer.gossip?.address() ?? null
+    const at = address === null ? '' : ` at ${address}`
+    if (!session.isSeeder) out.note('another command of this home is seeding it')
+    else out.result('seed', { address }, `seeding${at}; Ctrl-C stops seeding, not the rollout`)
   }
-  const address = peer.gossip?.address() ?? null
-  const at = address === null ? '' : ` at ${address}`
-  if (!session.isSeeder) out.note('another command of this home is seeding it')
-  else out.result('seed', { address }, `seeding${at}; Ctrl-C stops seeding, not the rollout`)
-  const release = requireRelease(authority.trustState, draft.id)
-  const progress = new ReleaseProgress(context, session, release, origin)
-  const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
+  const follow = flags.has('seeds') ? seedUntilCopied : followRollout
+  for (let data = first; ;) {
+    const before = watcher.release
+    const result =
+      (await follow(context, session, watch, data)) ?? (await settle(context, session, watch, data))
+    if (result !== null) return result
+    const { id, body } = watcher.release
+    if (equal(id, before.id)) continue
+    const published = first['published'] === true || watcher.hasPublished
+    data = { ...first, release: id, seq: body.seq, label: body.label, published, first: draft.id }
+    out.result('release', data, `now following ${releaseName(watcher.release)}, number ${body.seq}`)
+    await restoreCores(context, session, watcher.release)
+  }
+}
+
+interface Watch extends FollowedRelease {
+  readonly observer: RolloutObserver
+  readonly watcher: ClashWatcher
+  readonly endMs: number
+}
+
+/** Returns null once the clash is over and the files can be installed. */
+async function settle(
+  context: CommandContext,
+  { publisher: { clock } }: PeerSession,
+  { watcher, endMs }: Watch,
+  data: Data
+): Promise<CommandResult | null> {
+  const { signal } = context
+  let verdict = await watcher.update()
+  while (verdict === 'pending' && clock.steadyMs() < endMs) {
+    await sleep(clock, POLL_MS, signal)
+    signal.throwIfAborted()
+    verdict = await watcher.update()
+  }
+  if (verdict === 'pending') verdict = watcher.giveUp()
+  if (verdict === null) return null
+  const { result, summary, code, message } = verdict
+  return { data: { ...data, result, summary }, ...(code !== null && { code }), message }
+}
+
+/** Returns null if the release turns out to share its number. */
+async function followRollout(
+  context: CommandContext,
+  session: PeerSession,
+  { origin, passphrases, observer, watcher, endMs }: Watch,
+  data: Data
+): Promise<CommandResult | null> {
+  const { flags, out, signal } = context
+  const { publisher, peer } = session
+  const { clock } = publisher
+  const { release } = watcher
+  const progress = new ReleaseProgress(context, session, { release, origin, observer })
   const showFailure = await firstFailurePrinter(context, session, release)
   let verdict: RolloutVerdict | null = null
+  let success: RolloutVerdict | null = null
+  let hasEnded = false
   while (!signal.aborted && clock.steadyMs() < endMs) {
+    if (!hasEnded && watcher.find() !== null) return null
     verdict = await progress.update()
+    if (verdict?.code === null) {
+      success ??= await confirmSuccess(context, { publisher, peer, observer }, release, verdict)
+      verdict = success
+    }
     if (verdict !== null && isFailure(verdict)) await showFailure(progress.failedNodes)
     if (verdict !== null && (flags.has('wait') || !session.isSeeder)) break
+    hasEnded ||= verdict !== null && verdict.result !== 'stalled'
+    if (hasEnded) passphrases.wipe()
     await sleep(clock, POLL_MS, signal)
   }
-  if (verdict?.result === 'halted') {
+  if (verdict?.code === null) await progress.update()
+  else if (verdict?.result === 'halted') {
     peer.gossip?.status.poll()
     const lastMs = clock.steadyMs() + (expectsFailureReports(session) ? ROLLBACK_MS : 0)
     do {
@@ -92,9 +171,8 @@ export async function followRelease(
       'this machine has the only copy of the release; nodes cannot install it until you run: ota-publish seed'
     )
   }
-  const final = {
-    data: { ...data, result: verdict?.result ?? null, summary: verdict?.summary ?? null }
-  }
+  const { result = null, summary = null, lacking = [] } = verdict ?? {}
+  const final = { data: { ...data, result, summary, ...(verdict?.code === null && { lacking }) } }
   if (!flags.has('wait')) return final
   if (verdict === null) return { ...final, code: 'TIMEOUT', message: timeoutMessage(release) }
   const { code, message } = verdict
@@ -105,19 +183,23 @@ function isFailure({ result }: RolloutVerdict): boolean {
   return result === 'halted' || result === 'failed' || result === 'stalled'
 }
 
-/** Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. */
+/**
+ * Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. Returns null if
+ * the release turns out to share its number.
+ */
 async function seedUntilCopied(
   context: CommandContext,
   session: PeerSession,
-  draft: Draft
-): Promise<number> {
-  const { out, signal, flags, timeoutMs } = context
+  { watcher, endMs }: Watch,
+  data: Data
+): Promise<CommandResult | null> {
+  const { out, signal, flags } = context
   const { publisher, peer } = session
   const { clock } = publisher
+  const draft = draftFromStatement(watcher.release.statement)
   const need = flags.count('seeds', 1, 64) ?? 1
-  const endMs = clock.steadyMs() + (timeoutMs ?? 10 * MINUTE)
   let have = 0
-  const isDone = (): boolean => have >= need || clock.steadyMs() >= endMs
+  const isDone = (): boolean => have >= need || clock.steadyMs() >= endMs || watcher.find() !== null
   const count = async (): Promise<void> => {
     do {
       await sleep(clock, POLL_MS, signal)
@@ -125,12 +207,17 @@ async function seedUntilCopied(
       have = countCoreCopies(peer, releaseOf(draft).artifacts).trees
       out.progress('waiting for copies', `${have} of ${need}`)
     } while (!isDone() && !(await isLockWanted(publisher, 'store')))
+    if (have >= need) await watcher.confirm()
   }
   while (!isDone()) {
     await session.withStore('online', count)
     if (!isDone()) await sleep(clock, 15 * SECOND, signal)
   }
-  if (have >= need) return have
+  if (watcher.find() !== null) return null
+  if (have >= need) {
+    out.note(`${pluralize(have, 'peer')} with a full copy`)
+    return { data: { ...data, copies: have } }
+  }
   throw new OtaError(
     'NOT_SEEDED',
     `${draftName(draft)} is published, but has ${have} of ${need} full copies elsewhere`,
@@ -162,14 +249,13 @@ class ReleaseProgress {
   constructor(
     context: CommandContext,
     session: PeerSession,
-    release: KnownRelease,
-    origin: ReleaseOrigin
+    { release, origin, observer }: Pick<Watch, 'origin' | 'observer'> & { release: KnownRelease }
   ) {
     this.#context = context
     this.#session = session
     this.#release = release
     this.#origin = origin
-    this.#observer = new RolloutObserver(session.publisher, session.authority, session.peer)
+    this.#observer = observer
   }
 
   async update(): Promise<RolloutVerdict | null> {

@@ -1,6 +1,6 @@
 /** The steps that `release`, `promote` and `rollback` share. */
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -19,6 +19,14 @@ import {
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
 import { startSeeding } from '../../../publisher/operations/seed.ts'
+import {
+  draftAgain,
+  findBlockedRollout,
+  knowledgeOf
+} from '../../../publisher/operations/settle-clash.ts'
+import { RolloutObserver } from '../../../publisher/network/rollout-observer.ts'
+import { findClash, type Clash } from '../../../publisher/release/clash.ts'
+import { describeClash } from '../../../publisher/release/clash-result.ts'
 import {
   fetchReplaced,
   withChannel,
@@ -54,8 +62,7 @@ import { refuseTakenNumber } from '../../../publisher/drafts/taken-number.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { loadTrusts, signWithKey } from '../../../publisher/operations/sign.ts'
-import { tally, type Tally } from '../../../publisher/tally.ts'
-import type { Member } from '../../../core/records/authority/roles.ts'
+import { neededSigners, tally, type Tally } from '../../../publisher/tally.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
@@ -70,7 +77,12 @@ import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
-import { followRelease, skipQueueHint, type ReleaseOrigin } from './follow-release.ts'
+import {
+  followRelease,
+  skipQueueHint,
+  type FollowedRelease,
+  type ReleaseOrigin
+} from './follow-release.ts'
 import { candidateKeys } from '../../../publisher/sign.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 
@@ -118,38 +130,91 @@ export async function publishRelease(
   origin: ReleaseOrigin,
   select: (session: PeerSession) => Promise<Selection>
 ): Promise<CommandResult> {
-  const { out } = context
   const authority = await requireAuthority(publisher)
   const home = await onlineUnlessAlone(context, { publisher, authority })
-  return await withSession(context, home, async (session) => {
-    await proveSigner(context, session)
-    await startSeeding(context, session)
-    await syncFleet(context, session)
-    const { prepare, ...pending } = await select(session)
-    const { id } = pending.draft
-    const body = releaseOf(pending.draft)
-    const { channel, seq, label } = body
-    const published = authority.trustState.releases.find((known) => equal(known.id, id))
-    const isNew = published === undefined
-    const draft = isNew ? await collectSignatures(context, session, pending) : pending.draft
-    const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
-    if (context.dryRun) return { data: { ...data, dryRun: true } }
-    if (!isNew) await restoreCores(context, session, published, prepare)
-    // A draft that is both admitted and pending was interrupted before it reached the feeds.
-    if (isNew || (await findPending(publisher, id)) !== null)
-      await commitSigned(context, session, draft)
-    const name = releaseName({ id, body })
-    const text = isNew ? `published ${name}` : `${name} is already published`
-    out.result('release', data, `${text} on ${channel}`)
-    if (home.network !== null) return await followRelease(context, session, { draft, origin }, data)
-    const earlier = likelyBlocking(authority.trustState, { body }, publisher.clock.wallMs())
-    if (earlier !== null) {
-      out.note(`if ${releaseName(earlier)} is still rolling out, this release waits for it`)
-      out.note(`  ${skipQueueHint(origin, earlier)}`)
-    }
-    out.note('nodes receive it once "ota-publish seed" is running')
-    return { data }
-  })
+  // They are kept until the rollout ends, in case the release must be signed under another number.
+  const passphrases = new Passphrases(context)
+  try {
+    return await withSession(context, home, async (session) => {
+      await proveSigner(context, session)
+      await startSeeding(context, session)
+      await syncFleet(context, session)
+      const selection = await unblock(context, session, await select(session))
+      return await publishSelection(context, session, selection, { origin, passphrases })
+    })
+  } finally {
+    passphrases.wipe()
+  }
+}
+
+async function publishSelection(
+  context: CommandContext,
+  session: PeerSession,
+  { prepare, ...pending }: Selection,
+  { origin, passphrases }: Pick<FollowedRelease, 'origin' | 'passphrases'>
+): Promise<CommandResult> {
+  const { out } = context
+  const { publisher, authority } = session
+  const { id } = pending.draft
+  const body = releaseOf(pending.draft)
+  const { channel, seq, label } = body
+  const published = authority.trustState.releases.find((known) => equal(known.id, id))
+  const isNew = published === undefined
+  const draft = isNew
+    ? await collectSignatures(context, session, pending, passphrases)
+    : pending.draft
+  const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
+  if (context.dryRun) return { data: { ...data, dryRun: true } }
+  if (!isNew) await restoreCores(context, session, published, prepare)
+  // A draft that is both admitted and pending was interrupted before it reached the feeds.
+  if (isNew || (await findPending(publisher, id)) !== null)
+    await commitSigned(context, session, draft)
+  const name = releaseName({ id, body })
+  const text = isNew ? `published ${name}` : `${name} is already published`
+  out.result('release', data, `${text} on ${channel}`)
+  if (session.network !== null)
+    return await followRelease(context, session, { draft, origin, passphrases }, data)
+  const earlier = likelyBlocking(authority.trustState, { body }, publisher.clock.wallMs())
+  if (earlier !== null) {
+    out.note(`if ${releaseName(earlier)} is still rolling out, this release waits for it`)
+    out.note(`  ${skipQueueHint(origin, earlier)}`)
+  }
+  out.note('nodes receive it once "ota-publish seed" is running')
+  return { data }
+}
+
+/** Replaces a published release that a shared number blocks by a draft with the next number. */
+async function unblock(
+  context: CommandContext,
+  session: PeerSession,
+  selection: Selection
+): Promise<Selection> {
+  const { publisher, authority, peer } = session
+  const { id } = selection.draft
+  const release = findHeldRelease(authority.trustState, id)
+  if (release === null || authority.trustState.held.get(toHex(id))?.settled !== true)
+    return selection
+  const observer = new RolloutObserver(publisher, authority, peer)
+  const findBlock = (): Clash | null => {
+    const outcome = observer.outcomeOf(release)
+    return findClash({
+      ...knowledgeOf(session),
+      release,
+      // New nodes cannot install even a completed release that shares its number.
+      outcome: outcome === 'completed' ? null : outcome,
+      nodeRows: observer.nodes.read().nodes
+    })
+  }
+  if (findBlock()?.successor !== null) return selection
+  // Counting also brings the nodes' reports, which may show that the release has failed.
+  await countChannel(context, session, release.body.channel)
+  const clash = findBlock()
+  if (clash?.successor !== null || clash.isStopped) return selection
+  context.out.note(`${describeClash(release, clash)}; drafting it with the next number`)
+  if (!context.dryRun) await restoreCores(context, session, release, selection.prepare)
+  const fingerprint = `again ${toZ32(id)}`
+  const earlier = await findReusable(publisher, authority.trustState, fingerprint)
+  return earlier ?? { draft: await draftAgain(session, release, clash), fingerprint, request: null }
 }
 
 /**
@@ -186,8 +251,9 @@ export async function draftCandidate(
   const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
   const content = await prepare()
   await fetchReplaced(context, session, settings.channel, content)
-  const request = { ...settings, ...content, nodes, defaultKind: 'code' as const }
   await reloadStatements(publisher, authority)
+  const blocked = findBlockedRollout(session, settings.channel)
+  const request = { ...settings, ...content, nodes, blocked, defaultKind: 'code' as const }
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)
@@ -241,7 +307,8 @@ async function commitSigned(
 async function collectSignatures(
   context: CommandContext,
   session: PeerSession,
-  pending: PendingRelease
+  pending: PendingRelease,
+  passphrases: Passphrases
 ): Promise<Draft> {
   const { publisher } = session
   const { channel, policy } = releaseOf(pending.draft)
@@ -265,31 +332,28 @@ async function collectSignatures(
     const question = `${keys.length > 0 ? 'sign and publish' : 'publish'} ${sentence}?`
     if (!(await context.confirm(question))) throw new OtaError('USAGE', 'nothing was published')
   }
-  const passphrases = new Passphrases(context)
-  try {
-    for (const info of keys) {
-      context.signal.throwIfAborted()
-      if (!isNeeded(info)) continue
-      const open = async (draws: boolean): Promise<SigningKey> => {
-        const key = await openKey(context, publisher, info, { passphrases, draws })
-        const trust = loaded.trustState?.trust?.body
-        if (keepsReaderKey && trust !== undefined) await keepReaderKey(context, trust, key)
-        return key
-      }
-      entries.push(await signWithKey(loaded, info, open))
-      await savePending(publisher, { ...pending, draft: signed() })
+  for (const info of keys) {
+    context.signal.throwIfAborted()
+    if (!isNeeded(info)) continue
+    const open = async (draws: boolean): Promise<SigningKey> => {
+      const key = await openKey(context, publisher, info, { passphrases, draws })
+      const trust = loaded.trustState?.trust?.body
+      if (keepsReaderKey && trust !== undefined) await keepReaderKey(context, trust, key)
+      return key
     }
-  } finally {
-    passphrases.wipe()
+    const entry = await attempt(() => signWithKey(loaded, info, open), 'EQUIVOCATION')
+    if (isOtaError(entry)) {
+      await removePending(publisher, pending.draft)
+      throw new OtaError(entry.code, entry.message, {
+        hint: 'nothing was published: another command of this home used the number first; release the files again',
+        facts: entry.facts
+      })
+    }
+    entries.push(entry)
+    await savePending(publisher, { ...pending, draft: signed() })
   }
   if (neededSigners(count()).length === 0) return signed()
   throw await requestSignatures(context, publisher, { ...pending, draft: signed() }, count())
-}
-
-/** The members whose signature would bring the draft closer to being complete. */
-function neededSigners(count: Tally): readonly Member[] {
-  const open = count.quorums.filter(({ have, need }) => have < need)
-  return [...count.drawSigners, ...open.flatMap(({ missing }) => missing)]
 }
 
 /** Reads the files that `sign` names after the request, such as `stable-2.ben.sig`. */
