@@ -6,6 +6,7 @@ import { HOUR, KIB } from '../../core/base/units.ts'
 import { PeerSession } from '../network/peer-session.ts'
 import { refuseRunningSeeder } from '../network/seeder-record.ts'
 import { startSeeding } from '../operations/seed.ts'
+import { describeOpenClashes } from '../release/clash-result.ts'
 import { resolveRelease } from '../trust-store.ts'
 import { sessionOptions, type Home } from './home.ts'
 import type { Seeder, SeedOptions } from './types.ts'
@@ -45,7 +46,16 @@ export async function openSeeder(home: Home, options: SeedOptions): Promise<Seed
     throw error
   }
   operation.signal.addEventListener('abort', onAbort)
-  const { peer } = session
+  const { peer, authority } = session
+  const warned = new Set<string>()
+  const warnOfClashes = (): void => {
+    for (const text of describeOpenClashes(authority.trustState)) {
+      if (!warned.has(text) && closing === null) operation.out.warn(text)
+      warned.add(text)
+    }
+  }
+  authority.onChange(warnOfClashes)
+  warnOfClashes()
   return {
     address: peer.gossip?.address() ?? '',
     trees,

@@ -1,5 +1,7 @@
 /** Describes a clash of release numbers, and how it ends a command. */
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { Clash } from './clash.ts'
 import type { RolloutVerdict } from './rollout-result.ts'
@@ -11,6 +13,18 @@ export function describeClash(release: KnownRelease, { kind, rivals }: Clash): s
   if (kind === 'queue') return `${subject}: they wait for ${others}, whose number was used twice`
   const number = kind === 'draw' ? 'draw number' : 'number'
   return `${subject}: it has the same ${number} as ${others}`
+}
+
+/** One sentence for each channel whose newest releases share a number. */
+export function describeOpenClashes(trustState: TrustState): readonly string[] {
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  return [...channels].flatMap((channel) => {
+    const [newest] = admittedReleases(trustState, channel)
+    const rivals = newest === undefined ? [] : conflictingReleases(trustState, newest)
+    if (newest === undefined || rivals.length === 0) return []
+    const names = [newest, ...rivals].map(releaseName).join(' and ')
+    return `${names} have the same number, so nodes install none of them; unless a job settles this, choose one and run: ota-publish release ID`
+  })
 }
 
 export function replacedVerdict(

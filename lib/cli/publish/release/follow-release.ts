@@ -25,6 +25,7 @@ import { restoreCores } from '../../../publisher/release/published-trees.ts'
 import { blockingRelease } from '../../../publisher/release/queue.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { conflictingReleases } from '../../../core/trust/state/release-order.ts'
 import { toZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -271,8 +272,11 @@ class ReleaseProgress {
       status.nodeRows.length === 0
         ? connectedForMs < CONNECT_MS
         : connectedForMs < STATUS_MS && status.nodeRows.every(({ kind }) => kind === null)
+    // Until a node reports on this release, the status may show one with a shared number.
+    const isOutdated = conflictingReleases(authority.trustState, status.release).length > 0
     if (
       status.state === 'unknown' ||
+      (isOutdated && verdict === null) ||
       (isConnecting && (verdict === null || status.nodeRows.length === 0))
     ) {
       this.#live = []

@@ -127,6 +127,19 @@ test('a program is told of the clash, or signs again', options, async (t) => {
   const committed = codeOf(api.commit(request, signatures, { seeds: 1 }))
   await deliverRival()
   t.is(await committed, 'STALLED')
+  const events: string[] = []
+  const { home } = signers.person('a')
+  const network = { bootstrap: [], host: '127.0.0.1' }
+  const seeder = await createPublisher({
+    home,
+    network,
+    onEvent: ({ text }) => events.push(text)
+  }).seed()
+  await seeder.close()
+  t.ok(
+    events.some((text) => text.includes('have the same number')),
+    'a seeder warns'
+  )
   const wrong = { signAgain: { passphrase: 'another one' } }
   t.is(await codeOf(api.wait(request.id, wrong)), 'STALLED', 'no other code: it is published')
 
