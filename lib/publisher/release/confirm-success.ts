@@ -5,6 +5,7 @@ import { formatAge } from '../../core/base/quantities.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { readKnownNodes, retentionMs, type KnownNode } from '../fleet/known-nodes.ts'
 import { answerMs } from '../fleet/node-poller.ts'
@@ -46,6 +47,12 @@ export async function confirmSuccess(
     out.warn(`${subject} ${escapeText(name)} (${escapeText(detail)})`)
   const others = lacking.slice(describedMax).map(({ name }) => escapeText(name))
   if (others.length > 0) out.warn(`${subject} ${others.join(', ')}; see: ota-publish nodes`)
+  const orders = (status?.releases ?? []).map(({ body }) => compareOrder(body, release.body))
+  if (orders[0] === 0 && orders[1] === 0) {
+    out.warn(
+      `${releaseName(release)} shares its number, so no further node installs it; unless another job settles this, run: ota-publish release ${toShortZ32(release.id)}`
+    )
+  }
   if (list.sample) out.warn(`only ${list.nodes.length} of about ${list.total} nodes were asked`)
   return { ...verdict, lacking }
 }

@@ -110,7 +110,10 @@ function rolloutResult(
   const { state } = status
   if (outcome === 'aborted') return outcome
   if (!equal(status.release.id, release.id)) {
-    if (compareOrder(status.release.body, release.body) <= 0) return null
+    const order = compareOrder(status.release.body, release.body)
+    if (order < 0) return null
+    // Nodes may have finished it before they heard of another release with its number.
+    if (order === 0) return outcome
     return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')

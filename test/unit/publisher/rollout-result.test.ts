@@ -51,6 +51,13 @@ test("another release's state is no verdict, and neither is a lack of peers", (t
   t.is(verdict({ release: notice, state: 'unknown' }), null)
 })
 
+test('a release that ended before its number was shared keeps its result', (t) => {
+  const status = { ...stalled, release: { ...release, id: older.id } }
+  t.is(rolloutVerdict(release, status, null), null)
+  t.is(rolloutVerdict(release, status, 'completed')?.result, 'completed')
+  t.is(rolloutVerdict(release, status, 'halted')?.result, 'halted')
+})
+
 test('a notify-only release succeeds once a node knows of it', (t) => {
   const status = { ...stalled, release: notice, state: 'filling' } as const
   t.is(rolloutVerdict(notice, status, null), null)

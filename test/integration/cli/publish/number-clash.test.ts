@@ -79,6 +79,7 @@ async function setUp(t: TestContext) {
   }
 }
 
+const codeOf = (call: Promise<unknown>) => call.catch(({ code }: { code: string }) => code)
 const settled = '1:1.0.0 2:2.0.0 2:3.0.0 3:3.0.0'
 
 test('the later job publishes its files again', options, async (t) => {
@@ -123,7 +124,6 @@ test('a program is told of the clash, or signs again', options, async (t) => {
   const { signers, api, passphrase, numbers, deliverRival, copyThird } = await setUp(t)
   const request = await api.propose(await api.pack(signers.file('build')), { plan: 'fast' })
   const signatures = [await api.sign(request, { passphrase })]
-  const codeOf = (call: Promise<unknown>) => call.catch(({ code }: { code: string }) => code)
   const committed = codeOf(api.commit(request, signatures, { seeds: 1 }))
   await deliverRival()
   t.is(await committed, 'STALLED')
