@@ -93,6 +93,11 @@ export function advertisedAddress(settings: SwarmConfig): HostPort | null {
   for (const peer of peers) parsePeer(peer)
   parseBootstrap(bootstrap)
   const name = advertise ?? (host === '0.0.0.0' ? undefined : host)
+  if (name === '' && port !== undefined) {
+    throw new OtaError('USAGE', `${advertise === undefined ? '--host' : '--advertise'} is empty`, {
+      hint: 'pass the name or IPv4 address at which nodes reach this machine, or leave the flag out'
+    })
+  }
   if (name !== undefined && port !== undefined) return parseHostPort(`${name}:${port}`)
   if (advertise === undefined) return null
   throw new OtaError('USAGE', '--advertise needs a fixed --port')
@@ -182,9 +187,19 @@ function swarmValue(path: string, key: string, value: unknown): SwarmConfig {
   if (key === 'port' && typeof value === 'number' && value > 0 && value < 65_536) {
     return { port: value }
   }
-  const known = ['peers', 'bootstrap', 'host', 'port', 'advertise'].includes(key)
-  throw invalid(path, `swarm.${key}`, known ? 'has an invalid value' : 'is not a known setting')
+  const form = swarmForms.get(key)
+  if (form === undefined) throw invalid(path, `swarm.${key}`, 'is not a known setting')
+  const got = typeof value === 'object' ? '' : `, got ${JSON.stringify(value).slice(0, 80)}`
+  throw invalid(path, `swarm.${key}`, `must be ${form}${got}`)
 }
+
+const swarmForms = new Map([
+  ['peers', 'a list such as ["HOST:PORT#KEY"]'],
+  ['bootstrap', '"public", "none" or a list such as ["HOST:PORT"]'],
+  ['host', 'an address in quotes'],
+  ['advertise', 'a host name or address in quotes'],
+  ['port', 'a number from 1 to 65535, without quotes']
+])
 
 function invalid(path: string, key: string, reason: string): OtaError {
   return new OtaError('CONFIG_INVALID', `${path}: ${key} ${reason}`)

@@ -1,4 +1,5 @@
 /** Converts a parsed policy file into the policy that is signed with a release. */
+import { OtaError } from '../../base/errors.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import {
   withAnalysisTerms,
@@ -79,7 +80,7 @@ export function readPolicyFile(
   const size = file.get('nodes', null, readCount)
   if (size === 0) rejectField('nodes', 'must be at least 1')
   const census = { nodes: size ?? counted.nodes }
-  file.get('policy', 1, (version, path) => (version === 1 ? 1 : rejectField(path, 'must be 1')))
+  file.get('policy', 1, readFormatVersion)
   const head = {
     channel: file.get('channel', null, readChannel),
     kind: file.get<PolicyFile['kind']>('kind', null, readKind),
@@ -503,4 +504,11 @@ function readStrata(value: unknown, path: string): readonly string[] {
     rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
   if (new Set(selectors).size < selectors.length) rejectField(path, 'duplicate selector')
   return selectors
+}
+
+function readFormatVersion(value: unknown, path: string): 1 {
+  if (value === 1) return 1
+  const text = 'the key "policy" is the version of the plan format: set it to 1, or leave it out'
+  const hint = typeof value === 'string' ? 'a preset is selected with the key "plan"' : null
+  throw new OtaError('POLICY_INVALID', text, { facts: { path }, ...(hint && { hint }) })
 }

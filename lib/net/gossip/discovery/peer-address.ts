@@ -38,8 +38,15 @@ export function parseHostPort(text: string): HostPort {
   const match = /^([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?):(\d{1,5})$/i.exec(text)
   const [, host, digits] = match ?? []
   const port = Number(digits)
-  if (host === undefined || port < 1 || port > 65_535) throw addressError(text, 'need HOST:PORT')
+  if (host === undefined) throw addressError(text, `need HOST:PORT${missingPart(text)}`)
+  if (port < 1 || port > 65_535) throw addressError(text, 'the port must be from 1 to 65535')
   return { host, port }
+}
+
+function missingPart(text: string): string {
+  if (/^:\d*$/.test(text)) return '; put the name or IPv4 address of the machine before the colon'
+  if (/^[^:]*:?$/.test(text)) return '; the port is missing'
+  return text.includes('://') ? ', not a URL' : ', with a host name or an IPv4 address'
 }
 
 function addressError(text: string, problem: string): OtaError {

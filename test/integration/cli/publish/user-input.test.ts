@@ -7,6 +7,7 @@ import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { readRequest } from '../../../../lib/publisher/drafts/request.ts'
+import { advertisedAddress } from '../../../../lib/publisher/network/settings.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { Signers } from '../../../support/cli/signers.ts'
@@ -175,4 +176,16 @@ test('text that a statement cannot hold is a usage error', async (t) => {
       t.ok(exit === 2 && stderr.includes(flag), stderr)
     }
   }
+})
+
+test('a wrong plan version, port or address says what is expected', async (t) => {
+  const { signers, prints } = await setUp(t)
+  writeFileSync(signers.file('plan.json'), '{ "policy": "fast" }')
+  await prints(/version of the plan format[^]*"plan"/, ...propose, '--plan', 'file:plan.json')
+  const seed = ['seed', '--bootstrap', 'none', '--host', '127.0.0.1']
+  writeFileSync(signers.file('swarm.toml'), '[swarm]\nport = "49911"\n')
+  await prints(/swarm.port must be a number from 1/, ...seed, '--config', 'file:swarm.toml')
+  await prints(/before the colon/, ...seed, '--peers', `:49911#${'y'.repeat(52)}`)
+  await prints(/from 1 to 65535/, ...seed, '--peers', `127.0.0.1:0#${'y'.repeat(52)}`)
+  await t.exception(async () => advertisedAddress({ host: '', port: 49_911 }), /--host is empty/)
 })
