@@ -1,6 +1,6 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../core/base/bytes.ts'
-import { OtaError } from '../core/base/errors.ts'
+import { orNull, OtaError } from '../core/base/errors.ts'
 import type { Disk } from '../core/base/ports.ts'
 import { builds020 } from '../core/base/package-version.ts'
 import {
@@ -64,6 +64,9 @@ export async function packFolder(
 ): Promise<Packed> {
   checkPlatform(platform)
   await refuseOversized(publisher, `${folder}/ota.json`)
+  // Packing reports a missing folder or file better.
+  const declared = await orNull(() => readOtaJson(publisher, folder))
+  if (declared?.params.size) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const pack = await packWithCache(publisher, { folder, platform }, operation)
   const otaJson = await readOtaJson(publisher, folder)
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
@@ -72,7 +75,6 @@ export async function packFolder(
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.
-  if (otaJson.params.size > 0) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
