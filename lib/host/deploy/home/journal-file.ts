@@ -1,6 +1,6 @@
-import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
+import { alloc, concat, textBytes, type Bytes } from '../../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../../core/base/errors.ts'
-import { journalBytesMax } from '../../../core/base/limits.ts'
+import { journalBytesMax, journalLineBytesMax } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { JournalDraft } from '../../../core/records/journal-line.ts'
 import { decodeJournal, encodeJournalLine } from '../../../core/records/journal.ts'
@@ -8,7 +8,9 @@ import type { CutoverState } from '../../../core/cutover/state.ts'
 
 /** Deleted when the disk is full, so that a rollback can still be journaled. */
 const reserveBytes = 1_048_576
-const notePartBytes = 2_000
+const notePartLength = 2_000
+/** Leaves room in a line for its other fields. */
+const notePartBytes = journalLineBytesMax - 256
 
 /** Keyed texts that other modules persist in the journal. */
 export type Notes = readonly (readonly [key: string, text: string])[]
@@ -122,14 +124,16 @@ export class JournalFile {
 }
 
 export function noteLines(key: string, text: string): readonly JournalDraft[] {
-  const parts = Math.max(1, Math.ceil(text.length / notePartBytes))
-  return Array.from({ length: parts }, (_, part) => ({
-    tag: 'note',
-    key,
-    part,
-    parts,
-    text: text.slice(part * notePartBytes, (part + 1) * notePartBytes)
-  }))
+  const texts: string[] = []
+  for (let rest = text; rest !== '' || texts.length === 0;) {
+    let first = rest.slice(0, notePartLength)
+    // In JSON, a character takes up to six bytes.
+    while (textBytes(JSON.stringify(first)) > notePartBytes)
+      first = first.slice(0, first.length / 2)
+    texts.push(first)
+    rest = rest.slice(first.length)
+  }
+  return texts.map((piece, part) => ({ tag: 'note', key, part, parts: texts.length, text: piece }))
 }
 
 /** The newest complete text of each key. An incomplete set of parts is ignored. */
