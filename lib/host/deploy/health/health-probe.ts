@@ -35,7 +35,7 @@ export function probeTimeoutMs(settings: {
 
 /** The status code of a possibly partial HTTP response, or null. */
 function parseStatus(response: string): number | null {
-  const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r]/.exec(response) ?? []
+  const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r\n]/.exec(response) ?? []
   return status === undefined ? null : Number(status)
 }
 
@@ -106,7 +106,7 @@ async function socketFailure(
     socket.setEncoding('utf8').on('data', (text: string) => {
       response += text
       if (parseStatus(response) === http?.expect || response.length > answerBytesMax) end(null)
-      else if (response.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
+      else if (response.includes('\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
     })
   })
 }
@@ -122,7 +122,7 @@ function responseFailure(response: string, probe: HttpProbe): string | null {
   const status = parseStatus(response)
   if (status === expected) return null
   if (status === null) return `not an HTTP response: ${response.trim().slice(0, excerptMax)}`
-  const [head = '', body = ''] = response.split('\r\n\r\n')
+  const [head = '', body = ''] = response.split(/\r?\n\r?\n/)
   const isChunked = /^transfer-encoding: *chunked/im.test(head)
   const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
   const hint = headerHint(status, head, probe)
