@@ -1,5 +1,6 @@
 /** Keeps a release from nodes that would fail it. */
 import { withPlainOtaJson } from '../core/artifact/plain-ota-json.ts'
+import { socketLineBytesMax } from '../core/base/limits.ts'
 import { builds020 } from '../core/base/package-version.ts'
 import { isAtLeast } from '../core/base/parse.ts'
 import type { Disk } from '../core/base/ports.ts'
@@ -11,7 +12,7 @@ import { isDataRelease } from '../core/records/ota-json/data-release.ts'
 import { imagesSince, isImageRelease } from '../core/records/ota-json/image-section.ts'
 import type { OtaJson } from '../core/records/ota-json/types.ts'
 import { isolationSince } from '../core/records/image/isolation.ts'
-import { isPlainEnv } from '../core/records/ota-json/commands.ts'
+import { isPlainEnv, needsNewerLauncher } from '../core/records/ota-json/commands.ts'
 import { probeKinds } from '../core/records/ota-json/probes.ts'
 
 interface Tree {
@@ -20,7 +21,7 @@ interface Tree {
   readonly otaJson: OtaJson
 }
 
-/** A field of `ota.json` that older nodes reject as an unknown key. */
+/** A field of `ota.json` that older nodes reject or cannot run. */
 interface NewerField {
   /** The first version that knows the field. */
   readonly version: string
@@ -29,8 +30,28 @@ interface NewerField {
   readonly isUsed: (ota: OtaJson) => boolean
 }
 
+/** The least that a node adds to the request that starts an app. */
+const nodeVariablesBytes = 700
+
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  {
+    version: '0.12.0',
+    feature: 'a name in env that older nodes reserve',
+    isUsed: ({ env, image, start }) =>
+      image === undefined &&
+      [...env.keys()].some(
+        (name) => !isPlainEnv(name) || (start.length > 0 && needsNewerLauncher(name))
+      )
+  },
+  {
+    version: '0.12.0',
+    feature: 'the size of env and start',
+    isUsed: ({ env, start }) =>
+      start.length > 0 &&
+      JSON.stringify([start, Object.fromEntries(env)]).length >
+        socketLineBytesMax - nodeVariablesBytes
+  },
   {
     version: isolationSince,
     feature: 'image.isolated',

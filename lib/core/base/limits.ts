@@ -94,10 +94,22 @@ export const journalBytesMax = 256 * KIB
 export const otaJsonBytesMax = 64 * KIB
 /** A plan, configuration, environment file, pack file, `.otaignore` or `.otaexec`. */
 export const userFileBytesMax = MIB
-/** A line on the launcher's or the control socket. */
+/** A request on the control socket, or to a launcher before 0.12.0. */
 export const socketLineBytesMax = 64 * KIB
+/** A line on the launcher's socket. Fits the largest environment, however it is escaped. */
+export const launcherLineBytesMax = 16 * MIB
 /** Free space required in addition to the size of an install. */
 export const diskMarginBytes = 64 * MIB
+
+// A node's variables and commands
+
+export const envFileVariablesMax = 160 // Variables in an environment file.
+export const localVariablesMax = 1_024 // Variables in that file and `app.env` together.
+/** Their names and values together. A placeholder counts as 256 bytes, and a single quote as 4. */
+export const environmentBytesMax = 1_280 * KIB
+export const commandTextMax = 64 * KIB // One value, or one argument of a command.
+export const argumentsMax = 256 // Arguments of `app.command`, including the program.
+export const commandBytesMax = 128 * KIB // All arguments of a command.
 
 // Bundles and mirrors
 

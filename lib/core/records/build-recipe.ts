@@ -70,7 +70,7 @@ export function decodeRecipe(bytes: Bytes): Recipe {
     toolchain: readToolchain(get('toolchain')),
     steps,
     out,
-    env: get('env').or(new Map(), readEnv),
+    env: get('env').or(new Map(), (field) => readEnv(field, 'build')),
     vendor,
     dependencies: get('dependencies').or([], (item) => readDependencies(item, vendor)),
     timeoutMs: get('timeout').or(600 * SECOND, (item) => item.seconds(1, 21_600)),

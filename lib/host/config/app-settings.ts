@@ -20,6 +20,7 @@ export function localApp(
   return {
     command: rest ?? app.command,
     env: app.env,
+    ...(app.literalEnv && { literalEnv: app.literalEnv }),
     ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
     ...(app.allowActivate.length > 0 && { allowActivate: app.allowActivate }),
     ...(app.hostPorts.length > 0 && { hostPorts: app.hostPorts }),

@@ -3,11 +3,11 @@ import { stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { decodeUserText } from '../../core/base/user-text.ts'
-import { KIB } from '../../core/base/units.ts'
-import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
+import { textProblem } from '../../core/base/command-limits.ts'
+import { isReservedEnv, pathPlaceholders } from '../../core/records/ota-json/commands.ts'
 import { readBounded } from '../system/read-bounded.ts'
 import { isOtaError } from '../../core/base/errors.ts'
-import { userFileBytesMax } from '../../core/base/limits.ts'
+import { envFileVariablesMax, userFileBytesMax } from '../../core/base/limits.ts'
 
 /** These never quote a value or a malformed line, either of which may be a secret. */
 export interface LineError {
@@ -18,7 +18,9 @@ export interface LineError {
 export interface EnvFile {
   readonly env: Readonly<Record<string, string>>
   readonly errors: readonly LineError[]
-  /** Values that dotenv and systemd read differently. `env` has them as every version has. */
+  /** The variables with placeholders that follow `# upswell: literal`. */
+  readonly literal?: readonly string[]
+  /** Values that may not be read as they were meant. `env` has them as every version has. */
   readonly ambiguities: readonly (LineError & Ambiguity)[]
   readonly isMissing?: boolean
 }
@@ -29,9 +31,9 @@ interface Ambiguity {
   readonly isMisread?: boolean
 }
 
-/** The launcher accepts 256 variables, including the release's 64 and its own. */
-const variablesMax = 160
-const valueLengthMax = 64 * KIB
+/** A comment, so that dotenv, systemd and older nodes still read the file. */
+const directive = /^\s*#\s*upswell:\s*(literal|expand)\s*$/i
+const portPlaceholder = /\$\{PORT(?:_[A-Z0-9_]+)?\}/
 const assignment = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=/
 const quoted = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[^\S\n]*(#[^\n]*)?(?=\n|$)/
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
@@ -68,8 +70,11 @@ export function parseEnvFile(bytes: Bytes): EnvFile {
   const lines = text.split('\n')
   const env = new Map<string, string>()
   const ambiguities: (LineError & Ambiguity)[] = []
+  const literal = new Set<string>()
+  let mode: string | null = null
   for (let index = 0; index < lines.length; index++) {
     const line = lines[index] ?? ''
+    mode = directive.exec(line)?.[1]?.toLowerCase() ?? mode
     if (/^\s*(?:[#;]|$)/.test(line)) continue
     const fail = (why: string): EnvFile => ({ ...failure(index + 1, why), ambiguities })
     const [start = '', name] = assignment.exec(line) ?? []
@@ -77,18 +82,45 @@ export function parseEnvFile(bytes: Bytes): EnvFile {
     if (isReservedEnv(name)) return fail(`the variable ${name} is reserved`)
     const parsed = parseValue(line.slice(start.length), lines.slice(index + 1))
     if (typeof parsed === 'string') return fail(`the value of ${name} ${parsed}`)
-    if (parsed.value.includes('\0') || parsed.value.length > valueLengthMax) {
-      return fail(`the value of ${name} has a zero byte or exceeds 64 KiB`)
-    }
+    const problem = textProblem(parsed.value, name)
+    if (problem !== null) return fail(`the value of ${name.slice(0, 64)} ${problem}`)
     if (parsed.ambiguity !== null) {
       const why = `the value of ${name} ${parsed.ambiguity.text}`
       ambiguities.push({ ...parsed.ambiguity, line: index + 1, text: why })
     }
+    const placeholder = findPlaceholder(parsed.value)
+    if (placeholder !== null && mode === null) {
+      ambiguities.push({ line: index + 1, text: describePlaceholder(name, placeholder) })
+    }
+    if (placeholder !== null && mode === 'literal') literal.add(name)
+    else literal.delete(name)
     env.set(name, parsed.value)
-    if (env.size > variablesMax) return fail(`more than ${variablesMax} variables`)
+    if (env.size > envFileVariablesMax) return fail(`more than ${envFileVariablesMax} variables`)
     index += parsed.extraLines
   }
-  return { env: Object.fromEntries(env), errors: [], ambiguities }
+  const marked = literal.size > 0 && { literal: [...literal] }
+  return { env: Object.fromEntries(env), ...marked, errors: [], ambiguities }
+}
+
+function findPlaceholder(value: string): string | null {
+  return (value.match(pathPlaceholders) ?? portPlaceholder.exec(value))?.[0] ?? null
+}
+
+function describePlaceholder(name: string, placeholder: string): string {
+  const meaning = placeholder.startsWith('$') ? "the app's port" : 'a path'
+  return `the value of ${name} contains ${placeholder}, which the node replaces with ${meaning}; to keep the text, put the line "# upswell: literal" above it, and otherwise "# upswell: expand"`
+}
+
+/** Warns of an unusual name in `app.env`, and of a placeholder that does not begin a path. */
+export function inlineWarning(name: string, value: string): string | null {
+  if (!/^[A-Za-z_]\w*$/.test(name)) {
+    return 'a shell drops this name, so only a container is sure to get the variable; use letters, digits and underscores'
+  }
+  const stray = [...value.matchAll(pathPlaceholders)].find(
+    ({ 0: text, index }) => text !== value && value[index + text.length] !== '/'
+  )
+  if (stray === undefined) return null
+  return `the value of ${name} contains ${stray[0]}, which the node replaces with a path; to keep the text, move it to app.envFile, below the line "# upswell: literal"`
 }
 
 interface Value {

@@ -1,10 +1,12 @@
 /** Loads and validates a node's configuration. */
+import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { OtaError } from '../../core/base/errors.ts'
 import { showHidden } from '../../core/base/user-text.ts'
 import { suggest } from '../../core/base/suggest.ts'
-import { readEnvFile, type EnvFile } from './env-file.ts'
+import { commandProblems } from './check-commands.ts'
+import { inlineWarning, readEnvFile, type EnvFile } from './env-file.ts'
 import {
   isTable,
   mergeLayer,
@@ -22,6 +24,8 @@ export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
   readonly warnings?: readonly ConfigError[]
+  /** The path of the environment file, if that sets no variable. */
+  readonly emptyEnvFile?: string
 }
 
 export interface ConfigInputs {
@@ -30,7 +34,7 @@ export interface ConfigInputs {
   readonly named: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigLayer
-  /** Refuse the env file's values that are almost certainly misread. Otherwise they are warnings. */
+  /** Also refuse a host that cannot be bound, and env file values that are almost certainly misread. */
   readonly strict?: boolean
 }
 
@@ -84,8 +88,40 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
   if (!result.success) {
     for (const issue of result.issues) errors.push(toConfigError(issue, { origins, sources: all }))
   }
+  for (const key of keysWithZeroByte(merged)) {
+    errors.push({ ...locateKey(key, { origins, sources: all }), text: 'the value has a zero byte' })
+  }
   if (errors.length > 0 || !result.success) return { loaded: null, errors }
-  return await withEnvFile({ config: result.output, origins }, inputs)
+  const warnings = Object.entries(result.output.app.env).flatMap(([name, value]) => {
+    const text = inlineWarning(name, value)
+    return text === null
+      ? []
+      : [{ ...locateKey(`app.env.${name}`, { origins, sources: all }), text }]
+  })
+  const complete = await withEnvFile({ config: result.output, origins, warnings }, inputs)
+  const { loaded } = complete
+  if (loaded === null) return complete
+  const strict = inputs.strict === true ? hostProblems(loaded.config) : []
+  const problems = [...commandProblems(loaded.config), ...strict].map(({ key, text }) => ({
+    ...locateKey(key, { origins: loaded.origins, sources: all }),
+    text
+  }))
+  return problems.length === 0 ? complete : { loaded: null, errors: problems }
+}
+
+/** Commands that do not listen work with any host. */
+function hostProblems({ swarm: { host } }: NodeConfig): ReturnType<typeof commandProblems> {
+  const text = 'the value must be an IP address of this machine, such as "127.0.0.1"'
+  return host === null || isIP(host) !== 0 ? [] : [{ key: 'swarm.host', text }]
+}
+
+/** No path, argument or variable can hold one. */
+function keysWithZeroByte(value: unknown, key = ''): readonly string[] {
+  if (typeof value === 'string') return value.includes('\0') ? [key] : []
+  if (typeof value !== 'object' || value === null) return []
+  return Object.entries(value).flatMap(([name, item]) =>
+    keysWithZeroByte(item, key === '' ? name : `${key}.${name}`)
+  )
 }
 
 /** Merges `app.envFile`, resolved against the folder of the main file, over `app.env`. */
@@ -93,19 +129,28 @@ async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<
   const { app } = loaded.config
   if (app.envFile === null) return { loaded, errors: [] }
   const origin = resolve(dirname(inputs.file), app.envFile)
-  const { env, errors: malformed, ambiguities, isMissing = false } = await readEnvFile(origin)
+  const {
+    env,
+    literal,
+    errors: malformed,
+    ambiguities,
+    isMissing = false
+  } = await readEnvFile(origin)
   const located = (found: EnvFile['errors']): readonly ConfigError[] =>
     found.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
   const refused = inputs.strict === true ? ambiguities.filter(({ isMisread }) => isMisread) : []
   const errors = located([...refused, ...malformed])
   if (errors.length > 0) return { loaded: null, errors, lacksEnvFile: isMissing }
-  const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
+  const merged = { env: { ...app.env, ...env }, ...(literal && { literalEnv: literal }) }
+  const config = { ...loaded.config, app: { ...app, ...merged } }
   const inline = originOf('app.env', loaded.origins)
   const origins = new Map(loaded.origins).set(
     'app.env',
     inline === null ? origin : `${inline}, ${origin}`
   )
-  return { loaded: { config, origins, warnings: located(ambiguities) }, errors }
+  const warnings = [...(loaded.warnings ?? []), ...located(ambiguities)]
+  const empty = Object.keys(env).length === 0 && { emptyEnvFile: origin }
+  return { loaded: { config, origins, warnings, ...empty }, errors }
 }
 
 /** Formats as `swarm.port (/etc/x.toml:12): message`. */
@@ -114,20 +159,23 @@ export function formatConfigError({ key, origin, line, text }: ConfigError): str
   return key === '' ? `${where} ${text}` : `${key} (${where}): ${text}`
 }
 
-function toConfigError(
-  issue: v.BaseIssue<unknown>,
-  context: {
-    readonly origins: ReadonlyMap<string, string>
-    readonly sources: readonly ConfigSource[]
-  }
-): ConfigError {
-  const key = v.getDotPath(issue) ?? ''
+interface KeyContext {
+  readonly origins: ReadonlyMap<string, string>
+  readonly sources: readonly ConfigSource[]
+}
+
+function locateKey(key: string, context: KeyContext): Omit<ConfigError, 'text'> {
   const origin = originOf(key, context.origins) ?? 'configuration'
   const source = context.sources.findLast((item) => item.origin === origin)
   const line = source === undefined ? null : findNearest(indexKeyLines(source.text), key)
+  return { key, origin, line }
+}
+
+function toConfigError(issue: v.BaseIssue<unknown>, context: KeyContext): ConfigError {
+  const key = v.getDotPath(issue) ?? ''
   const text = issueText(issue)
   const isSecret = key === 'app.env' || key.startsWith('app.env.')
-  return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
+  return { ...locateKey(key, context), text: isSecret ? text.replace(/, got .*/s, '') : text }
 }
 
 /** Readable names for valibot's types. */

@@ -1,11 +1,13 @@
 /** The schema and defaults of `ota-node.toml`. */
 import * as v from 'valibot'
+import { MIB } from '../../core/base/units.ts'
 import { isDestination } from '../../core/records/ota-json/destination.ts'
 import {
   duration,
   environment,
   hostPort,
   joinText,
+  portInRange,
   mirrorText,
   peers,
   probes,
@@ -18,7 +20,9 @@ import {
 const listenSyntax = /^[a-z0-9][a-z0-9.-]*=tcp:.+:\d{1,5}$/
 const listenText = v.pipe(
   v.string(),
-  v.regex(listenSyntax, 'an address must be NAME=tcp:HOST:PORT, such as http=tcp:127.0.0.1:8080')
+  v.regex(listenSyntax, 'an address must be NAME=tcp:HOST:PORT, such as http=tcp:127.0.0.1:8080'),
+  v.maxLength(512, 'the address is too long'),
+  portInRange(0)
 )
 /** Compared literally with a release's destinations, so a malformed one would match nothing. */
 const destination = v.pipe(
@@ -48,6 +52,11 @@ const nodeName = v.pipe(
   v.maxBytes(64, 'a name has at most 64 bytes')
 )
 
+const memory = v.pipe(
+  size,
+  v.minValue(MIB, 'no program runs in less than 1 MiB; a number counts bytes, so write "512MiB"')
+)
+
 const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
 const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
 
@@ -65,7 +74,7 @@ const app = v.strictObject({
   // Loopback ports of the host that an isolated container may reach, besides the release's.
   hostPorts: v.optional(v.array(integer(1, 65_535)), []),
   umask: orNull(umask), // Three octal digits. Unset means 022.
-  env: v.optional(environment, {}), // Extra environment variables.
+  env: v.optional(environment, {}), // Extra environment variables. Placeholders are filled in.
   envFile: orNull(trimmedString), // A file of NAME=value lines, which are added to `env`.
   listen: v.optional(v.array(listenText), []), // Replaces public addresses: `NAME=tcp:HOST:PORT`.
   // HOST:PORT addresses that the launcher may bind. Unset allows any.
@@ -116,7 +125,7 @@ const policy = v.strictObject({
 
 // Connections to peers.
 const swarm = v.strictObject({
-  host: orNull(trimmedString), // The address to listen on. Unset means all.
+  host: orNull(trimmedString), // The IP address to listen on. Unset means all.
   port: v.optional(integer(0, portMax), 0), // 0 is any. A fixed one also fixes the swarm key.
   // TCP port for release data. `off` uses the swarm connection, which takes more CPU.
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
@@ -150,7 +159,7 @@ const limits = v.strictObject({
   upload: orNull(integer(16_384, Number.MAX_SAFE_INTEGER)),
   // No more trees are prepared for seeding once this many bytes are stored.
   seeds: orNull(integer(0, Number.MAX_SAFE_INTEGER)),
-  memory: orNull(size), // The app's memory, such as "512MiB".
+  memory: orNull(memory), // The app's memory, such as "512MiB".
   pids: orNull(integer(1, 4_194_304)), // Its processes and threads.
   nofile: orNull(integer(16, 1_048_576)), // Its open files.
   disk: orNull(size) // Disk space for its hooks and shadow.
@@ -217,4 +226,7 @@ export const knownKeys: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** A node's configuration with defaults applied. Durations are in milliseconds. */
-export type NodeConfig = v.InferOutput<typeof schema>
+export type NodeConfig = v.InferOutput<typeof schema> & {
+  /** The variables whose placeholders stay as they are, as the environment file says. */
+  readonly app: { readonly literalEnv?: readonly string[] }
+}

@@ -8,6 +8,7 @@ import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { headerProblem } from '../../core/records/ota-json/probe-headers.ts'
 import { dayNames, parseWeekdays, parseTimeOfDay } from '../../core/rollout/plan/read-windows.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
+import { tryDecodeZ32 } from '../../core/trust/z32.ts'
 import { parseDuration, parseSize } from '../../core/base/quantities.ts'
 import { zoneOffset } from './time-zone.ts'
 import type { Probe } from '../../core/records/ota-json/probes.ts'
@@ -49,12 +50,21 @@ export const trimmedString = v.pipe(
 
 const hostPortPattern = '[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?:[0-9]{1,5}'
 
+/** For text that ends in `:PORT` or `:PORT#KEY`. Other text is left to its pattern. */
+export function portInRange(least: number) {
+  return v.check((text: string) => {
+    const port = Number(/:(\d+)(?:#\w*)?$/.exec(text)?.[1] ?? least)
+    return port >= least && port <= 65_535
+  }, `the port must be from ${least} to 65535`)
+}
+
 export const hostPort = v.pipe(
   v.string(),
   v.regex(
     RegExp(`^${hostPortPattern}$`),
     'an address must be HOST:PORT; "public" and "none" cannot be listed'
-  )
+  ),
+  portInRange(1)
 )
 
 /** Peers by address and key, which is in z-base-32 or hex. */
@@ -64,7 +74,12 @@ export const peers = v.array(
     v.regex(
       RegExp(`^${hostPortPattern}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`),
       'a peer must be HOST:PORT#KEY'
-    )
+    ),
+    portInRange(1),
+    v.check((text) => {
+      const [, key] = /#(\w{52})$/.exec(text) ?? []
+      return key === undefined || tryDecodeZ32(key) !== null
+    }, 'the key of the peer is mistyped')
   )
 )
 

@@ -72,6 +72,7 @@ export class Deployer extends Resource {
   #journal: JournalFile | null = null
   #client: LauncherClient | null = null
   #renews = false
+  #isLauncherOld = false
   #processes: ProcessExecutor | null = null
   #jobs: BackgroundJobs | null = null
   /** As of the last step. */
@@ -93,8 +94,8 @@ export class Deployer extends Resource {
     this.home = new Home(disk, options.home, options.user ?? null, options.runners.stateFolders)
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
-    const renews = (): boolean => this.#renews
-    this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
+    const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
+    this.#files = new FileExecutor(disk, this.home, { ...options, ...launcher, log, failures })
     const parts = this.#parts()
     this.traffic = new AppMeasurements({
       ...parts,
@@ -254,6 +255,7 @@ export class Deployer extends Resource {
     if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
+    this.#isLauncherOld = view.anyEnvironment !== true
     const processes = new ProcessExecutor({
       ...this.#parts(),
       client,
@@ -283,6 +285,7 @@ export class Deployer extends Resource {
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
     this.#hostFaults.checkSettings()
+    if (!this.#isLauncherOld) this.#hostFaults.onCurrentLauncher()
   }
 
   /** What the deployer's components share. */

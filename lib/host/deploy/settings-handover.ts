@@ -99,8 +99,9 @@ export class SettingsHandover {
     this.#deps.enqueue(async () => {
       const error = await attempt(task)
       if (!isOtaError(error)) return
-      const isInvalid = error.code === 'CONFIG_INVALID'
-      this.view = isInvalid ? { state: 'failed', fault: error.message } : { state: 'restart' }
+      const { code, message: fault } = error
+      if (code === 'CONFIG_INVALID') this.view = { state: 'failed', fault }
+      else this.view = code === 'HELD' ? { state: 'restart', fault } : { state: 'restart' }
     })
   }
 
@@ -173,9 +174,12 @@ export class SettingsHandover {
    * out, because another version of the daemon may derive it differently.
    */
   #settingsOf(spec: RunSpec): string {
-    const { env, overridden, argv, umask, limits, probes } = spec
+    const { env, literalEnv, overridden, argv, umask, limits, probes } = spec
     const own = this.#deps.runners.find(spec)?.localSettings?.(spec)
-    return JSON.stringify([env, overridden && argv, own, umask, limits, probes.slice(1)], sortKeys)
+    return JSON.stringify(
+      [env, literalEnv, overridden && argv, own, umask, limits, probes.slice(1)],
+      sortKeys
+    )
   }
 }
 

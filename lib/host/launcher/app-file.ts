@@ -21,6 +21,7 @@ const orderNames: Names<SpawnOrder> = {
   gen: 'gen',
   argv: 'argv',
   env: 'env',
+  literalEnv: 'literalEnv',
   cwd: 'cwd',
   container: 'container',
   ports: 'ports',

@@ -1,16 +1,17 @@
 import type { Socket } from 'node:net'
-import { socketLineBytesMax } from '../../core/base/limits.ts'
+import { launcherLineBytesMax } from '../../core/base/limits.ts'
 
-/** Reads JSON lines of up to 64 KiB. An overlong or invalid line closes the connection. */
+/** Reads JSON lines. An overlong or invalid line closes the connection. */
 export function onLines(socket: Socket, onValue: (value: Record<string, unknown>) => void): void {
   let rest = ''
   socket.setEncoding('utf8')
   socket.on('data', (text: string) => {
-    const lines = (rest + text).split('\n')
+    const lines = text.split('\n')
+    lines[0] = rest + lines[0]
     rest = lines.pop() ?? ''
-    if (rest.length > socketLineBytesMax) socket.destroy()
+    if (rest.length > launcherLineBytesMax) socket.destroy()
     for (const line of lines) {
-      const value = line.length > socketLineBytesMax ? null : parseObject(line)
+      const value = line.length > launcherLineBytesMax ? null : parseObject(line)
       if (value === null) {
         socket.destroy()
         return

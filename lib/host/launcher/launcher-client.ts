@@ -1,12 +1,16 @@
 import { connect, type Socket } from 'node:net'
 import { inBackground } from '../../core/base/resource.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { launcherLineBytesMax, socketLineBytesMax } from '../../core/base/limits.ts'
 import type { SlotName } from '../../core/cutover/state.ts'
 import type { LauncherEvent, LauncherView, SlotView } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 import { socketPath } from './socket-path.ts'
 
 const requestTimeoutMs = 30_000
+
+/** Ends the message of every failure that a newer launcher would not have. */
+export const restartAdvice = 'update the package and restart ota-node'
 
 /** An error response from the launcher. */
 export class LauncherRefusal extends Error {
@@ -35,6 +39,8 @@ export class LauncherClient {
   readonly #pending = new Map<number, (reply: Record<string, unknown>) => void>()
   #lastId = 0
   #closed = false
+  /** At a longer line, the launcher would close the connection. */
+  #lineMax = socketLineBytesMax
 
   private constructor(socket: Socket) {
     this.#socket = socket
@@ -66,6 +72,7 @@ export class LauncherClient {
     })
     onLines(socket, (value) => client.#onMessage(value, onEvent))
     const view = await client.request('hello', { proto: [1, 1] })
+    if (view['anyEnvironment'] === true) client.#lineMax = launcherLineBytesMax
     // The launcher is our own program, and `hello` has checked its protocol version.
     return { client, view: view as unknown as LauncherView }
   }
@@ -73,6 +80,11 @@ export class LauncherClient {
   /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s. */
   async request(command: string, fields: object = {}): Promise<Record<string, unknown>> {
     const id = ++this.#lastId
+    const request = { ...fields, id, do: command }
+    if (JSON.stringify(request).length > this.#lineMax) {
+      const text = `the request "${command}" is too long for the running launcher`
+      throw new LauncherRefusal(`${text}: ${restartAdvice}`, 'E2BIG')
+    }
     const reply = await new Promise<Record<string, unknown>>((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#pending.delete(id)
@@ -83,7 +95,7 @@ export class LauncherClient {
         resolve(value)
       })
       if (this.#closed) this.#fail()
-      else sendLine(this.#socket, { ...fields, id, do: command })
+      else sendLine(this.#socket, request)
     })
     if (reply['ok'] === true) return reply
     throw new LauncherRefusal(String(reply['error']), String(reply['errno']))

@@ -395,6 +395,7 @@ export class Launcher {
       refused: this.#front.refused,
       renews: true,
       proxyProtocol: true,
+      anyEnvironment: true,
       hold: this.#front.hold?.counts ?? null
     }
   }

@@ -1,5 +1,6 @@
 /** Allocates the app's private ports and exposes them as variables. */
 import { createServer } from 'node:net'
+import { namedPortVariable } from '../../core/records/ota-json/commands.ts'
 
 /** `chosen` are ports that are free but already promised. */
 export async function freePort(chosen: readonly number[] = []): Promise<number> {
@@ -46,14 +47,18 @@ export function portVariables(
   for (const [index, name] of names.entries()) {
     const port = String(ports[name] ?? 0)
     if (index === 0) variables['PORT'] = port
-    variables[`PORT_${name.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`] = port
+    variables[namedPortVariable(name)] = port
   }
   return variables
 }
 
+/** Applies `fill` to the values of all variables but the `literal` ones. */
 export function expandEnv(
   env: Readonly<Record<string, string>>,
-  fill: (text: string) => string
+  fill: (text: string) => string,
+  literal: readonly string[] = []
 ): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(env).map(([key, value]) => [key, fill(value)]))
+  return Object.fromEntries(
+    Object.entries(env).map(([name, value]) => [name, literal.includes(name) ? value : fill(value)])
+  )
 }

@@ -75,6 +75,7 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     gen: requireString(fields, 'gen'),
     argv,
     env: Object.fromEntries(env),
+    ...('literalEnv' in fields && { literalEnv: parseStrings(fields['literalEnv']) }),
     cwd: requireString(fields, 'cwd'),
     ...('container' in fields && { container: parseContainer(fields['container']) }),
     ports: parseStrings(fields['ports']),

@@ -82,7 +82,8 @@ export function startProcess(options: StartOptions): Started {
   const command = (order.container ?? order).argv.map(fill)
   const needsPid = count > 0 && order.container === undefined
   const inner = needsPid ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
-  const [own, portEnv] = [expandEnv(order.env, fill), portVariables(order.ports, ports)]
+  const own = expandEnv(order.env, fill, order.literalEnv)
+  const portEnv = portVariables(order.ports, ports)
   // As under Docker, an isolated container keeps a `PORT` of its own.
   const withPorts = order.container?.isolation ? { ...portEnv, ...own } : { ...own, ...portEnv }
   const context = {

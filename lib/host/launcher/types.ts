@@ -77,6 +77,8 @@ export interface SpawnOrder {
   /** `${PORT}` and `${PORT_NAME}` are filled in at each start, in `argv` and `env` alike. */
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
+  /** The variables in which nothing is filled in. */
+  readonly literalEnv?: readonly string[] | undefined
   /** Must lie below `versions/` of the home. */
   readonly cwd: string
   readonly container?: ContainerOrder
@@ -160,6 +162,8 @@ export interface LauncherView {
   readonly renews?: true
   /** It can send PROXY protocol headers; an older launcher cannot. */
   readonly proxyProtocol?: true
+  /** It takes long requests, `literalEnv`, and all names but reserved ones; an older one does not. */
+  readonly anyEnvironment?: true
   /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null
   /** Older launchers omit this and `split`. */

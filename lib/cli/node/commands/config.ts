@@ -1,8 +1,11 @@
 /** `ota-node config show` and `config check`. */
 import { withoutLogin } from '../../../core/records/mirror-location.ts'
+import { attempt, isOtaError } from '../../../core/base/errors.ts'
+import { findUser } from '../../../host/sandbox/privileges/app-user.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { resolveConfigFile } from '../paths.ts'
+import { emptiedEnvFileWarnings } from '../emptied-env-file.ts'
+import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import {
@@ -61,6 +64,11 @@ export async function check(context: CommandContext): Promise<CommandResult> {
   const envFile = loaded?.config.app.envFile ?? null
   for (const warning of await envFileWarnings(file, envFile)) context.out.warn(warning)
   for (const warning of loaded?.warnings ?? []) context.out.warn(formatConfigError(warning))
+  const emptied = loaded === null ? [] : await emptiedEnvFileWarnings(resolveHome(context), loaded)
+  for (const warning of emptied) context.out.warn(warning)
+  const user = loaded?.config.app.user ?? null
+  const found = user === null ? null : await attempt(() => findUser(user))
+  if (isOtaError(found)) context.out.warn(`${found.message}, so the node would not start`)
   for (const error of errors) context.out.result('fault', { ...error }, formatConfigError(error))
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0

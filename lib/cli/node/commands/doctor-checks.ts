@@ -8,6 +8,7 @@ import type { CommandContext } from '../../shared/program.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import { formatConfigError, validateConfig } from '../../../host/config/read-config.ts'
+import { emptiedEnvFileWarnings } from '../emptied-env-file.ts'
 import { resolveConfigFile, resolveHome, askDaemon } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
@@ -49,6 +50,7 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   )
   const envFile = [
     ...(await envFileWarnings(file, config.app.envFile)),
+    ...(await emptiedEnvFileWarnings(home, loaded)),
     ...(loaded.warnings ?? []).map(formatConfigError)
   ].map((text) => finding('config', 'warn', text))
   const dht = [status && checkDht(status)].filter((found) => found !== null)

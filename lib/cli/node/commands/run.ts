@@ -148,11 +148,14 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   compileLess()
   const log = await createLog(context)
   await saveInviteFlags(context, log)
-  const { config, origins, warnings = [] } = await loadOnlineConfig(context)
+  const loaded = await loadOnlineConfig(context)
+  const { config, origins, warnings = [] } = loaded
   for (const warning of warnings) log('env-file-ambiguous', { text: formatConfigError(warning) })
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
   const home = resolveHome(context)
+  const { emptiedEnvFileWarnings } = await import('../emptied-env-file.ts')
+  for (const text of await emptiedEnvFileWarnings(home, loaded)) log('env-file-empty', { text })
   let hasStarted = false
   await runDaemon(home, config, {
     log: (event, facts) => {

@@ -19,11 +19,13 @@ import { noop } from '../../../core/base/noop.ts'
 import { checkInvite } from '../../../core/trust/invites.ts'
 import { formatJoin } from '../../../core/trust/join-string.ts'
 import type { CommandContext } from '../../shared/program.ts'
+import { describeEmptyFile } from '../emptied-env-file.ts'
 import { flagsToLayer } from '../flag-settings.ts'
 import { checkHomeAccepts, type JoinRequest } from '../join-request.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 
 const envFileName = 'app.env'
+const envBackupName = 'app.env.previous'
 
 /** Checked changes to a home. */
 export interface HomePlan {
@@ -32,6 +34,8 @@ export interface HomePlan {
   /** The new text of the configuration file. */
   readonly text: string
   readonly env: Bytes | null
+  /** The variables that an empty file replaces, perhaps by accident. */
+  readonly envBackup?: Bytes | null
   /** A user to create. */
   readonly user: string | null
   readonly invite: JoinRequest['invite']
@@ -87,6 +91,7 @@ export async function planHome(
     file,
     text,
     env,
+    envBackup: env === null ? null : await checkEmptyEnv(context, disk, env),
     user: isOwnUser ? config.app.user : newUser,
     invite,
     slot: config.slot
@@ -103,7 +108,11 @@ export async function prepareHome(
   await createHome(home)
   await disk.makeFolder(dirname(file))
   const previous = new Map<string, Bytes | null>()
-  const files = [[join(home, envFileName), plan.env] as const, [file, fromText(plan.text)] as const]
+  const files = [
+    [join(home, envBackupName), plan.envBackup ?? null],
+    [join(home, envFileName), plan.env],
+    [file, fromText(plan.text)]
+  ] as const
   for (const [path, bytes] of files) {
     const existing = await disk.read(path)
     if (bytes === null || (existing !== null && equal(existing, bytes))) continue
@@ -166,4 +175,21 @@ async function readEnv({ flags, out }: CommandContext, disk: Disk): Promise<Byte
   for (const ambiguity of ambiguities) out.warn(format(ambiguity))
   if (errors[0] !== undefined) throw new OtaError('CONFIG_INVALID', format(errors[0]))
   return bytes
+}
+
+/** Warns if `bytes` has no variables and the home's file has some. Returns that file to keep it. */
+async function checkEmptyEnv(
+  context: CommandContext,
+  disk: Disk,
+  bytes: Bytes
+): Promise<Bytes | null> {
+  if (Object.keys(parseEnvFile(bytes).env).length > 0) return null
+  const [home, path] = [resolveHome(context), resolve(context.flags.text('env-file') ?? '')]
+  const previous = await disk.read(join(home, envFileName))
+  const lost = previous === null ? [] : Object.keys(parseEnvFile(previous).env)
+  if (lost.length === 0) return null
+  const isIntended = path === '/dev/null'
+  const remedy = isIntended ? '' : `; to undo this, pass --env-file ${join(home, envBackupName)}`
+  context.out.warn(describeEmptyFile(path, lost) + remedy)
+  return isIntended ? null : previous
 }

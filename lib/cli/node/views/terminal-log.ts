@@ -74,6 +74,8 @@ const warnings: typeof formatters = {
   'address-not-found': ownText,
   'env-file-ambiguous': ownText,
   'env-file-not-found': ownText,
+  'env-file-empty': ownText,
+  'variable-not-applied': ownText,
   'drop-in-ignored': ownText,
   'config-not-saved': ownText,
   'notify-failed': ownText,

@@ -5,17 +5,21 @@ const argumentsMax = 64
 const argumentBytesMax = 1_024
 const placeholders = ['tree', 'state', 'config', 'tmp', 'params']
 
-/** Variables that could inject code or that the node sets itself. */
-const reserved = [
-  'NODE_OPTIONS',
-  'PATH',
-  'HOME',
-  'TMPDIR',
-  'PORT',
-  'WATCHDOG_USEC',
-  'NOTIFY_SOCKET'
-]
-const reservedPrefixes = ['LD_', 'DYLD_', 'OTA_', 'LISTEN_', 'PORT_']
+/** Matches each placeholder for a path. After `$`, the braces belong to a shell. */
+export const pathPlaceholders = new RegExp(
+  String.raw`(?<!\$)\{(?:${placeholders.join('|')})\}`,
+  'g'
+)
+
+/** The variables that the node sets for a process, or that belong to systemd. */
+const nodeNames =
+  /^(?:PATH|HOME|TMPDIR|PORT|OTA_.*|LISTEN_(?:FDS|FDNAMES|PID)|WATCHDOG_USEC|NOTIFY_SOCKET)$/
+/** These would also act on the programs through which the node starts an app. */
+const loaderNames =
+  /^(?:NODE_OPTIONS|DYLD_.*|LD_(?:PRELOAD|AUDIT|(?:LIBRARY|ORIGIN)_PATH|(?:DEBUG|PROFILE)(?:_OUTPUT)?))$/i
+/** What nodes before 0.12.0 reserve. */
+const formerNames =
+  /^(?:NODE_OPTIONS|PATH|HOME|TMPDIR|PORT|WATCHDOG_USEC|NOTIFY_SOCKET|(?:LD|DYLD|OTA|LISTEN|PORT)_.*)$/i
 const plainName = /^[A-Za-z_][A-Za-z0-9_]{0,63}$/
 /** A container's variables affect only the container, so only the node's own are reserved. */
 const reservedInImage = /^(?:OTA_.*|LISTEN_(?:FDS|FDNAMES|PID)|WATCHDOG_USEC)$/
@@ -23,23 +27,38 @@ const imageName = /^[^=\s\p{C}]{1,256}$/u
 
 /** Whether neither a release nor an operator may set this environment variable. */
 export function isReservedEnv(name: string): boolean {
-  const upper = name.toUpperCase()
-  return reserved.includes(upper) || reservedPrefixes.some((prefix) => upper.startsWith(prefix))
+  return nodeNames.test(name) || isLoaderEnv(name)
 }
 
-/** Whether the release of a process may set the variable. */
+/** Whether the variable makes the dynamic linker or Node load or write files. */
+export function isLoaderEnv(name: string): boolean {
+  return loaderNames.test(name)
+}
+
+/** Whether nodes of every version accept the name in any release. */
 export function isPlainEnv(name: string): boolean {
-  return plainName.test(name) && !isReservedEnv(name)
+  return plainName.test(name) && !formerNames.test(name)
+}
+
+/** Whether a launcher before 0.12.0 refuses to start a process that has the variable. */
+export function needsNewerLauncher(name: string): boolean {
+  return /^(?:LD_|(?:BASH_)?ENV$)/i.test(name)
+}
+
+const nameRules = {
+  process: { valid: plainName, isReserved: isReservedEnv },
+  image: { valid: imageName, isReserved: (name: string) => reservedInImage.test(name) },
+  // A build must work on builders of every version.
+  build: { valid: plainName, isReserved: (name: string) => formerNames.test(name) }
 }
 
 /** Reads environment variables, rejecting invalid and reserved names. */
-export function readEnv(field: Field, isImage = false): ReadonlyMap<string, string> {
+export function readEnv(field: Field, use: keyof typeof nameRules): ReadonlyMap<string, string> {
+  const { valid, isReserved } = nameRules[use]
   const env = new Map<string, string>()
   for (const [name, value] of field.entries(64)) {
-    if (!(isImage ? imageName : plainName).test(name)) value.fail('invalid variable name')
-    if (isImage ? reservedInImage.test(name) : isReservedEnv(name)) {
-      value.fail('this variable is reserved, a release may not set it')
-    }
+    if (!valid.test(name)) value.fail('invalid variable name')
+    if (isReserved(name)) value.fail('this variable is reserved, a release may not set it')
     env.set(name, value.text(4_096))
   }
   return env
@@ -47,7 +66,12 @@ export function readEnv(field: Field, isImage = false): ReadonlyMap<string, stri
 
 /** Name of the port variable of a listen entry: the first is PORT, others PORT_NAME. */
 export function portVariable(listen: string, index: number): string {
-  return index === 0 ? 'PORT' : `PORT_${listen.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`
+  return index === 0 ? 'PORT' : namedPortVariable(listen)
+}
+
+/** The first entry has this variable too. */
+export function namedPortVariable(listen: string): string {
+  return `PORT_${listen.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`
 }
 
 /** What a command may refer to. */

@@ -1,7 +1,14 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import { readActivate } from './activate-section.ts'
-import { portVariable, readEnv, readHook, readStart, type CommandScope } from './commands.ts'
+import {
+  namedPortVariable,
+  portVariable,
+  readEnv,
+  readHook,
+  readStart,
+  type CommandScope
+} from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { readImage } from './image-section.ts'
 import { blankComments } from './editor-forms.ts'
@@ -74,7 +81,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     ...get('image').or({}, (field) => ({ image: readImage(field, signal) })),
     ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
     ...get('activate').or({}, (field) => ({ activate: readActivate(field) })),
-    env: get('env').or(new Map(), (field) => readEnv(field, isImage)),
+    env: get('env').or(new Map(), (field) => readEnv(field, isImage ? 'image' : 'process')),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
     stop: { signal: signal ?? 'SIGTERM', timeoutMs },
     listen,
@@ -231,6 +238,14 @@ function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
   checkLevel(ota, get)
   checkParams(ota, get)
   checkImage(ota, get)
+  if (ota.image === undefined) checkPortVariables(ota, get)
+}
+
+function checkPortVariables({ env, listen, handover }: OtaJson, get: GetField): void {
+  const taken = listen.find(({ name }) => env.has(namedPortVariable(name)))
+  if (taken === undefined || handover.proxy === 'off') return
+  const variable = namedPortVariable(taken.name)
+  get('env').fail(`${variable} is reserved for the port of the listen entry "${taken.name}"`)
 }
 
 function checkImage(

@@ -14,6 +14,7 @@ import type { CutoverState } from '../../../core/cutover/state.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import { isSystemError } from '../../system/system-errors.ts'
+import { restartAdvice } from '../../launcher/launcher-client.ts'
 import { systemPath } from '../../sandbox/jail/system-mounts.ts'
 import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure-store.ts'
 import { reportsMissingService } from '../requirements/error-hints.ts'
@@ -82,6 +83,16 @@ export class HostFaultMonitor {
   /** Requests a retry if the settings have changed since the last failure. */
   checkSettings(): void {
     if (this.#deps.failures.haveSettingsChanged) this.forward({ tag: 'reconfigured' })
+  }
+
+  /** Requests a retry of the releases for which an earlier launcher was too old. */
+  onCurrentLauncher(): void {
+    const { failures } = this.#deps
+    for (const { release, message } of failures.all) {
+      if (!message.endsWith(restartAdvice)) continue
+      failures.clear(release)
+      this.forward({ tag: 'retry', release, isRepaired: true })
+    }
   }
 
   close(): void {

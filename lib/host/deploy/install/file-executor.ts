@@ -7,6 +7,7 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { StateBefore } from '../../../core/records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../../../core/records/current-pointer.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
+import { checkOlderLauncher, checkStart } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'
 import { PersistentPaths } from '../trees/persistent-paths.ts'
@@ -60,6 +61,8 @@ export interface FileExecutorOptions {
   readonly release: (name: string) => ReleaseFacts | null
   /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
+  /** Whether the launcher lacks `anyEnvironment`; false by default. */
+  readonly isLauncherOld?: () => boolean
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
@@ -252,7 +255,10 @@ export class FileExecutor {
   }
 
   async #checkSpec(spec: RunSpec): Promise<void> {
-    await this.#options.runners.of(spec).checkSpec?.(installationOf(this.#site, spec))
+    const [runner, app] = [this.#options.runners.of(spec), installationOf(this.#site, spec)]
+    await runner.checkSpec?.(app)
+    checkStart(app)
+    if (runner.program && this.#options.isLauncherOld?.() === true) checkOlderLauncher(app)
   }
 
   async #collect(keep: readonly string[]): Promise<void> {

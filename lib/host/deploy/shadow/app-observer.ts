@@ -152,12 +152,12 @@ class AppObserver {
     sockets: ReadonlyMap<string, RawSocket>,
     pipes: OutputPipes
   ): { readonly started: Started; readonly channel: AppChannel | null } {
-    const { release, gen, argv, env, cwd, pass, listen } = this.#job
+    const { release, gen, argv, env, literalEnv, cwd, pass, listen } = this.#job
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
     // Listen, pass on and close within one tick, so that this process accepts nothing.
     for (const socket of sockets.values()) socket.listen(backlog)
     const started = this.#app.start({
-      order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
+      order: { release, gen, argv, env, literalEnv, cwd, ports, signal: 'SIGTERM', pass },
       ports: this.#ports,
       incarnation: shadowIncarnation,
       socket: (name) => sockets.get(name)?.fd,
@@ -298,13 +298,13 @@ class AppObserver {
   }
 
   #probeTarget(startedMs: number): ProbeTarget {
-    const { cwd, env, listen } = this.#job
+    const { cwd, env, literalEnv, listen } = this.#job
     const addresses = listen.map(({ name, address, how }) => {
       const port = this.#ports[name]
       const bound = this.#bound.get(name) ?? address
       return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
     })
-    const probeEnv = probeEnvironment(env, listen, this.#ports)
+    const probeEnv = probeEnvironment(env, listen, this.#ports, literalEnv)
     const fill = portExpander(Object.keys(this.#ports), this.#ports)
     const run: ProbeTarget['run'] = async (argv, timeMs) =>
       await this.#app.run(argv.map(fill), { cwd, env: probeEnv, timeMs })

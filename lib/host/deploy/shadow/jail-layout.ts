@@ -111,7 +111,7 @@ function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): S
     staging.state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
   const command = {
     argv: spec.argv.map(fill),
-    env: { ...env, PATH: path, ...expandEnv(spec.env, fill), ...readOnly },
+    env: { ...env, PATH: path, ...expandEnv(spec.env, fill, spec.literalEnv), ...readOnly },
     cwd: jailPaths.tree
   }
   return observerJob(staging, { ...command, fill }, decoys)
@@ -138,6 +138,7 @@ export function observerJob(
     gen,
     argv,
     env: { ...env, OTA_MODE: 'shadow' },
+    literalEnv: spec.literalEnv,
     cwd,
     pass: { level: spec.level, mode: 'live', sockets, watchdogMs: spec.watchdogMs },
     listen,

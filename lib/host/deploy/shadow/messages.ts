@@ -17,6 +17,7 @@ export interface ShadowJob {
   /** `${PORT}` and `${PORT_NAME}` stand for ports that are chosen inside. */
   readonly argv: Argv
   readonly env: Readonly<Record<string, string>>
+  readonly literalEnv?: SpawnOrder['literalEnv']
   readonly cwd: string
   readonly pass: PassOptions
   /** `passed`: the app gets the socket; `port`: it gets a port number; `own`: it binds itself. */

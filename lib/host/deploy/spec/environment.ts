@@ -16,7 +16,8 @@ export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOr
     release: spec.release,
     gen,
     argv: spec.argv.map(fill),
-    env: { ...environment(paths, spec), ...expandEnv(spec.env, fill) },
+    env: { ...environment(paths, spec), ...expandEnv(spec.env, fill, spec.literalEnv) },
+    ...(spec.literalEnv && { literalEnv: spec.literalEnv }),
     cwd: paths.tree,
     ports: spec.proxy ? spec.listen.map(({ name }) => name) : [],
     ...(versions.length > 0 && { proxyProtocol: Object.fromEntries(versions) }),
@@ -52,10 +53,11 @@ export function environment(
 export function probeEnvironment(
   env: SpawnOrder['env'],
   listen: readonly { readonly name: string }[],
-  ports: Readonly<Record<string, number>>
+  ports: Readonly<Record<string, number>>,
+  literal?: readonly string[]
 ): SpawnOrder['env'] {
   const names = listen.map(({ name }) => name).filter((name) => Object.hasOwn(ports, name))
-  return { ...expandEnv(env, portExpander(names, ports)), ...portVariables(names, ports) }
+  return { ...expandEnv(env, portExpander(names, ports), literal), ...portVariables(names, ports) }
 }
 
 export function pathExpander(paths: AppPaths): (text: string) => string {

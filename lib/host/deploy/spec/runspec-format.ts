@@ -55,6 +55,8 @@ const stored = json.struct({
   /** The release's validation command. It may take `startTimeoutMs`. */
   validate: json.optional(strings),
   env: json.record(json.string),
+  /** The variables in which no placeholder is filled in. */
+  literalEnv: json.optional(strings),
   /** Whether the operator's command replaces the release's. */
   overridden: json.boolean,
   startTimeoutMs: json.number,

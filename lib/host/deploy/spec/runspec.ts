@@ -28,6 +28,8 @@ export interface LocalApp {
   /** Replaces the entire `start` command. */
   readonly command: readonly string[] | null
   readonly env: Readonly<Record<string, string>>
+  /** The variables in which no placeholder is filled in. */
+  readonly literalEnv?: readonly string[]
   readonly umask?: number
   /** The `activate` commands that run with the daemon's privileges. */
   readonly allowActivate?: readonly string[]
@@ -128,6 +130,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     argv: local.command ?? ota.start,
     ...(ota.validate && { validate: ota.validate.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
+    ...(local.literalEnv && { literalEnv: local.literalEnv }),
     overridden: local.command !== null,
     ...(local.umask !== undefined && { umask: local.umask }),
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',

@@ -5,6 +5,7 @@ import type { ServingMode, SlotView } from '../../launcher/types.ts'
 import {
   LauncherRefusal,
   type LauncherClient,
+  restartAdvice,
   unlessRefused
 } from '../../launcher/launcher-client.ts'
 import { readListeners, type TcpListener } from '../../system/proc.ts'
@@ -55,8 +56,7 @@ export class Listeners {
   async #checkProxyProtocol(): Promise<void> {
     const view = await this.#client.request('list', {})
     if (view['proxyProtocol'] === true) return
-    const message =
-      'the launcher is too old for proxyProtocol: update the package and restart ota-node'
+    const message = `the launcher is too old for proxyProtocol: ${restartAdvice}`
     throw new LauncherRefusal(message, 'ENOTSUP')
   }
 

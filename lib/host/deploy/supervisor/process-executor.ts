@@ -4,6 +4,7 @@ import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
+import { namedPortVariable } from '../../../core/records/ota-json/commands.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import { noNetworkErrno } from '../../launcher/app-network.ts'
 import {
@@ -318,6 +319,10 @@ export class ProcessExecutor {
     const { runners, failures } = this.#deps
     const app = installationOf(this.#deps, spec, gen)
     let order = launchOrder(app, mode)
+    for (const name of order.ports.map(namedPortVariable).filter((key) => key in spec.env)) {
+      const text = `${name} names a port of the release, so the node may replace its value`
+      this.#deps.log('variable-not-applied', { text })
+    }
     if (await trustsEveryPeer(app, spec)) {
       order = { ...order, trustedProxies: everyPeer }
       const { text, next } = everyPeerWarning

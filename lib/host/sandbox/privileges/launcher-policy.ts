@@ -1,3 +1,6 @@
+import { argumentsProblem, textProblem } from '../../../core/base/command-limits.ts'
+import { isLoaderEnv } from '../../../core/records/ota-json/commands.ts'
+
 /**
  * The requests that a launcher accepts. It comes from the launcher's own configuration, so a
  * compromised daemon cannot run programs as root or outside the version folders.
@@ -27,12 +30,8 @@ export interface ContainerRequest extends Pick<SpawnRequest, 'cwd' | 'argv' | 'e
   readonly volumes: readonly string[]
 }
 
-/** Variables that inject code into a program. */
-const loaders = /^(?:LD_|DYLD_|NODE_OPTIONS$|BASH_ENV$|ENV$)/
-
-const argumentsMax = 256
-const environmentMax = 256
-const textMax = 64 * 1024
+/** Fits those of the operator, the release and an image. */
+const variablesMax = 4_096
 
 /** Returns the reason a spawn is forbidden, or null. The caller resolves `cwd` first. */
 export function spawnViolation(policy: LauncherPolicy, request: SpawnRequest): string | null {
@@ -41,7 +40,7 @@ export function spawnViolation(policy: LauncherPolicy, request: SpawnRequest): s
   if (!cwd.startsWith(versions) || cwd === versions || hasDotSegments(cwd)) {
     return `"${cwd}" is not a version folder of this home`
   }
-  const loader = Object.keys(env).find((name) => loaders.test(name.toUpperCase()))
+  const loader = Object.keys(env).find(isLoaderEnv)
   if (loader !== undefined) return `the variable ${loader} would load code into the program`
   return userViolation(policy, request) ?? commandViolation(argv, env)
 }
@@ -81,19 +80,19 @@ function userViolation({ user }: LauncherPolicy, { uid, gid }: SpawnRequest): st
   return `${who} is not ${user.uid}:${user.gid}, the configured app user`
 }
 
-function commandViolation(
+/** Returns the reason that no program can be started like this, or null. */
+export function commandViolation(
   argv: readonly string[],
   env: Readonly<Record<string, string>>
 ): string | null {
-  const [program = ''] = argv
-  const values = Object.entries(env)
-  if (program === '') return 'no program is named'
-  if (argv.length > argumentsMax) return `${argv.length} arguments, at most ${argumentsMax}`
-  if (values.length > environmentMax) return `${values.length} variables, at most ${environmentMax}`
-  const isInvalid = [...argv, ...values.flat()].some(
-    (text) => text.includes('\0') || text.length > textMax
-  )
-  return isInvalid ? 'an argument or a variable is too long, or holds a zero byte' : null
+  const variables = Object.entries(env)
+  if (variables.length > variablesMax)
+    return `${variables.length} variables, at most ${variablesMax}`
+  for (const [name, value] of variables) {
+    const problem = textProblem(value, name)
+    if (problem !== null) return `the variable ${name.slice(0, 64)} ${problem}`
+  }
+  return argumentsProblem(argv)
 }
 
 function hasDotSegments(path: string): boolean {

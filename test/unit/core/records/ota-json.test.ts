@@ -148,7 +148,7 @@ test('every wrong type or range is refused with its path', (t) => {
   for (const [path, change] of cases) t.is(refusedAt({ ...minimal, ...change }), path, path)
 })
 
-test('a release cannot set reserved environment variables, in any letter case', (t) => {
+test('a release cannot set reserved environment variables', (t) => {
   const names = [
     'NODE_OPTIONS',
     'LD_PRELOAD',
@@ -157,7 +157,7 @@ test('a release cannot set reserved environment variables, in any letter case', 
     'LISTEN_FDS',
     'PATH'
   ]
-  for (const name of [...names, 'Path', 'ld_preload', 'HOME', 'PORT', 'PORT_ADMIN']) {
+  for (const name of [...names, 'ld_preload', 'LD_LIBRARY_PATH', 'HOME', 'PORT']) {
     t.ok(isReservedEnv(name), name)
     t.is(refusedAt({ ...minimal, env: { [name]: 'x' } }), `env.${name}`)
   }

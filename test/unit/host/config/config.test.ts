@@ -225,3 +225,30 @@ test('a misnamed drop-in gets a warning, but a backup file does not', async (t) 
     misnamed.map((name) => `${file}.d/${name} is ignored: drop-ins must be named NN-NAME.toml`)
   )
 })
+
+test('what the node could not start with is refused, at its key', async (t) => {
+  const key = 'y'.repeat(52)
+  const cases: readonly (readonly [string, string, string])[] = [
+    ['swarm', `peers = ["a.test:65536#${key}"]`, 'from 1 to 65535'],
+    ['swarm', `relayThrough = ["a.test:0#${key}"]`, 'from 1 to 65535'],
+    ['swarm', `peers = ["a.test:1#${'l'.repeat(52)}"]`, 'mistyped'],
+    ['swarm', 'bootstrap = ["a.test:0"]', 'from 1 to 65535'],
+    ['swarm', 'host = "localhost"', 'an IP address'],
+    ['app', 'listen = ["http=tcp:127.0.0.1:65536"]', 'from 0 to 65535'],
+    ['app', 'command = [""]', 'no program'],
+    ['app', 'health = [{ command = [""] }]', 'no program'],
+    ['hooks', `before = ["a", "${'x'.repeat(70_000)}"]`, 'too long'],
+    ['hooks', 'after = ["a\\u0000"]', 'zero byte'],
+    ['limits', 'memory = 512', 'less than 1 MiB'],
+    ['mirrors', 'homes = ["a\\u0000"]', 'zero byte']
+  ]
+  for (const [section, line, reason] of cases) {
+    const error = await configError(await writeConfig(t, `[${section}]\n${line}\n`), {
+      strict: true
+    })
+    const name = `${section}.${line.split(' ')[0]}`
+    t.ok(error.startsWith(name) && error.includes(':2)') && error.includes(reason), error)
+  }
+  const valid = `[swarm]\nhost = "::1"\npeers = ["a.test:65535#${key}"]\n`
+  t.is(await configError(await writeConfig(t, valid), { strict: true }), 'accepted')
+})

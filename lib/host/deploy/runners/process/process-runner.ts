@@ -88,7 +88,7 @@ async function execBesideApp(
   { isLiteral = false, ...bounds }: CommandBounds
 ): Promise<CommandResult> {
   const order = spawnOrder(spec, gen, paths)
-  const env = probeEnvironment(order.env, spec.listen, ports)
+  const env = probeEnvironment(order.env, spec.listen, ports, spec.literalEnv)
   const command = isLiteral
     ? argv
     : argv.map(pathExpander(paths)).map(portExpander(order.ports, ports))
