@@ -22,6 +22,8 @@ import { CrashPoint } from './home/crash-point.ts'
 import { Home } from './home/home.ts'
 import { JournalFile, type Notes } from './home/journal-file.ts'
 import { applyOwnership } from './home/ownership.ts'
+import { releasesOfCommands } from './home/running-commands.ts'
+import { TemporaryFiles } from './home/temporary-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
 import { FileExecutor } from './install/file-executor.ts'
@@ -253,6 +255,8 @@ export class Deployer extends Resource {
     )
     const { path, user, runnerFolders } = this.home
     if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
+    const temporary = this.own(new TemporaryFiles(this.#clock, this.home.appTemp))
+    if (!isRunning && releasesOfCommands(this.home).length === 0) await temporary.cleanUnused()
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     this.#isLauncherOld = view.anyEnvironment !== true

@@ -91,6 +91,11 @@ export class Home {
     return join(this.path, 'run')
   }
 
+  /** The app's `TMPDIR`. */
+  get appTemp(): string {
+    return join(this.path, 'tmp', 'app')
+  }
+
   tree(release: ReleaseName): string {
     return join(this.path, 'versions', release)
   }
@@ -130,7 +135,7 @@ export class Home {
       tree: this.tree(release),
       state: join(path, 'state', gen),
       config: join(path, 'config'),
-      tmp: join(path, 'tmp', 'app'),
+      tmp: this.appTemp,
       params: this.params(release),
       ...(this.#nodeFolder === null ? {} : { nodeFolder: this.#nodeFolder })
     }
@@ -160,7 +165,7 @@ export class Home {
       else if (user !== null && sharedModes.has(name))
         await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
     }
-    if (user !== null) await chownFolder(join(this.path, 'tmp/app'), user)
+    if (user !== null) await chownFolder(this.appTemp, user)
     await this.gens.check()
     await this.provideNode()
   }
