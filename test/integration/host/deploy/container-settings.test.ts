@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { Home } from '../../../../lib/host/deploy/home/home.ts'
 import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
+import { containerEnvironment } from '../../../../lib/host/deploy/runners/container/commands.ts'
+import { installationOf } from '../../../../lib/host/deploy/spec/installation.ts'
 import { noLocalApp, readOtaJson, type LocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { base } from '../../../support/host/container-node.ts'
@@ -42,4 +44,9 @@ test("an operator's command and host ports count as new settings of a container"
     found.push(JSON.stringify(runner.localSettings?.(spec)))
   }
   t.alike([found[0] === found[1], new Set(found).size], [true, 4])
+
+  const local = { ...noLocalApp, env: { A: '{state}', B: '{state}' }, literalEnv: ['B'] }
+  const spec = await runner.createSpec({ release, ota }, local, { disk, home })
+  const { A, B } = containerEnvironment(installationOf({ disk, home }, spec))
+  t.alike([A, B], ['/upswell/state', '{state}'], 'a literal value stays as it is')
 })

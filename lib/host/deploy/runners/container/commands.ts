@@ -50,7 +50,7 @@ export function containerEnvironment({ spec, paths }: Installation): SpawnOrder[
       : expandPaths(value)
   return {
     ...settingsOf(spec).env,
-    ...expandEnv(spec.env, translate),
+    ...expandEnv(spec.env, translate, spec.literalEnv),
     OTA_PROTO: '1',
     OTA_MODE: 'live',
     OTA_RELEASE: spec.release,
