@@ -45,10 +45,25 @@ export const releaseC0fb483: Release = {
   fixtures: 'c0fb483/'
 }
 
-export const releases: readonly Release[] = [release253e776, releaseB684761, releaseC0fb483]
+export const release710d1f8: Release = {
+  ...releaseB684761,
+  name: '710d1f8',
+  commit: '710d1f89a29a5aab2173c672088f299512e36ca7',
+  fixtures: '710d1f8/'
+}
+
+export const releases: readonly Release[] = [
+  release253e776,
+  releaseB684761,
+  releaseC0fb483,
+  release710d1f8
+]
 
 /** The releases that have everything in `features.ts`. */
-export const featureReleases: readonly Release[] = [releaseB684761, releaseC0fb483]
+export const featureReleases: readonly Release[] = [releaseB684761, releaseC0fb483, release710d1f8]
+
+/** The releases that have everything in `servers.ts`. */
+export const serverReleases: readonly Release[] = [releaseC0fb483, release710d1f8]
 
 export const repository = process.cwd()
 
@@ -109,7 +124,7 @@ function compile(release: Release, root: string): void {
     symlinkSync(join('..', '..', 'node_modules'), join(cwd, 'node_modules'))
     const off = ['declaration', 'declarationMap', 'sourceMap'].flatMap((f) => [`--${f}`, 'false'])
     const tsc = join(repository, 'node_modules', '.bin', 'tsc')
-    for (const project of ['.', 'lib/dashboard/page']) {
+    for (const project of ['.', 'lib/dashboard/page', 'lib/publisher/dashboard/page']) {
       if (existsSync(join(cwd, project, 'tsconfig.json')))
         execFileSync(tsc, ['-p', project, '--noCheck', ...off], { cwd })
     }

@@ -26,7 +26,7 @@ export function scenarioArchive({ fixtures }: Release): Archive {
 
 /** Files tied to one machine or process. The CORESTORE marker holds an inode number. */
 const EXCLUDED =
-  /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^(?:node|site|shop|box)\/(?:reserve|runtime|containers|log\/|run\/(?!app\.json))/
+  /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^(?:node|site|shop|box|one|two)\/(?:reserve|runtime|containers|log\/|run\/(?!app\.json))/
 
 /** The fields of `status` that come from the home. */
 const STORED_STATUS = `network node member held hold pinned skipped labels running previous gen

@@ -8,9 +8,9 @@ import {
   release253e776,
   released,
   releaseB684761,
-  releaseC0fb483,
   releaseLacksJail,
-  releases
+  releases,
+  serverReleases
 } from './builds.ts'
 import { writeData } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
@@ -110,12 +110,12 @@ for (const release of releases) {
         '3.0.0',
         'old client'
       )
-      if (release === releaseC0fb483) await assertHalts(t, w, settings)
+      if (serverReleases.includes(release)) await assertHalts(t, w, settings)
 
       await w.stop('old')
       await w.start(current.root, 'old')
       await w.settled('old', { 'app.health': 'well' })
-      const trustsAll = release !== releaseC0fb483
+      const trustsAll = !serverReleases.includes(release)
       t.is(
         w.read('old/run/app.json').includes('0.0.0.0/0'),
         trustsAll,

@@ -5,6 +5,7 @@ import { enterOwnNetwork } from '../../support/own-network.ts'
 import { readHomes, restoreHomes, saveHomes, scenarioArchive, type Archive } from './homes.ts'
 import { runScenario } from './scenario.ts'
 import { featureArchive, readFeatures, runFeatures } from './features.ts'
+import { fleetArchive, readFleet, runFleet } from './fleet.ts'
 import { readServers, runServers, serverArchive } from './servers.ts'
 import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 import { Workspace } from './workspace.ts'
@@ -17,6 +18,8 @@ if (release === undefined)
   throw new Error(`name one of: ${releases.map(({ name }) => name).join()}`)
 if (parts.includes('servers') && !enterOwnNetwork(['gcc', 'runc', 'slirp4netns']))
   throw new Error('the part "servers" needs root, gcc, runc and slirp4netns')
+if (parts.includes('fleet') && !enterOwnNetwork(['ip']))
+  throw new Error('the part "fleet" needs root and iproute2')
 const build = await released(release)
 
 /** Output that a correct build may or may not produce, depending on timing or on the machine. */
@@ -85,7 +88,8 @@ const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
     recordRun({ run: runScenario, read: readHomes }, 'scenario', scenarioArchive(release)),
   features: () =>
     recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive(release)),
-  servers: () => recordRun({ run: runServers, read: readServers }, null, serverArchive(release))
+  servers: () => recordRun({ run: runServers, read: readServers }, null, serverArchive(release)),
+  fleet: () => recordRun({ run: runFleet, read: readFleet }, null, fleetArchive(release))
 }
 
 interface Steps {

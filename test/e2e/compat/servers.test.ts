@@ -5,7 +5,7 @@ import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import { current, released, releaseC0fb483 } from './builds.ts'
+import { current, released, serverReleases } from './builds.ts'
 import { restoreHomes } from './homes.ts'
 import {
   install,
@@ -21,23 +21,25 @@ import { Workspace } from './workspace.ts'
 
 const skip = process.arch !== 'x64' || !enterOwnNetwork(['ip', 'runc', 'slirp4netns'])
 
-test(
-  'services of c0fb483 with private releases, persistent paths and a container open and work',
-  { skip, timeout: 540_000 },
-  async (t) => {
-    const w = new Workspace()
-    t.teardown(() => w.close())
-    restoreHomes(w, serverArchive(releaseC0fb483))
-    assertContract(t, 'c0fb483/server-homes.json', await readServers(w, current))
+for (const version of serverReleases) {
+  test(
+    `services of ${version.name} with private releases, persistent paths and a container open and work`,
+    { skip, timeout: 540_000 },
+    async (t) => {
+      const w = new Workspace()
+      t.teardown(() => w.close())
+      restoreHomes(w, serverArchive(version))
+      assertContract(t, `${version.fixtures}server-homes.json`, await readServers(w, current))
 
-    await stopServers(w)
-    t.alike(
-      await startServers(w, await released(releaseC0fb483)),
-      ['3-12-12-hello-4711', '112'],
-      'the old daemon runs what the new one installed'
-    )
-  }
-)
+      await stopServers(w)
+      t.alike(
+        await startServers(w, await released(version)),
+        ['3-12-12-hello-4711', '112'],
+        'the old daemon runs what the new one installed'
+      )
+    }
+  )
+}
 
 /** Replaces the installed files as a package manager does, leaving none of the earlier version. */
 function installPackage(folder: string, root: string): void {
@@ -48,47 +50,52 @@ function installPackage(folder: string, root: string): void {
   fs.symlinkSync(join(current.root, 'node_modules'), join(folder, 'node_modules'))
 }
 
-test(
-  'running services of c0fb483 are upgraded in place, and then take releases, without losing a request',
-  { skip, timeout: 540_000 },
-  async (t) => {
-    const w = new Workspace()
-    t.teardown(() => w.close())
-    restoreHomes(w, serverArchive(releaseC0fb483))
-    mockSystemd(w)
-    const old = await released(releaseC0fb483)
-    const root = w.path('package')
-    installPackage(root, old.root)
-    await startServers(w, { ...old, root })
+for (const version of serverReleases) {
+  test(
+    `running services of ${version.name} are upgraded in place, and then take releases, without losing a request`,
+    { skip, timeout: 540_000 },
+    async (t) => {
+      const w = new Workspace()
+      t.teardown(() => w.close())
+      restoreHomes(w, serverArchive(version))
+      mockSystemd(w)
+      const old = await released(version)
+      const root = w.path('package')
+      installPackage(root, old.root)
+      await startServers(w, { ...old, root })
 
-    const load = { isDone: false, answers: new Set<string>() }
-    const clients = services.map(async (name) => {
-      while (!load.isDone) {
-        load.answers.add(
-          await w.app(name, '/').catch((error: unknown) => `${name}: ${String(error)}`)
-        )
-        await sleep(20)
+      const load = { isDone: false, answers: new Set<string>() }
+      const clients = services.map(async (name) => {
+        while (!load.isDone) {
+          load.answers.add(
+            await w.app(name, '/').catch((error: unknown) => `${name}: ${String(error)}`)
+          )
+          await sleep(20)
+        }
+      })
+      try {
+        installPackage(root, current.root)
+        for (const name of services) w.reload(name)
+        for (const name of services) {
+          await w.until(`${name} has a new daemon`, () => w.events(name, 'ready').length === 2)
+          await w.settled(name, { daemon: VERSION })
+        }
+        // The old launchers now spawn the new container starter and the new HTTP proxy.
+        const handover = { class: 'overlap', proxy: 'hold', warm: 0, observe: 0.5, linger: 0 }
+        await release(w, current, 'shop', { n: 3, handover })
+        await release(w, current, 'box', { n: 3 })
+        await install(w, current, { shop: 3, box: 3 })
+        await w.until('both answer as version 3', () => load.answers.size >= 4)
+      } finally {
+        load.isDone = true
+        await Promise.all(clients)
       }
-    })
-    try {
-      installPackage(root, current.root)
-      for (const name of services) w.reload(name)
-      for (const name of services) await w.settled(name, { daemon: VERSION })
-      // The old launchers now spawn the new container starter and the new HTTP proxy.
-      const handover = { class: 'overlap', proxy: 'hold', warm: 0, observe: 0.5, linger: 0 }
-      await release(w, current, 'shop', { n: 3, handover })
-      await release(w, current, 'box', { n: 3 })
-      await install(w, current, { shop: 3, box: 3 })
-      await w.until('both answer as version 3', () => load.answers.size >= 4)
-    } finally {
-      load.isDone = true
-      await Promise.all(clients)
+      t.alike([...load.answers].toSorted(), [
+        '2-12-12-hello-4711',
+        '212',
+        '3-12-12-hello-4711',
+        '312'
+      ])
     }
-    t.alike([...load.answers].toSorted(), [
-      '2-12-12-hello-4711',
-      '212',
-      '3-12-12-hello-4711',
-      '312'
-    ])
-  }
-)
+  )
+}
