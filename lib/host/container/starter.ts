@@ -37,7 +37,7 @@ await runHelper('cannot start the container: ', async () => {
   const isShell = await createBundle(job, { argv, env: appVariables(process.env) })
   const warning = limitsWarning(job.limits)
   if (warning !== null) writeSync(2, `ota-node: ${warning.text}; ${warning.remedy}\n`)
-  const relay = job.input === 'stream' ? relayStreams() : null
+  const relay = job.input === 'stream' ? relayStreams(bundleFolder(job)) : null
   const started = start(job, relay)
   const send = async (name: string): Promise<void> => {
     const pid = await started

@@ -4,12 +4,16 @@
  */
 import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, fchmodSync, fstatSync, readSync } from 'node:fs'
+import { closeSync, constants, fchmodSync, fstatSync, openSync } from 'node:fs'
+import { readlinkSync, readSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isatty } from 'node:tty'
 import { KIB } from '../../core/base/units.ts'
+import { unlessUnreadable } from '../system/files.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
-import { openPipe, peekInto, unreadBytes } from './syscalls.ts'
+import { bindMount, makeReadOnly, openPipe, peekInto, unreadBytes } from './syscalls.ts'
 
 const pollMs = 20
 /** Fits into any pipe. */
@@ -22,9 +26,9 @@ export interface StreamRelay {
   readonly delivered: Promise<boolean>
 }
 
-export function relayStreams(): StreamRelay {
-  const input = sharedPipe()
-  void relayInput(input.write)
+/** `folder` is private, and takes a mount point. */
+export function relayStreams(folder: string): StreamRelay {
+  const input = (isatty(0) ? reopenTerminal(join(folder, 'terminal')) : null) ?? pipedInput()
   // One pipe keeps the order of both outputs.
   const outputs = (isSameFile(1, 2) ? [1] : [1, 2]).map((target) => {
     const { read, write } = sharedPipe()
@@ -35,10 +39,32 @@ export function relayStreams(): StreamRelay {
   const [stdout = 1, stderr = stdout] = outputs.map(({ write }) => write)
   const exits = Promise.all(outputs.map(({ exit }) => exit))
   return {
-    stdio: [input.read, stdout, stderr],
+    stdio: [input, stdout, stderr],
     // A reader that has had enough ends the copy with a signal, which is no failure.
     delivered: exits.then((ends) => ends.every(([code]) => code === 0 || code === null))
   }
+}
+
+/**
+ * A copy of a terminal's input would take the keys that are meant for the shell or a pager. Opened
+ * through a read-only mount, its owner and mode cannot be changed. Null if it has no path here.
+ */
+function reopenTerminal(mountPoint: string): number | null {
+  return unlessUnreadable(() => {
+    const path = readlinkSync('/proc/self/fd/0')
+    const [named, open] = [statSync(path), fstatSync(0)]
+    if (named.dev !== open.dev || named.ino !== open.ino) return null
+    writeFileSync(mountPoint, '')
+    bindMount(path, mountPoint)
+    makeReadOnly(mountPoint)
+    return openSync(mountPoint, constants.O_RDONLY | constants.O_NOCTTY)
+  })
+}
+
+function pipedInput(): number {
+  const { read, write } = sharedPipe()
+  void relayInput(write)
+  return read
 }
 
 /**

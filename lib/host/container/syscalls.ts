@@ -18,7 +18,7 @@ const recvCall = libc.func('recv', 'long', ['int', 'void *', 'size_t', 'int'])
 const ioctlCall = libc.func('ioctl', 'int', ['int', 'unsigned long', 'void *'])
 const numberedCall = libc.func('syscall', 'int', ['long', 'long', 'long', 'long'])
 
-const [noSetId, noDevices, bind] = [2, 4, 4096]
+const [readOnly, noSetId, noDevices, remount, bind] = [1, 2, 4, 32, 4096]
 const setChildSubreaper = 36
 const noHang = 1
 const [closeOnExec, countUnread] = [0x8_0000, 0x541b]
@@ -38,6 +38,11 @@ export function mountOverlayFs(target: string, options: string): void {
 
 export function bindMount(source: string, target: string): void {
   check('mount', mountCall(source, target, null, bind, null))
+}
+
+/** For a bind mount. */
+export function makeReadOnly(target: string): void {
+  check('mount', mountCall(null, target, null, remount | bind | readOnly, null))
 }
 
 export function unmount(target: string): void {

@@ -206,6 +206,14 @@ test("a command of an image leaves the caller's streams as they are", containers
   t.is(await run(`{ ${skips}; } < in`), 'a\nb\nc\n1\n', 'unread input stays in a file')
   t.is(await run('seq 2 | { run :; cat; stat -Lc %u /dev/stdin; }'), '1\n2\n0\n', 'in a pipe')
   t.is(await run('run :; cat', 'kept'), 'kept', 'and in a socket')
+  const onTerminal = `stat -c 'was %u %a' $(tty); "$0" "$@" 'test -t 0 && echo typed; chown 1 /dev/stdin' | cat
+    stat -c 'is %u %a' $(tty)`
+  fs.writeFileSync(join(cwd, 'script'), onTerminal)
+  const line = `script -qec "sh -c \\"\\$(cat script)\\" '$0' \${exec[*]@Q}" /dev/null`
+  t.ok(
+    /was (0 \d+)\s.*typed\s.*is \1\s/s.test(await run(line)),
+    'a terminal that is only the input'
+  )
   const failures = "run 'echo a' > /dev/full; echo $?; run yes | head -n 1; echo $PIPESTATUS"
   t.is(await run(failures), '1\ny\n141\n')
 
