@@ -6,7 +6,7 @@ import { closeSync } from 'node:fs'
 import { readlink } from 'node:fs/promises'
 import { copyDescriptor, setSocketOption } from '../container/syscalls.ts'
 import { listDescriptors } from '../system/proc.ts'
-import { bestEffort } from '../system/system-errors.ts'
+import { errnoOf } from '../system/system-errors.ts'
 
 const [socketLevel, tcpLevel] = [1, 6]
 /** `TCP_KEEPIDLE`, `TCP_KEEPINTVL`, `TCP_KEEPCNT` and `SO_KEEPALIVE`: 90 s of silence end it. */
@@ -17,7 +17,7 @@ const options = [
   [socketLevel, 9, 1]
 ] as const
 
-/** Skips the sockets in `known`, and returns those of the process. Does nothing before Linux 5.6. */
+/** Skips the sockets in `known`, and returns those of the process. Throws if the host forbids it. */
 export async function keepAlive(
   pid: number,
   known: ReadonlySet<string>
@@ -27,8 +27,12 @@ export async function keepAlive(
     const target = await readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')
     if (!target.startsWith('socket:')) continue
     sockets.add(target)
-    // It may be closed by now, or no TCP socket.
-    if (!known.has(target)) bestEffort(() => setOptions(copyDescriptor(pid, fd)))
+    try {
+      if (!known.has(target)) setOptions(copyDescriptor(pid, fd))
+    } catch (error) {
+      // After any other error, it was closed by then or is no TCP socket.
+      if (['EPERM', 'ENOSYS', null].includes(errnoOf(error))) throw error
+    }
   }
   return sockets
 }

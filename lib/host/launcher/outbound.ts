@@ -27,17 +27,20 @@ export async function watchOutbound(network: WatchedNetwork): Promise<void> {
     await gateway?.update(firewall)
     await undoForwarding(firewall)
   }
-  const repeat = async (): Promise<void> => {
-    let sockets: ReadonlySet<string> = new Set()
-    while (await sleep(everyMs, true, { ref: false }).then(isOpen)) {
-      await updateRules()
-      // Loaded this late, so that a short command does without its native addon.
-      const { keepAlive } = await import('./keepalive.ts')
-      if (slirp !== undefined && isOpen()) sockets = await keepAlive(slirp, sockets)
+  let sockets: ReadonlySet<string> = new Set()
+  const updateSockets = async (): Promise<void> => {
+    // Loaded this late, so that a short command does without its native addon.
+    const { keepAlive } = await import('./keepalive.ts')
+    if (slirp !== undefined && isOpen()) sockets = await keepAlive(slirp, sockets)
+  }
+  const repeat = async (step: () => Promise<void>, purpose: string): Promise<void> => {
+    try {
+      while (await sleep(everyMs, true, { ref: false }).then(isOpen)) await step()
+    } catch (error) {
+      report(`cannot ${purpose}: ${error instanceof Error ? error.message : String(error)}`)
     }
   }
   await updateRules()
-  repeat().catch((error: unknown) =>
-    report(`cannot watch the container's network: ${String(error)}`)
-  )
+  void repeat(updateRules, "follow the host's firewall")
+  void repeat(updateSockets, "set TCP keepalive on the container's connections")
 }

@@ -86,7 +86,7 @@ export class Container extends Machine {
       SYSTEMD_NSPAWN_API_VFS_WRITABLE: 'network',
       SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1'
     }
-    this.#flags = ['--system-call-filter=bpf @keyring']
+    this.#flags = ['--system-call-filter=bpf pidfd_getfd @keyring']
   }
 
   async boot(): Promise<void> {
