@@ -21,7 +21,7 @@ export function cgroupFolders(path: string): readonly string[] {
 }
 
 /** The limits that are set, but whose controller the kernel lacks, as Raspberry Pi OS does for memory. */
-export function unenforceable(limits: Limits): readonly Controller[] {
+function unenforceable(limits: Limits): readonly Controller[] {
   const unified = readOrNull(controllersFile)?.toString().split(/\s/)
   const has = (name: Controller): boolean =>
     unified?.includes(name) ?? existsSync(join(mount, name, 'cgroup.procs'))
