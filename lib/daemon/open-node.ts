@@ -13,8 +13,9 @@ import type { ReleaseFacts } from '../host/deploy/install/file-executor.ts'
 import { describeRunningRelease } from '../net/gossip/versions/running-release.ts'
 import { OwnEvidenceLog } from '../core/authority/own-evidence-log.ts'
 import { MetricHistory } from '../net/replica/metric-history.ts'
+import { runsReleaseCommand } from '../core/records/authority/pace-extension.ts'
+import { admittedReleases, compareOrder } from '../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../core/trust/state/derive-state.ts'
-import { compareOrder } from '../core/trust/state/release-order.ts'
 import { inBackground } from '../core/base/resource.ts'
 import { fromZ32 } from '../core/trust/z32.ts'
 import { VERSION } from '../core/base/package-version.ts'
@@ -268,8 +269,11 @@ function releaseFacts(
   const known = findHeldRelease(authority.trustState, fromZ32(name))
   const found = findArtifact(known?.body.artifacts ?? [], platform)
   if (known === null || found === null) return null
-  const { kind, policy } = known.body
-  return { ...found, kind, policy, isPrivate: isPrivate(known.body) }
+  const { kind, policy, channel } = known.body
+  const hasLaterCommand = admittedReleases(authority.trustState, channel).some(
+    ({ body }) => compareOrder(body, known.body) > 0 && runsReleaseCommand(body.policy)
+  )
+  return { ...found, kind, policy, hasLaterCommand, isPrivate: isPrivate(known.body) }
 }
 
 /** Maps the states in the `eras` file to control stream messages. */

@@ -86,6 +86,12 @@ export function isRepairable(reason: Reason | null): boolean {
   return reason !== null && reasons.includes(reason)
 }
 
+/** Whether another attempt would fail in the same way, or would endanger the machine again. */
+export function isLasting(reason: Reason): boolean {
+  const reasons: readonly Reason[] = ['tree-rule', 'unreproducible', 'phone-home', 'rehearsal-loop']
+  return reasons.includes(reason)
+}
+
 /** Whether the release cannot stay running, which permits a rollback even below a floor. */
 export function isLivenessFailure(reason: Reason): boolean {
   const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog', 'activate']

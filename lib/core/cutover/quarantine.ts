@@ -1,12 +1,16 @@
 /** Rules for quarantining a release on this node and for lifting the quarantine. */
-import { DAY, HOUR, MINUTE } from '../base/units.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
-import type { Reason } from './failure-reasons.ts'
+import { isLasting, type Reason } from './failure-reasons.ts'
+import { backoffMs } from './restart-backoff.ts'
 import type { Quarantine, CutoverState } from './state.ts'
 
 /** Automatic retry delays for `host` failures. After the last, the operator must act. */
 const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
+
+/** A node without an app has nothing to lose, so it retries soon and without end. */
+const firstInstallBackoff = { leastMs: 5 * SECOND, mostMs: MINUTE }
 
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
@@ -36,16 +40,32 @@ export function quarantineLine(
   // Repeated announcements must not grow the journal.
   if (existing?.active === true) return null
   const tries = (existing?.tries ?? 0) + 1
-  // A completion that preceded the failure grants its one retry only after a delay.
-  const isLate =
-    (isCompleted || state.lastGood === release) && cause.why === 'own' && cause.code !== 'operator'
-  const isRetried = cause.why === 'host' || (isLate && tries < ownTriesMax)
-  const scheduledMs = isRetried ? hostRetriesMs[tries - 1] : undefined
-  // Space and permissions are checked before downloading, so a daily retry is cheap.
-  const isCheap = cause.code === 'disk' || cause.code === 'denied'
-  const delayMs = scheduledMs ?? (cause.why === 'host' && isCheap ? DAY : undefined)
+  const delayMs = retryDelayMs(state, { release, ...cause, tries }, isCompleted)
   const next = delayMs === undefined ? null : nowMs + delayMs
   return { tag: 'quarantine', release, ...cause, tries, next, by: null, active: true }
+}
+
+/** The time until the release is tried again by itself, if it is. */
+function retryDelayMs(
+  { pointer, lastGood }: CutoverState,
+  { release, why, code, tries }: Pick<Quarantine, 'release' | 'why' | 'code' | 'tries'>,
+  isCompleted: boolean
+): number | undefined {
+  if (why === 'fleet' || code === 'operator') return undefined
+  if (pointer === null && !isLasting(code)) return backoffMs(tries, firstInstallBackoff)
+  if (why === 'own') {
+    // A completion that preceded the failure grants its one retry only after a delay.
+    const isLate = isCompleted || lastGood === release
+    return isLate && tries < ownTriesMax ? hostRetriesMs[tries - 1] : undefined
+  }
+  // Space and permissions are checked before downloading, so a daily retry is cheap.
+  return hostRetriesMs[tries - 1] ?? (code === 'disk' || code === 'denied' ? DAY : undefined)
+}
+
+/** The latest failure of a node that has no app yet, also while the release is tried again. */
+export function firstInstallFailure({ pointer, quarantine }: CutoverState): Quarantine | null {
+  if (pointer !== null) return null
+  return quarantine.findLast(({ why, code }) => why !== 'fleet' && code !== 'operator') ?? null
 }
 
 /** Quarantines whose next try is due. */

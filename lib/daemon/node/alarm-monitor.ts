@@ -5,6 +5,7 @@ import { beaconAlarm, SearchTrigger } from '../../net/replica/search-trigger.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
+import type { AppAlarm } from './app-health.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import { ExpiryReminder } from '../../core/trust/queries/expiry.ts'
@@ -75,8 +76,8 @@ export class AlarmMonitor {
 interface InstalledReleases {
   readonly running: string | null
   readonly previous: string | null
-  /** Set while the running release fails and cannot be rolled back. */
-  readonly failure?: { readonly code: Code; readonly text: string } | null
+  /** Set while the app fails and there is nothing to roll back to. */
+  readonly failure?: AppAlarm | null
 }
 
 const strandedText = 'the running release was aborted and there is no version to roll back to'

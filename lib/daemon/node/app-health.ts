@@ -3,7 +3,12 @@ import type { Code } from '../../core/base/error-codes.ts'
 import { isCompleted } from '../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../core/cutover/edges/operation.ts'
 import { sharedOutageMs } from '../../core/cutover/edges/rollback.ts'
-import { quarantineKind } from '../../core/cutover/failure-reasons.ts'
+import {
+  describeFailureReason,
+  quarantineKind,
+  reasonCode
+} from '../../core/cutover/failure-reasons.ts'
+import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
 import type { Health } from '../../core/rollout/decide/input.ts'
 
@@ -53,11 +58,27 @@ const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {
   untestable: 'the previous version cannot be tested on the migrated state'
 }
 
+export interface AppAlarm {
+  readonly code: Code
+  readonly text: string
+}
+
+/** The alarm for a node whose first install has failed, or null. */
+export function firstInstallAlarm(state: CutoverState): AppAlarm | null {
+  const failure = firstInstallFailure(state)
+  if (failure === null) return null
+  const { release, code, active, nextMs } = failure
+  const cause = `release ${release.slice(0, 8)} did not start, because ${describeFailureReason(code)}`
+  const next =
+    active && nextMs === null ? 'It is not tried again' : 'It is tried again within a minute'
+  return {
+    code: code === 'disk' || code === 'denied' ? reasonCode(code) : 'APP_DOWN',
+    text: `this node runs no app: ${cause}. ${next}; for details, run: ota-node why`
+  }
+}
+
 /** The alarm for a late failure that a rollback cannot end, or null. */
-export function lateFailureAlarm({
-  lateFailure,
-  pointer
-}: CutoverState): { readonly code: Code; readonly text: string } | null {
+export function lateFailureAlarm({ lateFailure, pointer }: CutoverState): AppAlarm | null {
   if (lateFailure === null) return null
   const { phase, sharedFailures, isCrashLoop, excuse } = lateFailure
   const code = isCrashLoop ? 'CRASH_LOOP' : 'HEALTH_FAILED'

@@ -81,7 +81,7 @@ export function afterStep(
     else {
       after = afterRehearsal(after, command)
       after = afterShadow(after, command, now.resumeOf)
-      after = afterReport(after, command, now)
+      if (state.pointer !== null) after = afterReport(after, command, now)
     }
   }
   const applied = after.applied.filter((release) => release !== state.pointer?.release)

@@ -2,6 +2,7 @@ import type { Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
 import { nextDeadlineMs } from '../../core/cutover/edges/deadlines.ts'
+import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import { Participant } from '../../net/replica/participant.ts'
@@ -35,7 +36,7 @@ import type { EventPublisher } from './event-publisher.ts'
 import type { OperatorSettings } from './operator/operator-settings.ts'
 import { rolloutNote } from './journal-notes.ts'
 import type { NodeTime } from './node-time.ts'
-import { lateFailureAlarm } from './app-health.ts'
+import { firstInstallAlarm, lateFailureAlarm } from './app-health.ts'
 import { PresenceReporter } from './presence-reporter.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
@@ -220,7 +221,7 @@ export class RolloutController {
     const installed = {
       running: pointer?.release ?? null,
       previous: pointer?.prev?.release ?? null,
-      failure: lateFailureAlarm(executor.state)
+      failure: firstInstallAlarm(executor.state) ?? lateFailureAlarm(executor.state)
     }
     if (executor.state.op?.state !== 'stuck') events.clearAlarm('TAKE_BACK_FAILED')
     alarms.update(trustState, nowMs, installed)
@@ -249,9 +250,11 @@ export class RolloutController {
     const { trustState } = services.authority
     const { pointer, op } = executor.state
     if (pointer !== null) return
-    if (op?.state === 'admitted' && op.tries > 0) {
-      const attempt = `${op.op} ${op.tries}`
-      if (attempt !== this.#failedAttempt) this.#sources.recordFailure(fromZ32(op.release))
+    const quarantined = op === null ? firstInstallFailure(executor.state) : null
+    const failed = op?.state === 'admitted' && op.tries > 0 ? op : quarantined
+    if (failed !== null) {
+      const attempt = `${executor.state.lastOp} ${failed.tries}`
+      if (attempt !== this.#failedAttempt) this.#sources.recordFailure(fromZ32(failed.release))
       this.#failedAttempt = attempt
     }
     if (this.#scanned === trustState) return

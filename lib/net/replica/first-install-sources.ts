@@ -25,7 +25,7 @@ export class FirstInstallSources {
     return { stored: this.#stored, failed: this.#failed }
   }
 
-  /** Records that no source delivered a release. */
+  /** Records that no source delivered a release, or that it did not start. */
   recordFailure(release: Bytes): void {
     this.#failed = [...this.#failed.filter((id) => !equal(id, release)), release]
   }

@@ -3,7 +3,6 @@ import { rollbackDelayMs } from '../../evidence/draws.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import {
-  authorityCheckInput,
   haltRollsBack,
   rolloutPosition,
   type RolloutContext,
@@ -12,15 +11,13 @@ import {
   isActive,
   bandAt
 } from '../stages/context.ts'
-import { expectedDuration } from '../plan/duration.ts'
 import { evaluateTurn, type Turn, uncountedTurn } from '../stages/upgrade-turn.ts'
-import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
 import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
-import { passesReleaseChecks, isClockOff } from './authority-checks.ts'
+import { isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
 import { evaluateConditions, listConditions } from './conditions.ts'
 import type { RolloutAction, ConditionId } from './decision.ts'
@@ -31,7 +28,8 @@ import { once } from './memoize.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
 import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
 import { wasInService } from './in-service.ts'
-import { type DecideInput, includesId } from './input.ts'
+import { firstRelease } from './first-install.ts'
+import { includesId } from './input.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 
@@ -195,64 +193,11 @@ function restoreTarget(state: DecisionState): ReleaseFacts | null {
   return target !== undefined && runsNewerRelease(input, target) ? target : null
 }
 
-/**
- * Picks the release in service, or if none is known the newest that is not halted, using local
- * checks only. A braked, paused, disputed or below-floor release is skipped if there is another.
- */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
-  const { builder, releases } = state
-  const { input } = builder
-  if (!state.isInformed) return waitOnNewest(state)
-  const candidates = releases.filter(
-    (facts) =>
-      facts.equals === 0 &&
-      !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
-  )
-  const checkInput = authorityCheckInput(input)
-  const completed = candidates.filter((facts) => isProven(state, facts))
-  const others = candidates.filter((facts) => {
-    const status = rolloutStatus(input, facts)
-    return status !== 'halted' && status !== 'ended'
-  })
-  const isAllowed = (facts: ReleaseFacts) =>
-    passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
-  const permitted = candidates.filter(
-    (facts) => (completed.includes(facts) || others.includes(facts)) && isAllowed(facts)
-  )
-  const preferred = permitted.findLast((facts) => completed.includes(facts)) ?? permitted.at(-1)
-  const facts =
-    preferred === undefined
-      ? (completed.at(-1) ?? others.at(-1))
-      : chooseObtainable(input, preferred, permitted)
-  return facts === undefined
+  const facts = state.isInformed ? firstRelease(state) : null
+  return facts === null
     ? waitOnNewest(state)
     : actionForRelease(state, facts, { mode: 'first', turn: null })
-}
-
-/** The first release has had no rollout, so being first proves nothing where outcomes are kept. */
-function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
-  const { input } = state.builder
-  const status = rolloutStatus(input, facts)
-  if (input.pool.isOpen) return status === 'completed' || isUnopposed(state, facts)
-  if (facts.aborted || status === 'halted') return false
-  return (status === 'completed' && !facts.first) || wasInService(input, facts)
-}
-
-/**
- * Subscribers that only fetch never report, so an open network of them completes no rollout. They
- * take a release once its plan and `openHold` have passed without a failure.
- */
-function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): boolean {
-  const { hex, rollout } = facts
-  if (facts.aborted || facts.superseded) return false
-  const { pool } = builder.input
-  const run = builder.getRun(hex)
-  if (!pool.isOpen || run === null || run.stage === 0) return false
-  if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
-  const { policy } = rollout
-  return wakeup.reached(
-    run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs
-  )
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
@@ -277,41 +222,6 @@ function waitOnNewest(state: DecisionState): ChosenAction {
     listConditions(evaluateConditions(context, { mode: 'live', run, turn: null, behind }))
   )
   return { act, about: facts.id, conditions }
-}
-
-/**
- * The release that an empty node should obtain next. `permitted` is ordered oldest first.
- *
- * An imported release wins, unless peers may have a newer `preferred` one. After a failed download
- * the node tries the imported release, or else each newer one in turn: seeders and mirrors keep
- * only recent releases.
- */
-function chooseObtainable(
-  { node, network, pool, nowMs }: DecideInput,
-  preferred: ReleaseFacts,
-  permitted: readonly ReleaseFacts[]
-): ReleaseFacts {
-  const { stored = [], failed = [] } = node.sources ?? {}
-  const isStored = (facts: ReleaseFacts) => includesId(facts.id, stored)
-  const failureOrder = (facts: ReleaseFacts) => failed.findIndex((id) => equal(id, facts.id))
-  const newer = permitted.slice(permitted.indexOf(preferred) + 1)
-  const imported = permitted.findLast(isStored)
-  if (imported !== undefined) {
-    const mayDownload = network.peers > 0 && failureOrder(preferred) < 0
-    return mayDownload && !newer.includes(imported) ? preferred : imported
-  }
-  // A node that runs it can supply it.
-  const isServed = [...pool.presence.values()].some(
-    ({ running, state, heardMs }) =>
-      state !== 'left' &&
-      preferred.hex.startsWith(running) &&
-      nowMs < heardMs + missedHeartbeats * heartbeatMs
-  )
-  if (isServed && network.peers > 0) return preferred
-  return newer.reduceRight(
-    (best, facts) => (failureOrder(facts) < failureOrder(best) ? facts : best),
-    preferred
-  )
 }
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */

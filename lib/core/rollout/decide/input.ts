@@ -128,7 +128,7 @@ export interface NodeFacts {
 export interface ReleaseSources {
   /** Releases that can be installed without a download. */
   readonly stored: readonly Bytes[]
-  /** Releases that no source delivered, the most recent failure last. */
+  /** Releases that no source delivered or that did not start, the most recent failure last. */
   readonly failed: readonly Bytes[]
 }
 

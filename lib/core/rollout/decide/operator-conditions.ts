@@ -125,15 +125,19 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
 /** False if a pin, skip, requirement, selector or barrier rules the release out for this node. */
 export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boolean {
   const { self, trustState, node } = input
-  const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const { unfit } = self.operatorPolicy ?? defaultOperatorPolicy
   return (
-    !isPinned &&
-    !includesId(facts.id, self.skipped) &&
+    isMeantForNode(input, facts) &&
     !unfit.some(({ release }) => equal(release, facts.id)) &&
-    matchesSelector(input, facts) &&
     missedBarrier({ trustState, running: node.running }, facts.rollout.policy) === null
   )
+}
+
+/** Whether neither the operator nor the release's selector excludes this node from the release. */
+export function isMeantForNode(input: DecideInput, facts: ReleaseFacts): boolean {
+  const { pinned, skipped } = input.self
+  if (pinned !== null && !equal(pinned, facts.id)) return false
+  return !includesId(facts.id, skipped) && matchesSelector(input, facts)
 }
 
 /** Whether the release's selector matches this node's labels. */

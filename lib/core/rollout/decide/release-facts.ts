@@ -72,15 +72,9 @@ function buildFacts(
   if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
   const widened = widenedTo(trustState, known.id) ?? 0
   const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
-  const { fixes, supersedes, artifacts } = known.body
+  const { fixes, supersedes } = known.body
   const isReturn = (): boolean =>
-    all.some(
-      ({ body }) =>
-        compareOrder(body, known.body) < 0 &&
-        artifacts.every(({ treeDigest }) =>
-          body.artifacts.some((other) => equal(other.treeDigest, treeDigest))
-        )
-    )
+    all.some((other) => compareOrder(other.body, known.body) < 0 && hasFilesOf(known, other))
   const repaired = fixes ?? (supersedes !== null && isReturn() ? supersedes : null)
   return {
     ...authorization,
@@ -96,6 +90,13 @@ function buildFacts(
     first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
     invalid: findPolicyError(rollout)
   }
+}
+
+/** Whether every tree of `release` is also one of `other`. */
+export function hasFilesOf(release: KnownRelease, other: KnownRelease): boolean {
+  return release.body.artifacts.every(({ treeDigest }) =>
+    other.body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
+  )
 }
 
 /** The current authorization of a release, even one that is no longer admitted. */

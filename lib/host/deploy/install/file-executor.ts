@@ -42,6 +42,8 @@ export interface ReleaseFacts {
   /** Defaults to `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
   readonly policy?: Policy
+  /** A later release has a release command, which may have run already. */
+  readonly hasLaterCommand?: boolean
   readonly isPrivate?: boolean
   /** Time limits from the rollout plan, if known. */
   readonly deadlines?: Deadlines

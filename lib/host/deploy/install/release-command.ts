@@ -120,9 +120,21 @@ export class ReleaseCommand {
       if (this.#isAwaited(op)) reason = await this.#attempt(command)
     }
     if (signal.aborted) return null
-    if (reason !== null) return { tag: 'failed', op, reason }
+    if (reason === 'release-command' && isFirstInstall && this.#mayBeBehind(command.release)) {
+      this.#deps.log('release-command-skipped', { release: command.release })
+    } else if (reason !== null) return { tag: 'failed', op, reason }
     this.#succeededOp = op
     return { tag: 'release-command-done', op }
+  }
+
+  /**
+   * Whether a later release may have migrated a shared database, which many migration tools then
+   * refuse. The other nodes serve from that database, so the health check decides instead. Only a
+   * rollback has a command that its upgrades do not run.
+   */
+  #mayBeBehind(release: string): boolean {
+    const { policy, hasLaterCommand = false } = this.#deps.release(release) ?? {}
+    return hasLaterCommand || (policy !== undefined && !runsReleaseCommand(policy))
   }
 
   #setPhase(phase: CommandPhase | null): void {

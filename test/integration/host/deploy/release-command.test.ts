@@ -15,6 +15,7 @@ import {
 } from '../../../../lib/host/deploy/install/release-command.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import type { StatusReport } from '../../../../lib/core/records/status-report.ts'
+import { withReleaseCommand } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { defaultPolicy } from '../../../../lib/core/rollout/plan/defaults.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'
 import { a, b, TreeHome } from '../../../support/host/tree-home.ts'
@@ -147,6 +148,21 @@ test('a plan without the command, as in a rollback, skips it except in a first i
     const facts = node.facts.get(b)
     if (facts !== undefined) node.facts.set(b, { ...facts, policy: defaultPolicy })
     t.is(await open().isDue(2, b), isFirstInstall)
+  }
+})
+
+test('only a first install survives a command that a newer database may have refused', async (t) => {
+  const policy = { ...defaultPolicy, ext: withReleaseCommand(defaultPolicy.ext) }
+  const cases = [
+    [true, { policy: defaultPolicy }, done],
+    [true, { policy, hasLaterCommand: true }, done],
+    [true, { policy }, failed],
+    [false, { policy, hasLaterCommand: true }, failed]
+  ] as const
+  for (const [isFirstInstall, known, result] of cases) {
+    const { node, open } = await setUp(t, 'exit 1', { isFirstInstall })
+    node.facts.set(b, { ...node.facts.get(b)!, ...known })
+    t.alike(await open().perform(command), result)
   }
 })
 

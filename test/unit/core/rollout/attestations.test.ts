@@ -137,28 +137,26 @@ function firstInstallChoice(fleet: SimulatedFleet, node: SimulatedNode): string 
   return decision.act.tag === 'fetch' ? toHex(decision.act.release) : null
 }
 
-test('S46 S104 a first install skips a braked release', (t) => {
-  const { fleet, first, next } = createFleet({})
+test('S46 S104 a first install waits while the release in service is braked', (t) => {
+  const { fleet, next } = createFleet({})
   fleet.run(4 * HOUR, () => fleet.nodes.every(({ decision }) => decision?.completed.length === 2))
   const fresh = fleet.addNode()
   t.is(firstInstallChoice(fleet, fresh), toHex(next), 'the newest completed')
   fleet.brake(next, DAY)
-  t.is(firstInstallChoice(fleet, fresh), toHex(first), 'the previous release')
-  fleet.brake(first, DAY)
-  t.is(firstInstallChoice(fleet, fresh), null, 'the node waits while both are braked')
+  t.is(firstInstallChoice(fleet, fresh), null, 'and not the previous release')
   const decision = fleet.decide({ ...fleet.inputOf(fresh), memory: fleet.nodes[0]!.memory })
   t.alike(decision.about, next)
   t.is(decision.conditions.find(({ ok }) => ok === false)?.id, 'brake')
   fleet.nowMs += DAY
-  t.is(firstInstallChoice(fleet, fresh), toHex(next), 'the brakes have expired')
+  t.is(firstInstallChoice(fleet, fresh), toHex(next), 'the brake has expired')
 })
 
-test('S46 a first install skips paused and aborted releases', (t) => {
+test('S46 a first install waits for a paused release, and skips an aborted one', (t) => {
   const { fleet, first, next } = createFleet({})
   fleet.run(4 * HOUR, () => fleet.nodes.every(({ decision }) => decision?.completed.length === 2))
   const fresh = fleet.addNode()
   fleet.control(next, { action: 'pause' })
-  t.is(firstInstallChoice(fleet, fresh), toHex(first))
+  t.is(firstInstallChoice(fleet, fresh), null)
   fleet.control(next, { action: 'abort' })
   t.is(firstInstallChoice(fleet, fresh), toHex(first))
 })

@@ -91,3 +91,33 @@ test('failures during an outage do not count once a peer connects', async (t) =>
   await harness.node.onImported([])
   t.is(await installs(harness, 5 * SECOND), nameOf(1))
 })
+
+function startsOf({ deployer }: NodeHarness): readonly string[] {
+  return deployer.lines.flatMap((line) => (line.tag === 'exec' ? [line.release] : []))
+}
+
+test('a release that fails is retried within a minute, with an alarm, until it works', async (t) => {
+  const harness = await openNode(t, network)
+  await harness.deliver(network.first, releaseOf(1))
+  harness.deployer.broken.add(nameOf(1))
+  await harness.node.attach()
+  await advance(harness, 3 * MINUTE)
+  const before = startsOf(harness).length
+  await advance(harness, 5 * MINUTE + SECOND)
+  t.ok(startsOf(harness).length >= before + 5)
+  const alarms = harness.logged.filter(({ event }) => event === 'alarm')
+  t.is(alarms.length, 1, 'one alarm covers all attempts')
+  t.ok(String(alarms[0]?.facts['text']).includes('because it exited unexpectedly'))
+  t.is((await harness.node.status()).worst, 'APP_DOWN')
+  harness.deployer.broken.clear()
+  t.is(await installs(harness, MINUTE + SECOND), nameOf(1))
+  await advance(harness, SECOND)
+  t.alike((await harness.node.status()).alarms, [])
+})
+
+test('a fix is installed if the release in service works on no node', async (t) => {
+  const harness = await emptyNode(t, [1, 2, 3])
+  harness.deployer.broken.add(nameOf(1))
+  await harness.node.attach()
+  t.is(await installs(harness, MINUTE), nameOf(3))
+})

@@ -1,0 +1,123 @@
+/** Chooses the release for a node that runs none: the release in service, and never an older one. */
+import { equal } from '../../base/bytes.ts'
+import { expectedDuration } from '../plan/duration.ts'
+import { authorityCheckInput } from '../stages/context.ts'
+import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
+import { passesReleaseChecks } from './authority-checks.ts'
+import { wasInService } from './in-service.ts'
+import { includesId, type DecideInput } from './input.ts'
+import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
+import type { DecisionState } from './release-action.ts'
+import { hasFilesOf, type ReleaseFacts } from './release-facts.ts'
+import { rolloutStatus } from './release-queue.ts'
+
+/**
+ * The release to install, or whose unmet conditions explain the wait. If none is known to be in
+ * service, it is the newest that was not stopped. A local failure never leads to an older release,
+ * which might not work with today's data.
+ */
+export function firstRelease(state: DecisionState): ReleaseFacts | null {
+  const { input } = state.builder
+  const meant = state.releases.filter((facts) => isMeantForNode(input, facts))
+  const checkInput = authorityCheckInput(input)
+  const isPermitted = (facts: ReleaseFacts): boolean =>
+    passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
+  const proven = meant.filter((facts) => isProven(state, facts))
+  const unstopped = meant.filter(
+    (facts) => !['halted', 'ended'].includes(rolloutStatus(input, facts))
+  )
+  const permitted = meant.filter(
+    (facts) => (proven.includes(facts) || unstopped.includes(facts)) && isPermitted(facts)
+  )
+  const wanted = afterRollback(input, meant, proven.at(-1)) ?? permitted.at(-1) ?? unstopped.at(-1)
+  if (wanted === undefined) return null
+  const index = meant.indexOf(wanted)
+  const newer = permitted.filter((facts) => meant.indexOf(facts) > index)
+  const imported = permitted.findLast(({ id }) => includesId(id, input.node.sources?.stored))
+  // An import is the operator's choice. It may be older only if there is no peer to ask.
+  const isChosen = imported !== undefined && (newer.includes(imported) || input.network.peers === 0)
+  if (isChosen && !hasFailed(input, imported)) return imported
+  // A node that runs the release can supply it, and will try any newer one in its rollout.
+  if (isServed(input, wanted)) return wanted
+  return leastRecentlyFailed(input, isPermitted(wanted) ? [wanted, ...newer] : newer) ?? wanted
+}
+
+/** A rollback withdraws the release in service at once, and returns to files that have worked. */
+function afterRollback(
+  input: DecideInput,
+  releases: readonly ReleaseFacts[],
+  inService: ReleaseFacts | undefined
+): ReleaseFacts | undefined {
+  if (inService === undefined) return undefined
+  const end = releases.indexOf(inService) + 1
+  const rollback = releases
+    .slice(end)
+    .findLast(
+      ({ known, hex, aborted, equals }) =>
+        known.body.supersedes !== null &&
+        releases.slice(0, end).some((earlier) => hasFilesOf(known, earlier.known)) &&
+        !aborted &&
+        equals === 0 &&
+        input.memory.runs[hex]?.phase !== 'halted'
+    )
+  return rollback ?? inService
+}
+
+/** The first release has had no rollout, so being first proves nothing where outcomes are kept. */
+function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
+  const { input } = state.builder
+  const status = rolloutStatus(input, facts)
+  if (input.pool.isOpen) return status === 'completed' || isUnopposed(state, facts)
+  if (facts.aborted || status === 'halted') return false
+  return (status === 'completed' && !facts.first) || wasInService(input, facts)
+}
+
+/**
+ * Subscribers that only fetch never report, so an open network of them completes no rollout. They
+ * take a release once its plan and `openHold` have passed without a failure.
+ */
+function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): boolean {
+  const { hex, rollout } = facts
+  if (facts.aborted || facts.superseded) return false
+  const { pool } = builder.input
+  const run = builder.getRun(hex)
+  if (!pool.isOpen || run === null || run.stage === 0) return false
+  if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
+  const { policy } = rollout
+  return wakeup.reached(
+    run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs
+  )
+}
+
+/** Whether a node that is online runs the release. */
+function isServed({ network, pool, nowMs }: DecideInput, { hex }: ReleaseFacts): boolean {
+  return (
+    network.peers > 0 &&
+    [...pool.presence.values()].some(
+      ({ running, state, heardMs }) =>
+        state !== 'left' &&
+        hex.startsWith(running) &&
+        nowMs < heardMs + missedHeartbeats * heartbeatMs
+    )
+  )
+}
+
+function hasFailed({ node }: DecideInput, { id }: ReleaseFacts): boolean {
+  return includesId(id, node.sources?.failed)
+}
+
+/**
+ * While no node runs the first of these releases, a failure leads to each newer one in turn, from
+ * the newest. Seeders keep only recent releases, and a fleet in which no node works needs its fix.
+ */
+function leastRecentlyFailed(
+  { node }: DecideInput,
+  releases: readonly ReleaseFacts[]
+): ReleaseFacts | undefined {
+  const order = (facts: ReleaseFacts): number =>
+    node.sources?.failed.findIndex((id) => equal(id, facts.id)) ?? -1
+  const [first, ...newer] = releases
+  return (
+    first && newer.reduceRight((best, facts) => (order(facts) < order(best) ? facts : best), first)
+  )
+}
