@@ -7,6 +7,7 @@ import { advanceChain } from '../trust/state/derive-state.ts'
 import { statementId } from '../trust/ids.ts'
 import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
 import { toAdmissionVerdict, type AdmissionVerdict } from '../trust/intake/admit.ts'
+import type { Retention } from '../trust/intake/eviction.ts'
 import { restoreTrustState } from '../trust/intake/restore.ts'
 import { parseJoin, type Join } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
@@ -24,7 +25,7 @@ import {
 import { DeferredStatements, shouldDefer } from './deferred-statements.ts'
 import { offeredBytes, offeredIds, StatementRequests } from './statement-exchange.ts'
 
-export interface AuthorityOptions {
+export interface AuthorityOptions extends Pick<Retention, 'statementsMax'> {
   /** Folder that stores this node's statements. It must have no other writer. */
   readonly folder: string
   /** The join string (`network[@version:trustId]`), as text or parsed. */
@@ -42,6 +43,7 @@ export class Authority {
   readonly #files: StatementStore
   readonly #log: Log
   readonly #nowMs: () => number
+  readonly #statementsMax: number | undefined
   readonly #wants = new StatementRequests()
   #deferred = new DeferredStatements()
   readonly #listeners = new Set<(trustState: TrustState) => void>()
@@ -56,6 +58,7 @@ export class Authority {
     this.#files = files
     this.#log = log
     this.#nowMs = state.nowMs
+    this.#statementsMax = state.statementsMax
     this.#trustState = state.trustState
     this.#history = state.history
   }
@@ -86,7 +89,7 @@ export class Authority {
     assertSameBranch(trustState, { network, checkpoint })
     const digests = await files.readDigests()
     const past = new TrustStateHistory(files, heights, digests)
-    const state = { trustState, history: past, nowMs: options.nowMs }
+    const state = { ...options, trustState, history: past }
     const authority = new Authority(files, log, state)
     await authority.#reconcileFiles(storedFiles)
     return authority
@@ -178,6 +181,7 @@ export class Authority {
     const batch = new IntakeBatch({
       start: this.#trustState,
       inUse: this.#inUse(),
+      statementsMax: this.#statementsMax,
       deferred: deferred,
       wants: this.#wants,
       nowMs: this.#nowMs()
@@ -293,7 +297,7 @@ const maxBatchSize = 64
 /** The set of logged refusals is cleared at this size, at the cost of some repeated lines. */
 const maxLoggedRefusals = 1_024
 
-interface InitialState {
+interface InitialState extends Pick<Retention, 'statementsMax'> {
   readonly trustState: TrustState
   readonly history: TrustStateHistory
   readonly nowMs: () => number
@@ -355,10 +359,8 @@ interface BatchResult {
   readonly from: string
 }
 
-interface IntakeBatchOptions {
+interface IntakeBatchOptions extends Retention {
   readonly start: TrustState
-  /** Releases exempt from eviction. */
-  readonly inUse: readonly Bytes[]
   readonly deferred: DeferredStatements
   readonly wants: StatementRequests
   readonly nowMs: number
@@ -377,8 +379,8 @@ export class IntakeBatch {
   /** The last sender of each statement, by hex id. */
   readonly #senders = new Map<string, string>()
 
-  constructor({ start, inUse, deferred, wants, nowMs }: IntakeBatchOptions) {
-    this.#admission = new Admission(start, { inUse })
+  constructor({ start, deferred, wants, nowMs, ...retention }: IntakeBatchOptions) {
+    this.#admission = new Admission(start, retention)
     this.#deferred = deferred
     this.#wants = wants
     this.#nowMs = nowMs

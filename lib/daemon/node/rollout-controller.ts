@@ -254,7 +254,8 @@ export class RolloutController {
     const failed = op?.state === 'admitted' && op.tries > 0 ? op : quarantined
     if (failed !== null) {
       const attempt = `${executor.state.lastOp} ${failed.tries}`
-      if (attempt !== this.#failedAttempt) this.#sources.recordFailure(fromZ32(failed.release))
+      if (attempt !== this.#failedAttempt)
+        this.#sources.recordFailure(fromZ32(failed.release), op === null ? 'start' : 'download')
       this.#failedAttempt = attempt
     }
     if (this.#scanned === trustState) return

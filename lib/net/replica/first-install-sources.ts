@@ -17,16 +17,18 @@ export class FirstInstallSources {
   #stored: readonly Bytes[] = []
   #failed: readonly Bytes[] = []
   #hadPeers = false
+  #hasStartFailed = false
 
   /** The input for a decision. Failures from before the first peer connected are forgotten. */
   observe(peers: number): ReleaseSources {
     if (peers > 0 && !this.#hadPeers) this.#failed = []
     this.#hadPeers = peers > 0
-    return { stored: this.#stored, failed: this.#failed }
+    return { stored: this.#stored, failed: this.#failed, hasStartFailed: this.#hasStartFailed }
   }
 
   /** Records that no source delivered a release, or that it did not start. */
-  recordFailure(release: Bytes): void {
+  recordFailure(release: Bytes, step: 'download' | 'start' = 'download'): void {
+    this.#hasStartFailed ||= step === 'start'
     this.#failed = [...this.#failed.filter((id) => !equal(id, release)), release]
   }
 

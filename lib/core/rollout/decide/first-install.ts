@@ -39,7 +39,9 @@ export function firstRelease(state: DecisionState): ReleaseFacts | null {
   if (isChosen && !hasFailed(input, imported)) return imported
   // A node that runs the release can supply it, and will try any newer one in its rollout.
   if (isServed(input, wanted)) return wanted
-  return leastRecentlyFailed(input, isPermitted(wanted) ? [wanted, ...newer] : newer) ?? wanted
+  // Seeders keep only recent releases, and a fleet in which no node works needs the newest fix.
+  const others = input.node.sources?.hasStartFailed === true ? newer.slice(-1) : newer
+  return leastRecentlyFailed(input, isPermitted(wanted) ? [wanted, ...others] : others) ?? wanted
 }
 
 /** A rollback withdraws the release in service at once, and returns to files that have worked. */
@@ -106,10 +108,7 @@ function hasFailed({ node }: DecideInput, { id }: ReleaseFacts): boolean {
   return includesId(id, node.sources?.failed)
 }
 
-/**
- * While no node runs the first of these releases, a failure leads to each newer one in turn, from
- * the newest. Seeders keep only recent releases, and a fleet in which no node works needs its fix.
- */
+/** Of equals, the first release wins and then the newest. */
 function leastRecentlyFailed(
   { node }: DecideInput,
   releases: readonly ReleaseFacts[]

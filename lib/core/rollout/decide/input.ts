@@ -130,6 +130,8 @@ export interface ReleaseSources {
   readonly stored: readonly Bytes[]
   /** Releases that no source delivered or that did not start, the most recent failure last. */
   readonly failed: readonly Bytes[]
+  /** Whether any of those was delivered, and then did not start. */
+  readonly hasStartFailed?: boolean
 }
 
 /** A restart of the running version, which gives a control the same disruption as an upgrade. */

@@ -12,7 +12,7 @@ import { conflictingReleases } from '../state/release-order.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
 import { lowerBound } from '../../base/sorted-list.ts'
-import { evictStatements, exceedsQuota } from './eviction.ts'
+import { evictStatements, exceedsQuota, type Retention } from './eviction.ts'
 import {
   eligibleKeys,
   sameEntries,
@@ -38,24 +38,19 @@ export type AdmissionResult =
   /** Discarded. `id` is null if it could not be decoded. */
   | (Extract<StatementStatus, { tag: 'refused' }> & { readonly id: Bytes | null })
 
-export interface AdmissionOptions {
-  /** Releases this node runs, retains or is fetching. They are exempt from eviction. */
-  readonly inUse?: readonly Bytes[]
-}
-
 /**
  * Applies a sequence of statements to a trust state. Each one is verified and applied
  * incrementally, without re-evaluating the whole state.
  */
 export class Admission {
-  readonly #inUse: readonly Bytes[]
+  readonly #retention: Retention
   #trustState: TrustState
   /** Null when no update is in progress; the ledger is then free for reuse. */
   #openLedger: Ledger | null = null
 
-  constructor(start: TrustState, { inUse = [] }: AdmissionOptions = {}) {
+  constructor(start: TrustState, retention: Retention = {}) {
     this.#trustState = start
-    this.#inUse = inUse
+    this.#retention = retention
   }
 
   /** A live view of the state, which changes with each statement. */
@@ -66,7 +61,7 @@ export class Admission {
   /** Enforces the storage limits and returns the resulting immutable state. */
   finish(): TrustState {
     if (this.#openLedger === null) return this.#trustState
-    evictStatements(this.#openLedger, this.#inUse)
+    evictStatements(this.#openLedger, this.#retention)
     this.#trustState = this.#openLedger.close()
     this.#openLedger = null
     return this.#trustState
@@ -121,7 +116,7 @@ export class Admission {
       ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
     if (keyPartOf(parsed) !== null) ledger.drop(supersededParts(ledger))
-    evictStatements(ledger, this.#inUse, false)
+    evictStatements(ledger, this.#retention, false)
     const isHeld = ledger.held.has(hex)
     const isAdmitted = held.status.tag === 'admitted'
     const alarm = isAdmitted ? detectAlarm(ledger, parsed, nowMs) : null

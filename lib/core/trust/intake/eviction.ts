@@ -12,8 +12,16 @@ import type { Ledger } from '../state/ledger.ts'
 import { byNumber } from '../state/release-order.ts'
 import { byChannel } from '../state/derive-state.ts'
 import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
+
+export interface Retention {
+  /** Releases this node runs, retains or is fetching. They are exempt from eviction. */
+  readonly inUse?: readonly Bytes[]
+  /** The number of statements at which eviction begins. */
+  readonly statementsMax?: number | undefined
+}
 
 /** How far a batch may exceed the statement limit before eviction runs. */
 const batchSlack = 256
@@ -22,32 +30,29 @@ const batchSlack = 256
  * Evicts the oldest obsolete statements once there are more than 256, or more than 8 MiB.
  *
  * Never evicted: trusts, unlifted refusals, floors and their releases, resumes, the newest eras,
- * revokes and key records in force, each channel's newest releases, and releases in use. Eviction
- * therefore never changes the digest, and a flood cannot displace a refusal. Those statements may
+ * revokes and key records in force, each channel's newest releases and those that they name as in
+ * service, and releases in use. Eviction therefore never changes the digest, and a flood cannot displace a refusal. Those statements may
  * exceed the limit, up to a quota per trust (`exceedsQuota`).
  */
 export function evictStatements(
   ledger: Ledger,
-  inUse: readonly Bytes[],
+  { inUse = [], statementsMax = authoritySetMax }: Retention,
   isEndOfBatch = true
 ): void {
-  const max = authoritySetMax + (isEndOfBatch ? 0 : batchSlack)
-  if (ledger.settledCount <= max && ledger.settledBytes <= authoritySetBytesMax) return
+  const isOverLimit = (slack = 0): boolean =>
+    ledger.settledCount > statementsMax + slack || ledger.settledBytes > authoritySetBytesMax
+  if (!isOverLimit(isEndOfBatch ? 0 : batchSlack)) return
   const { candidates, needed } = scan(ledger, inUse)
   for (const { hex } of candidates.toSorted(byEvictionOrder)) {
-    if (!isOverLimit(ledger)) return
+    if (!isOverLimit()) return
     if (!needed.has(hex)) ledger.drop([hex])
   }
   const tails = evictableByChannel(ledger, needed)
-  while (isOverLimit(ledger)) {
+  while (isOverLimit()) {
     const oldest = takeOldest(tails)
     if (oldest === null) return
     ledger.drop([toHex(oldest.id)])
   }
-}
-
-function isOverLimit({ settledCount, settledBytes }: Ledger): boolean {
-  return settledCount > authoritySetMax || settledBytes > authoritySetBytesMax
 }
 
 /**
@@ -234,7 +239,12 @@ function evictableByChannel(
       channel = release.body.channel
       tail = []
       tails.push(tail)
-      for (const newest of newestFrom(releases, i)) retained.add(newest)
+      for (const newest of newestFrom(releases, i)) {
+        retained.add(newest)
+        // A new node needs the release in service, however many have failed since.
+        for (const id of inServiceOf(newest.body).completed)
+          retained.add(held.get(toHex(id))?.parsed.known)
+      }
     }
     if (!retained.has(release)) tail.push(release)
   }
