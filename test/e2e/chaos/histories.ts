@@ -1,6 +1,6 @@
 /** The histories that are replayed on real daemons. */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { drawHistory, type History, type Quality } from '../../support/histories/history.ts'
+import { drawBasicHistory, type History, type Quality } from '../../support/histories/history.ts'
 
 /** These have at most four servers at first, and together every kind of action. */
 const seeds = [34, 55, 57, 91, 155, 198, 203, 225, 243]
@@ -28,5 +28,5 @@ export const defaultHistories = ['twenty', ...seeds.map(String)]
 
 /** `name` is a seed, or `twenty`. */
 export function historyNamed(name: string): History {
-  return name === 'twenty' ? twentyReleases : drawHistory(Number(name))
+  return name === 'twenty' ? twentyReleases : drawBasicHistory(Number(name))
 }

@@ -1,13 +1,17 @@
 /** Plays many random histories, or replays and shrinks one. */
 import { readFlags } from '../../support/flags.ts'
-import { describeHistory, drawHistory, shrink } from '../../support/histories/history.ts'
+import { drawHistory } from '../../support/histories/hardships.ts'
+import { describeHistory, shrink } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
+import { hashDecisions } from './decision-hash.ts'
 
 const { values } = readFlags({
   options: {
     from: { type: 'string', default: '1' },
     runs: { type: 'string', default: '2000' },
     seed: { type: 'string' },
+    hashes: { type: 'boolean', default: false },
+    times: { type: 'boolean', default: false },
     whole: { type: 'boolean', default: false }
   }
 })
@@ -27,9 +31,13 @@ async function replay(seed: number): Promise<number> {
 
 async function search(from: number, runs: number): Promise<number> {
   const seedsByState = new Map<string, number>()
+  const hashOf = values.hashes ? hashDecisions() : null
   let failed = 0
   for (let seed = from; seed < from + runs; seed++) {
-    const { violation, reached } = await play(drawHistory(seed))
+    const { user } = process.cpuUsage()
+    const { violation, reached, trace } = await play(drawHistory(seed))
+    if (values.times) print(`seed ${seed}: ${((process.cpuUsage().user - user) / 1e6).toFixed(1)} CPU s`)
+    if (hashOf !== null) print(`seed ${seed}: ${hashOf(trace)}`)
     for (const state of reached.keys()) seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
     if (violation === null) continue
     failed++

@@ -4,28 +4,11 @@
  */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { RolloutResult } from '../../../lib/publisher/release/rollout-result.ts'
-import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { Knowledge } from './knowledge.ts'
 import type { Host, Network } from './network.ts'
-import { Server, type Build } from './server.ts'
-
-export interface Published {
-  readonly name: string
-  readonly seq: number
-  readonly build: Build
-  readonly isStaged: boolean
-  readonly publishedMs: number
-  isAborted: boolean
-  /** Some node has declared it halted. */
-  isHalted: boolean
-  /** `--wait` has reported it stalled. */
-  isStalled: boolean
-  /** A server has started it without a good release to compare its errors with. */
-  isMasked: boolean
-  /** The longest time for which a server has served it. */
-  servedMs: number
-  /** The servers that became unreachable while they ran it. */
-  readonly lost: Set<Server>
-}
+import type { Published } from './published.ts'
+import { Server } from './server.ts'
 
 export class Violation extends Error {
   readonly rule: string
@@ -40,29 +23,34 @@ export class Violation extends Error {
 const provenMs = 90 * SECOND
 /** A release is certainly in service once every server has served it for this long. */
 const inServiceMs = 25 * MINUTE
-const gossipMs = 30 * SECOND
-const disagreementMs = 5 * MINUTE
-export const waitLimitsMs = { left: 30 * SECOND, vanished: 3 * MINUTE }
-const openPhases = ['waiting', 'shadow', 'filling', 'baking', 'hold', 'pending-halt', 'stalled']
-
-/** `in service N` or `stopped N`, with the time at which a machine could first have known it. */
-type Facts = Map<string, number>
+/** Covers asking the peers, a minute of back-off, a download and a slow start. */
+const firstInstallMs = 5 * MINUTE
+/** Covers the spread of a rollback, and a slow start. */
+const rollbackMs = 15 * MINUTE
+/** The gate has this long to halt a release that failed on this many servers and no other did. */
+const gate = { failures: 8, withinMs: 20 * MINUTE }
 
 export class Checker {
+  /** In the order of their numbers. */
   readonly releases: Published[] = []
+  readonly knowledge: Knowledge
   violation: Violation | null = null
+  /** Until when starts failed, and requests, whatever the release. */
+  outageEndMs = -Infinity
+  reliesOnGate = false
   readonly #network: Network
   readonly #count: (state: string) => void
-  readonly #facts = new Map<Host, Facts>()
+  readonly #byName = new Map<unknown, Published>()
   readonly #serving = new Map<Server, { release: string | null; sinceMs: number }>()
-  readonly #departures = new Map<Server, { atMs: number; limitMs: number }>()
-  readonly #disagreements = new Map<string, number>()
+  /** Since when a rule has been waiting for a server to act. */
+  readonly #overdue = new Map<string, number>()
   /** When the servers last ran different releases, or were partitioned. */
   #dividedMs = 0
 
   constructor(network: Network, count: (state: string) => void) {
     this.#network = network
     this.#count = count
+    this.knowledge = new Knowledge(network)
   }
 
   get online(): readonly Server[] {
@@ -70,33 +58,50 @@ export class Checker {
     return hosts.filter((host): host is Server => host instanceof Server && host.process !== null)
   }
 
+  add(release: Published): void {
+    const rivals = this.releases.filter(({ seq }) => seq === release.seq)
+    if (rivals.length > 0) for (const one of [release, ...rivals]) one.isDisputed = true
+    this.releases.splice(this.releases.findLastIndex(({ seq }) => seq <= release.seq) + 1, 0, release)
+    this.#byName.set(release.name, release)
+  }
+
   find(name: unknown): Published | undefined {
-    return this.releases.find((release) => release.name === name)
+    return this.#byName.get(name)
   }
 
   fail(rule: string, text: string): void {
     this.violation ??= new Violation(rule, text)
   }
 
+  /** Fails if the condition has held at every call for `limitMs`. */
+  failAfter(limitMs: number, rule: string, subject: string, text: string | null): void {
+    const key = `${rule} ${subject}`
+    if (text === null) return void this.#overdue.delete(key)
+    const sinceMs = this.#overdue.get(key) ?? this.#network.nowMs
+    this.#overdue.set(key, sinceMs)
+    if (this.#network.nowMs - sinceMs >= limitMs) this.fail(rule, text)
+  }
+
+  /** Changes of the world restart the time that nodes have to react. */
+  onDisturbance(): void {
+    this.#overdue.clear()
+  }
+
   /** The newest release that these machines know to be in service. */
   inService(hosts: readonly Host[], knownByMs = Infinity): Published | undefined {
     return this.releases.findLast(
-      ({ seq, isAborted, isHalted }) =>
-        !isAborted &&
-        !isHalted &&
-        hosts.some((host) => this.#knows(host, `in service ${seq}`, knownByMs))
+      (release) =>
+        !release.isStopped &&
+        hosts.some((host) => this.knowledge.knows(host, release.fact('in service'), knownByMs))
     )
   }
 
-  onStopped(host: Host, release: Published): void {
-    this.#learn(host, `stopped ${release.seq}`)
-  }
-
-  onDeparture(server: Server, isOrderly: boolean): void {
-    const limitMs = isOrderly ? waitLimitsMs.left : waitLimitsMs.vanished
-    this.#departures.set(server, { atMs: this.#network.nowMs, limitMs })
-    this.#serving.delete(server)
-    if (!isOrderly) this.onUnreachable(server)
+  onHalted(server: Server, release: Published): void {
+    this.knowledge.learn(server, release.fact('stopped'))
+    if (release.isAborted) return
+    release.isHalted = true
+    if (!release.mayHalt) this.fail('verdict', `${server.name} halts ${release.seq}, which is good`)
+    if (this.reliesOnGate && release.lost.size < 2) this.#count('the gate halts')
   }
 
   onUnreachable(server: Server): void {
@@ -107,167 +112,213 @@ export class Checker {
 
   onStart(server: Server, name: string): void {
     const release = this.find(name)!
-    const installed = this.find(server.app.pointer?.release)
-    const { nowMs } = this.#network
-    const text = `${server.name} starts ${release.seq}`
-    // A reboot and a rollback start what is already installed.
-    if (installed === release) return
+    const { pointer } = server.app
+    const installed = this.find(pointer?.release)
+    if (server.rightClockMs > this.#network.nowMs) release.lost.add(server)
+    // A reboot starts what is installed, and the test of a failure starts the previous release.
+    if (installed === release || pointer?.prev?.release === name) return
     this.#count(installed ? 'upgrade' : 'first install')
+    const { knowledge } = this
+    const text = `${server.name} starts ${release.seq}`
     // An empty server has nothing to lose by asking its peers first.
-    const witnesses = installed ? [server] : [server, ...this.#peersSince(server, 0)]
-    const knownByMs = nowMs - gossipMs
-    if (witnesses.some((host) => this.#knows(host, `stopped ${release.seq}`, knownByMs)))
-      this.fail('stopped release', `${text}, which is halted or aborted`)
+    const witnesses = installed ? [server] : [server, ...knowledge.peersSince(server, 0)]
+    const knownByMs = this.#network.nowMs - knowledge.gossipMs
+    for (const what of ['stopped', 'paused'] as const) {
+      if (witnesses.some((host) => knowledge.knows(host, release.fact(what), knownByMs)))
+        this.fail('stopped release', `${text}, which is ${what}`)
+    }
     if (installed && installed.seq > release.seq) return this.#count('return to an older release')
-    release.isMasked ||= release.build.quality === 'errors' && installed?.build.quality !== 'good'
+    if (installed && server.isHeld) this.fail('hold', `${text}, although it is held`)
+    const hasBaseline =
+      installed?.build.quality === 'good' && this.#network.nowMs > this.outageEndMs + 90 * MINUTE
+    release.isMasked ||= release.build.quality === 'errors' && !hasBaseline
     const current = this.inService(witnesses, knownByMs)
     if (current === undefined) return
     if (!installed) this.#count('first install with a release in service')
     if (release.seq < current.seq)
       this.fail('old release', `${text}, but ${current.seq} is in service`)
-    const isProven = looksGood(release) && release.servedMs >= provenMs
-    if (isProven || release.seq <= current.seq) return
-    const sources = [server, ...server.peers]
-    // The nodes may know of a newer release in service before the checker is certain.
-    const wanted = this.releases.slice(current.seq - 1, release.seq - 1)
-    const isObtainable =
-      !wanted.some((one) => server.missed.has(treeOf(one))) &&
-      sources.some(({ trees }) => trees.has(treeOf(current)))
-    if (!installed && isObtainable) this.fail('exposure', `${text} as its first release, unproven`)
-    const others = this.#peersSince(server, MINUTE).filter(
-      (peer) =>
-        peer instanceof Server &&
-        peer.runs === name &&
-        !release.lost.has(peer) &&
-        peer.app.state.op?.state !== 'back'
-    )
-    if (installed && !release.isStaged && others.length > 0)
-      this.fail('exposure', `${text}, unproven, beside ${others.map((peer) => peer.name).join()}`)
+    if (installed) this.#checkUpgrade(server, release, current)
+    else this.#checkFirstInstall(server, release, current)
   }
 
-  onResult(release: Published, result: RolloutResult): void {
-    const { seq, build, lost, isAborted } = release
-    const mayFail = build.quality !== 'good' || lost.size >= 2
+  #checkFirstInstall(server: Server, release: Published, current: Published): void {
+    const text = `${server.name} starts ${release.seq} as its first release`
+    const { gossipMs } = this.knowledge
+    const rollback = this.releases.findLast(({ isRollback }) => isRollback)
+    const isWithdrawn =
+      rollback !== undefined &&
+      release === current &&
+      rollback.seq > release.seq &&
+      rollback.build.number < release.build.number &&
+      !rollback.isStopped &&
+      !rollback.isDisputed &&
+      this.knowledge.knows(server, `published ${rollback.name}`, this.#network.nowMs - gossipMs)
+    if (isWithdrawn) this.fail('withdrawn release', `${text}, which ${rollback.seq} rolls back`)
+    if (isProven(release) || release.seq <= current.seq || release.isRollback) return
+    // The nodes may know of a newer release in service before the checker is certain.
+    const wanted = this.releases.filter(({ seq }) => seq >= current.seq && seq < release.seq)
+    const isUnusable = wanted.some(
+      (one) => server.missed.has(one.tree) || one.failedOn.has(server) || one.wasBlocked
+    )
+    const isBlocked = wanted.some(({ isPaused, resumes, isDisputed }) => isPaused || resumes > 0 || isDisputed)
+    const isOffered = [server, ...server.peers].some(({ trees }) => trees.has(current.tree))
+    const isServed = this.knowledge
+      .reachableSince(server, 3 * MINUTE)
+      .some((peer) => peer instanceof Server && peer.runs === current.name && this.#isSteady(peer))
+    if (isOffered && ((!isUnusable && !isBlocked) || (isServed && this.#isPresent(current))))
+      this.fail('exposure', `${text}, unproven`)
+  }
+
+  #checkUpgrade(server: Server, release: Published, current: Published): void {
+    if (isProven(release) || release.seq <= current.seq || release.isStaged) return
+    const others = this.knowledge
+      .reachableSince(server, 2 * this.knowledge.gossipMs)
+      .filter(
+        (peer) =>
+          peer instanceof Server &&
+          peer.runs === release.name &&
+          !release.lost.has(peer) &&
+          peer.app.pointer?.prev !== null &&
+          peer.app.state.op?.state !== 'back'
+      )
+    if (others.length === 0) return
+    const names = others.map(({ name }) => name).join()
+    this.fail('exposure', `${server.name} starts ${release.seq}, unproven, beside ${names}`)
+  }
+
+  /** `known`: the servers of which the publisher has heard. `named`: the keys that it printed. */
+  onResult(
+    release: Published,
+    result: RolloutResult,
+    { known, named }: { readonly known: readonly Server[]; readonly named: readonly string[] }
+  ): void {
+    const { seq, build, isAborted, mayHalt } = release
     const truths: Partial<Record<RolloutResult, boolean>> = {
-      completed: seq === 1 || (looksGood(release) && release.servedMs > 0),
-      halted: mayFail,
-      stalled: mayFail,
+      completed: seq === 1 || (release.looksGood && release.servedMs > 0),
+      halted: mayHalt,
+      failed: release.failedOn.size > 0,
+      stalled: mayHalt || release.wasBlocked || release.isDisputed,
       aborted: isAborted,
-      replaced: release !== this.releases.at(-1)
+      replaced: this.releases.some((other) => other.seq > seq)
     }
     this.#count(`--wait: ${result}`)
     release.isStalled ||= result === 'stalled'
     if (truths[result] !== true)
       this.fail('verdict', `--wait says that ${seq} (${build.quality}) ${result}`)
+    if (result !== 'completed') return
+    for (const server of known) {
+      if ((this.find(server.app.pointer?.release)?.seq ?? 0) >= seq) continue
+      this.#count('--wait names a server')
+      if (!named.includes(toZ32(server.key!)))
+        this.fail('report', `--wait says that ${seq} completed, and does not name ${server.name}`)
+    }
   }
 
   /** Call it often, and before every change of the network. */
   observe(): void {
-    const { nowMs, hosts } = this.#network
+    const { nowMs } = this.#network
     const { online } = this
     for (const server of online) {
-      this.#departures.delete(server)
       const { runs } = server
-      if (this.#serving.get(server)?.release !== runs)
+      const before = this.#serving.get(server)
+      if (before?.release !== runs) {
         this.#serving.set(server, { release: runs, sinceMs: nowMs })
+        const left = this.find(before?.release)
+        const isReturn = left?.isHalted === true && (this.find(runs)?.seq ?? Infinity) < left.seq
+        if (isReturn && !left.failedOn.has(server)) this.#count('the fleet rolls back')
+      }
       const release = this.find(runs)
       if (release) release.servedMs = Math.max(release.servedMs, this.#servedMs(server))
     }
-    const common = this.find(online[0]?.runs)
-    if (online.some(({ runs, side }) => runs !== common?.name || side !== online[0]!.side))
-      this.#dividedMs = nowMs
-    const isEverywhere = online.every((server) => this.#servedMs(server) >= inServiceMs)
-    if (common !== undefined && isEverywhere && nowMs - this.#dividedMs >= inServiceMs)
-      for (const server of online) this.#learn(server, `in service ${common.seq}`)
-    for (const host of hosts) {
-      for (const peer of this.#peersSince(host, gossipMs)) {
-        for (const [fact, atMs] of this.#facts.get(peer) ?? [])
-          if (atMs <= nowMs - gossipMs) this.#learn(host, fact)
-      }
-    }
+    this.#findInService(online)
+    this.knowledge.spread()
   }
 
-  /** Compares the nodes' views. Returns whether any has an open rollout. */
-  async compareViews(): Promise<boolean> {
-    const { nowMs } = this.#network
-    const views = new Map<Host, number>()
+  /** The rules about what must happen in time. */
+  checkProgress(): void {
     for (const server of this.online) {
-      const { rollout } = await server.node!.status()
-      const open = rollout && openPhases.includes(rollout.phase) ? this.find(rollout.release) : null
-      views.set(server, open?.seq ?? 0)
-      if (open) this.#count(`phase ${rollout!.phase}`)
-      if (open) await this.#checkWaiting(server, open)
+      this.failAfter(firstInstallMs, 'empty server', server.name, this.#whyNotEmpty(server))
+      this.failAfter(rollbackMs, 'rollback', server.name, this.#whyRolledBack(server))
     }
-    for (const [server, seq] of views) {
-      const other = server.peers.find((peer) => {
-        const theirs = views.get(peer) ?? seq
-        // A majority repeats the stages that a minority has completed, or holds for lost canaries.
-        const followed = this.releases[Math.max(seq, theirs) - 1]
-        const mayDiffer = followed !== undefined && (followed.isStaged || followed.lost.size >= 2)
-        const finished = (seq === 0 ? server : theirs === 0 ? peer : null) as Server | null
-        return theirs !== seq && !(mayDiffer && finished?.runs === followed.name)
-      })
-      const sinceMs = this.#disagreements.get(server.name) ?? nowMs
-      if (other === undefined) this.#disagreements.delete(server.name)
-      else if (nowMs - sinceMs < disagreementMs) this.#disagreements.set(server.name, sinceMs)
-      else
-        this.fail('agreement', `${server.name} follows ${seq}, ${other.name} ${views.get(other)}`)
+    for (const release of this.reliesOnGate ? this.releases : []) {
+      const isDue = release.failedOn.size >= gate.failures && !release.isStopped
+      const text = `${release.seq} failed on ${release.failedOn.size} servers, and is not halted`
+      this.failAfter(gate.withinMs, 'gate', release.name, isDue ? text : null)
     }
-    return [...views.values()].some((seq) => seq > 0)
   }
 
-  /** Changes of the network restart the time that nodes have to agree. */
-  onDisturbance(): void {
-    this.#disagreements.clear()
+  onDeparture(server: Server): void {
+    this.#serving.delete(server)
   }
 
-  async #checkWaiting(server: Server, release: Published): Promise<void> {
+  #findInService(online: readonly Server[]): void {
     const { nowMs } = this.#network
-    for (const [other, { atMs, limitMs }] of this.#departures) {
-      // A node that has just arrived, or has no peer, cannot know yet.
-      const sinceMs = Math.max(atMs, release.publishedMs)
-      const hasHeard = other.side === server.side && atMs >= release.publishedMs
-      const wasConnected = this.#peersSince(server, nowMs - atMs).length > 0
-      const allowedMs = hasHeard && wasConnected ? limitMs : waitLimitsMs.vanished
-      const links = this.#peersSince(server, allowedMs)
-      if (nowMs - sinceMs < allowedMs || links.length < Math.max(1, server.peers.length)) continue
-      this.#count('rollout after a departure')
-      const why = JSON.stringify(await server.node!.why(null))
-      if (new RegExp(`waiting for [^"]*${toShortZ32(other.key!)}`).test(why))
-        this.fail(
-          'presence',
-          `${server.name} still waits for ${other.name}: ${/waiting for [^"]*/.exec(why)?.[0]}`
-        )
+    // A rollout completes without the servers that are held, or that have no app.
+    const judged = online.filter(({ isHeld, app }) => !isHeld && app.pointer !== null)
+    const common = this.find(judged[0]?.runs)
+    const isDivided =
+      judged.some(({ runs }) => runs !== common?.name) ||
+      online.some(
+        (server) =>
+          server.side !== online[0]!.side ||
+          server.rightClockMs > nowMs ||
+          (this.#network.isStar && server.peers.length === 0)
+      )
+    if (isDivided || common === undefined || common.isPaused || common.isDisputed) {
+      this.#dividedMs = nowMs
+      return
     }
+    const isEverywhere = judged.every((server) => this.#servedMs(server) >= inServiceMs)
+    if (isEverywhere && nowMs - this.#dividedMs >= inServiceMs)
+      for (const server of judged) this.knowledge.learn(server, common.fact('in service'))
+  }
+
+  /** Why an empty server should have installed a release by now, or null. */
+  #whyNotEmpty(server: Server): string | null {
+    const { app } = server
+    if (app.pointer !== null || app.isDiskFull || server.isHeld) return null
+    const current = this.inService([server])
+    if (current === undefined) return null
+    // It may rightly want any newer release that has worked, and wait for that one.
+    const wanted = this.releases.filter(
+      (one) => one.seq >= current.seq && !one.isStopped && (one.servedMs > 0 || one.isRollback)
+    )
+    const sources = [server, ...this.knowledge.peersSince(server, 0)]
+    const isPossible = wanted.every(
+      (one) =>
+        !one.isPaused &&
+        !one.isDisputed &&
+        !app.cannotStart(one.build) &&
+        sources.some(({ trees }) => trees.has(one.tree))
+    )
+    return isPossible ? `${server.name} runs nothing, but ${current.seq} is in service` : null
+  }
+
+  /** Why a server should have left its release by now, or null. */
+  #whyRolledBack(server: Server): string | null {
+    const release = this.find(server.runs)
+    const previous = this.find(server.app.pointer?.prev?.release)
+    if (release?.isStopped !== true || previous === undefined || previous.isStopped) return null
+    if (!server.hasStopped.has(release.fact('stopped'))) return null
+    if (server.app.cannotStart(previous.build)) return null
+    return `${server.name} still runs ${release.seq}, which it knows to be halted or aborted`
+  }
+
+  /** Whether the server has served its release for long enough that its peers know. */
+  #isSteady(server: Server): boolean {
+    return this.#servedMs(server) >= 3 * MINUTE
+  }
+
+  /** Servers announce themselves often only during a rollout that comes after the release. */
+  #isPresent(current: Published): boolean {
+    return this.releases.every(({ seq, servedMs }) => seq <= current.seq || servedMs === 0)
   }
 
   #servedMs(server: Server): number {
     return this.#network.nowMs - (this.#serving.get(server)?.sinceMs ?? Infinity)
   }
-
-  #peersSince(host: Host, ms: number): readonly Host[] {
-    const links = [...(host.process?.links ?? [])]
-    return links
-      .filter(([, { sinceMs }]) => this.#network.nowMs - sinceMs >= ms)
-      .map(([peer]) => peer)
-  }
-
-  #knows(host: Host, fact: string, byMs: number): boolean {
-    const atMs = this.#facts.get(host)?.get(fact)
-    return atMs !== undefined && atMs <= byMs
-  }
-
-  #learn(host: Host, fact: string): void {
-    const facts = this.#facts.get(host) ?? new Map<string, number>()
-    this.#facts.set(host, facts)
-    if (!facts.has(fact)) facts.set(fact, this.#network.nowMs)
-  }
 }
 
-export function looksGood({ build, isMasked }: Published): boolean {
-  return build.quality === 'good' || isMasked
-}
-
-export function treeOf({ build }: Pick<Published, 'build'>): string {
-  return Buffer.from(build.artifact.tree.key).toString('hex')
+function isProven(release: Published): boolean {
+  return release.looksGood && release.servedMs >= provenMs
 }

@@ -60,7 +60,8 @@ const weights: Readonly<Record<Action['tag'], number>> = {
   silence: 0.5
 }
 
-export function drawHistory(seed: number): History {
+/** A history without hardships, which real daemons can replay. */
+export function drawBasicHistory(seed: number): History {
   const random = new SeededRandom(seed)
   const chance = (share: number): boolean => random.next() < share
   const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
@@ -169,13 +170,15 @@ export async function applyAction<Server>(world: Playable<Server>, action: Actio
   }
 }
 
+type AnyHistory = Omit<History, 'steps'> & { readonly steps: readonly { readonly afterMs: number }[] }
+
 /** Removes steps and servers for as long as the history still fails. */
-export async function shrink(
-  history: History,
-  fails: (candidate: History) => Promise<boolean>
-): Promise<History> {
+export async function shrink<T extends AnyHistory>(
+  history: T,
+  fails: (candidate: T) => Promise<boolean>
+): Promise<T> {
   const { steps, servers } = history
-  const without = (index: number, keepsTime: boolean): History => ({
+  const without = (index: number, keepsTime: boolean): T => ({
     ...history,
     steps: steps
       .map((step, i) =>
@@ -196,6 +199,6 @@ export async function shrink(
   return history
 }
 
-export function describeHistory({ steps, ...fleet }: History): string {
+export function describeHistory({ steps, ...fleet }: AnyHistory): string {
   return [fleet, ...steps].map((line) => JSON.stringify(line)).join('\n')
 }

@@ -7,19 +7,33 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import { PPM, SECOND } from '../../../lib/core/base/units.ts'
-import type { OfferResult } from '../../../lib/core/evidence/gossip-interface.ts'
+import type { OfferResult, SetView } from '../../../lib/core/evidence/gossip-interface.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
+import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
+import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
+import { cached } from '../../../lib/core/rollout/decide/memoize.ts'
 import type { SyncRound } from '../../../lib/net/gossip/evidence/anti-entropy.ts'
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
-import { hasSettled } from '../../../lib/net/gossip/sync-metrics.ts'
+import type { Peer } from '../../../lib/net/gossip/peer.ts'
+import { hasSettled, medianSkewMs } from '../../../lib/net/gossip/sync-metrics.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { formatJoin } from '../../../lib/core/trust/join-string.ts'
+import type { HardHistory } from './hardships.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'
 import { foundNetwork, testNowMs } from '../core/statements.ts'
 
 export const founded = foundNetwork()
 const latencyMs = 200
+/** Timers fire at multiples of this, so that a node decides once on all that arrives together. */
+const tickMs = 1_000
+/** A node that has more peers syncs with this many at a time. */
+const syncPeersMax = 12
+/** A dozen releases exceed the first, and the evidence on a few of them the second. */
+const smallLimits = { statementsMax: 10, evidenceBytesMax: 96 * 1_024 }
+
+/** Every machine would decode a record in the same way. */
+const decoded = new WeakMap<Bytes, Evidence>()
 
 export class Network {
   readonly clock = new SimClock(testNowMs)
@@ -28,8 +42,25 @@ export class Network {
   /** While positive, timers fire only at multiples of it, so that days pass quickly. */
   gridMs = 0
 
-  constructor(seed: number) {
+  readonly isStar: boolean
+  readonly limits: Partial<typeof smallLimits>
+  /** When messages were last lost. */
+  lossEndMs = -Infinity
+  #lossShare = 0
+
+  constructor({ seed, isStar = false, hasSmallLimits = false }: HardHistory) {
     this.random = new SeededRandom(seed)
+    this.isStar = isStar
+    this.limits = hasSmallLimits ? smallLimits : {}
+  }
+
+  setLoss(share: number): void {
+    this.#lossShare = share
+    this.lossEndMs = share > 0 ? Infinity : this.nowMs
+  }
+
+  losesMessage(): boolean {
+    return this.#lossShare > 0 && this.random.next() < this.#lossShare
   }
 
   get nowMs(): number {
@@ -38,16 +69,18 @@ export class Network {
 
   after(delayMs: number, fn: () => void): () => void {
     const { gridMs, nowMs } = this
-    const isCoarse = gridMs > 0 && delayMs >= SECOND
-    const atMs = isCoarse ? Math.ceil((nowMs + delayMs) / gridMs) * gridMs : nowMs + delayMs
+    const stepMs = gridMs > 0 && delayMs >= SECOND ? gridMs : tickMs
+    const atMs = Math.ceil((nowMs + delayMs) / stepMs) * stepMs
     return this.clock.after(atMs - nowMs, fn)
   }
 
   async run(ms: number): Promise<void> {
     const endMs = this.nowMs + ms
     this.clock.after(ms, noop)
-    do await new Promise(setImmediate)
-    while (this.clock.step(endMs))
+    do {
+      while (this.clock.step(this.nowMs));
+      await new Promise(setImmediate)
+    } while (this.clock.step(endMs))
   }
 
   /** Connects and disconnects after machines have started, stopped or changed sides. */
@@ -57,15 +90,20 @@ export class Network {
         const [ours, theirs] = [host.process, other.process]
         if (host === other || ours === null) continue
         const link = ours.links.get(other)
-        const isReachable = theirs !== null && host.side === other.side
+        const isBlocked = this.isStar && host.role === 'server' && other.role === 'server'
+        const isReachable = theirs !== null && host.side === other.side && !isBlocked
         if (link !== undefined && (!isReachable || link.peer !== theirs)) ours.disconnect(other)
         if (!isReachable || ours.links.has(other)) continue
-        // Nodes never dial a publisher, which is the harder case for them.
-        const dials =
-          host.role === 'publisher' || (other.role !== 'publisher' && host.id > other.id)
-        ours.connect(theirs, dials)
+        ours.connect(theirs, this.#dials(host, other))
       }
     }
+  }
+
+  /** Nodes dial a publisher only if they have to, since that is the easier case for them. */
+  #dials(host: Host, other: Host): boolean {
+    if (this.isStar && (host.role === 'server' || other.role === 'server'))
+      return host.role === 'server'
+    return host.role === 'publisher' || (other.role !== 'publisher' && host.id > other.id)
   }
 }
 
@@ -80,6 +118,9 @@ export class Host {
   side = 0
   process: Process | null = null
   key: Bytes | null = null
+  clockOffsetMs = 0
+  /** Since when its clock has been right. */
+  rightClockMs = -Infinity
 
   constructor(network: Network, role: Host['role']) {
     this.network = network
@@ -92,9 +133,16 @@ export class Host {
     const authority = await Authority.open(this.disk, noop, {
       folder: 'home/statements',
       join: formatJoin(founded.id, { version: 1, id: founded.id }),
-      nowMs: () => this.network.nowMs
+      nowMs: () => this.network.nowMs + this.clockOffsetMs,
+      statementsMax: this.network.limits.statementsMax
     })
     return new Process(this, authority)
+  }
+
+  setClock(offsetMs: number): void {
+    this.clockOffsetMs = offsetMs
+    this.rightClockMs = offsetMs === 0 ? this.network.nowMs : Infinity
+    for (const host of [this, ...this.peers]) host.process?.onClockChange()
   }
 
   /** Ends the process without warning. */
@@ -115,6 +163,8 @@ interface Link {
   readonly sinceMs: number
   /** The receiver's statements and connections when it last got all evidence. */
   syncedAt: number
+  /** A periodic round is due, to fetch what was lost. */
+  isRepairing?: boolean
 }
 
 /** One run of a program, and its end of the gossip. */
@@ -133,9 +183,10 @@ export class Process {
     const { network } = host
     this.host = host
     this.authority = authority
-    this.pool = new Pool(authority.trustState, { verify: () => true })
+    const { evidenceBytesMax: bytesMax } = network.limits
+    this.pool = new Pool(authority.trustState, { verify: () => true, ...(bytesMax && { bytesMax }) })
     this.clock = {
-      wallMs: () => network.nowMs,
+      wallMs: () => network.nowMs + host.clockOffsetMs,
       steadyMs: () => network.clock.steadyMs(),
       after: (delayMs, fn) => network.after(delayMs, () => this.isAlive && fn())
     }
@@ -143,7 +194,8 @@ export class Process {
       this.#version++
       this.clock.after(latencyMs, () => {
         for (const { peer } of this.links.values()) {
-          peer.#pullStatements(this)
+          if (network.losesMessage()) peer.#repair(this)
+          else peer.#pullStatements(this)
           this.#pullStatements(peer)
         }
       })
@@ -167,16 +219,19 @@ export class Process {
 
   publish(wire: Bytes): OfferResult {
     const offer = this.#offer(wire)
-    const peers = [...this.links.values()].map(({ peer }) => peer)
-    if (offer.answer !== 'accepted') return offer
-    this.host.network.after(latencyMs, () => {
-      for (const peer of peers) if (peer.isAlive) peer.#offer(wire)
-    })
+    if (offer.answer === 'accepted') this.#push(wire)
     return offer
   }
 
   startSyncRound(): void {
-    for (const link of this.links.values()) this.#round(link)
+    const { random } = this.host.network
+    const share = syncPeersMax / this.links.size
+    for (const link of this.links.values()) if (share >= 1 || random.next() < share) this.#round(link)
+  }
+
+  /** Records that were refused because of their dates may be accepted now. */
+  onClockChange(): void {
+    for (const { peer } of this.links.values()) this.#repair(peer)
   }
 
   settled(sinceSteadyMs: number, { anyPeer = false } = {}): boolean {
@@ -198,7 +253,7 @@ export class Process {
       protoHigh: 2,
       trustVersion: 1,
       digest: null,
-      skewMs: 0,
+      skewMs: host.clockOffsetMs - this.host.clockOffsetMs,
       member: host.key,
       ready: true
     }))
@@ -212,11 +267,43 @@ export class Process {
   readonly onStream = (): (() => void) => noop
   readonly address = (): null => null
   readonly coverage = (): number => PPM
-  readonly clockSkewMs = (): null => null
+  readonly clockSkewMs = (): number | null =>
+    this.host.clockOffsetMs === 0 ? null : medianSkewMs(this.peers() as unknown as readonly Peer[])
   readonly search = noop
 
   #isLinked(link: Link): boolean {
     return this.links.get(link.peer.host) === link
+  }
+
+  /** In a full mesh every peer gets a record from its author, so only a hub passes it on. */
+  #push(wire: Bytes): void {
+    const { network } = this.host
+    const peers = [...this.links.values()].map(({ peer }) => peer)
+    network.after(latencyMs, () => {
+      for (const peer of peers) {
+        if (peer.isAlive && network.losesMessage()) peer.#repair(this)
+        else if (peer.isAlive) peer.#receive(wire)
+      }
+    })
+  }
+
+  #receive(wire: Bytes): void {
+    const isHub = this.host.network.isStar && this.host.role !== 'server'
+    if (isHub) this.publish(wire)
+    else this.#offer(wire)
+  }
+
+  /** Stands for the periodic rounds, which are simulated only when they have something to do. */
+  #repair({ host }: Process): void {
+    const link = this.links.get(host)
+    if (link === undefined) return
+    link.syncedAt = -1
+    if (link.isRepairing === true) return
+    link.isRepairing = true
+    this.clock.after((20 + 20 * host.network.random.next()) * SECOND, () => {
+      link.isRepairing = false
+      this.#round(link)
+    })
   }
 
   #round(link: Link): void {
@@ -225,6 +312,7 @@ export class Process {
       const { peer } = link
       if (!this.#isLinked(link)) return
       const version = this.#version + peer.#version
+      if (link.syncedAt === -1) this.#pullStatements(peer)
       if (link.syncedAt !== version) this.#pullEvidence(peer)
       link.syncedAt = version
       const doneMs = this.clock.steadyMs()
@@ -243,16 +331,19 @@ export class Process {
   }
 
   #pullEvidence({ pool }: Process): void {
-    const held = new Set(
-      this.pool.sets().flatMap(({ members }) => members.map(({ id }) => toHex(id)))
-    )
-    for (const { members } of pool.sets()) {
-      for (const member of members) if (!held.has(toHex(member.id))) this.publish(member.wire)
+    const held = new Set(this.pool.sets().flatMap(idsOf))
+    for (const set of pool.sets()) {
+      idsOf(set).forEach((id, index) => held.has(id) || this.#receive(set.members[index]!.wire))
     }
   }
 
   #offer(wire: Bytes): OfferResult {
-    const offer = this.pool.offer(wire, this.clock.wallMs())
+    const nowMs = this.clock.wallMs()
+    const decode = (): Evidence => decodeEvidence(wire, founded.id)
+    const offer =
+      wire[0] === membershipPrefix
+        ? this.pool.offer(wire, nowMs)
+        : this.pool.add(cached(decoded, wire, decode), nowMs)
     if (offer.answer === 'accepted' && offer.isRoutine !== true) this.#emit('evidence')
     return offer
   }
@@ -264,4 +355,16 @@ export class Process {
 
 function isCounted({ outbound, peer }: Link): boolean {
   return outbound || peer.host.key !== null
+}
+
+const membershipPrefix = 0x75
+/** The pool reuses a list of members while it is unchanged. */
+const memberIds = new WeakMap<SetView['members'], readonly string[]>()
+
+function idsOf({ members }: SetView): readonly string[] {
+  const known = memberIds.get(members)
+  if (known?.length === members.length) return known
+  const ids = members.map(({ id }) => toHex(id))
+  memberIds.set(members, ids)
+  return ids
 }

@@ -7,15 +7,22 @@ import type { PublisherPeer } from '../../../lib/publisher/network/publisher-pee
 import { RolloutObserver } from '../../../lib/publisher/network/rollout-observer.ts'
 import {
   rolloutVerdict,
-  type RolloutResult
+  type RolloutResult,
+  type RolloutVerdict
 } from '../../../lib/publisher/release/rollout-result.ts'
 import { EvidenceStore } from '../../../lib/net/replica/evidence-store.ts'
 import { trackAuthority } from '../../../lib/net/replica/replication.ts'
 import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
+import type { Release } from '../../../lib/core/records/authority/release.ts'
+import type { KnownRelease } from '../../../lib/core/trust/state/known-statement.ts'
+import type { KnownStatus } from '../../../lib/net/gossip/status/status-table.ts'
+import { clashStep, findClash, renumber } from '../../../lib/publisher/release/clash.ts'
 import { Host, type Process } from './network.ts'
+import { Server } from './server.ts'
 import { releasesToSeed } from '../../../lib/core/rollout/decide/in-service.ts'
 
 const pollMs = 40 * SECOND
+const clashPollMs = 3 * SECOND
 
 export class Seeder extends Host {
   async boot(): Promise<Process> {
@@ -39,34 +46,80 @@ export class Seeder extends Host {
   }
 }
 
+/** What `--wait` has to ask of the team, and what it tells it. */
+export interface Waiter {
+  /** Signs and publishes the release again. Returns its id. */
+  republish(old: KnownRelease, body: Release): Promise<Bytes>
+  /** `named` has the keys of the nodes that it says lack the release. */
+  onResult(release: KnownRelease, result: RolloutResult, named: readonly string[]): void
+  onFatal(error: unknown): void
+}
+
 export class Publisher extends Seeder {
   /** Follows a release as `--wait` does, for as long as this process lives. */
-  wait(id: Bytes, onResult: (result: RolloutResult) => void): void {
+  wait(id: Bytes, waiter: Waiter, isAdopted = false): void {
     const process = this.process!
-    const { clock, authority } = process
-    const observer = observerOf(process, this.disk)
-    const poll = (): void => {
-      const release = findHeldRelease(authority.trustState, id)!
+    const { clock, authority, pool } = process
+    let statuses: readonly KnownStatus[] = []
+    const observer = observerOf(process, this.disk, () => statuses)
+    let clashMs: number | null = null
+    const later = (delayMs: number): void =>
+      void clock.after(delayMs, () => void poll().catch((error: unknown) => waiter.onFatal(error)))
+    const verdictOn = (release: KnownRelease): RolloutVerdict | null => {
       const status = observer.poll().find(({ channel }) => channel === release.body.channel)
-      const verdict = rolloutVerdict(release, status, observer.outcomeOf(release))
-      if (verdict === null) clock.after(pollMs, poll)
-      else onResult(verdict.result)
+      return rolloutVerdict(release, status, observer.outcomeOf(release))
     }
-    clock.after(pollMs, poll)
+    const poll = async (): Promise<void> => {
+      const release = findHeldRelease(authority.trustState, id)
+      // Small limits have pruned it, so many releases have replaced it.
+      if (release === null) return
+      let verdict = verdictOn(release)
+      const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
+      const clash = findClash({ ...fleet, release, outcome: observer.outcomeOf(release) })
+      clashMs = clash && (clashMs ?? fleet.nowMs)
+      if (clash !== null) {
+        const knownForMs = fleet.nowMs - clashMs!
+        const step = clashStep(clash, { release, knownForMs, canSign: true, isAdopted })
+        if (step.tag === 'wait') return later(clashPollMs)
+        if (step.tag === 'follow') return this.wait(step.release.id, waiter, true)
+        if (step.tag !== 'republish')
+          return waiter.onResult(release, step.tag === 'report' ? 'stalled' : step.tag, [])
+        const again = await waiter.republish(release, renumber(fleet, release, clash))
+        return process.isAlive ? this.wait(again, waiter) : undefined
+      }
+      if (verdict?.result === 'completed') {
+        statuses = await this.#askServers()
+        verdict = verdictOn(release) ?? verdict
+      }
+      if (verdict === null) return later(pollMs)
+      return waiter.onResult(release, verdict.result, verdict.lacking.map(({ key }) => key))
+    }
+    later(clashPollMs)
+  }
+
+  async #askServers(): Promise<readonly KnownStatus[]> {
+    const servers = this.peers.filter((peer) => peer instanceof Server)
+    return await Promise.all(
+      servers.map(async (server) => ({ key: server.key!, ageMs: 0, report: await server.report() }))
+    )
   }
 }
 
-/** Status records are for display and are not simulated, so nodes are listed from the census. */
-function observerOf(process: Process, disk: PublisherContext['disk']): RolloutObserver {
+/** Servers are asked for their status only before a success, and else listed from the census. */
+function observerOf(
+  process: Process,
+  disk: PublisherContext['disk'],
+  statuses: () => readonly KnownStatus[]
+): RolloutObserver {
   const { pool, clock, authority } = process
-  const table = { size: 0, isSample: false, estimatedNodes: 0, list: () => [], holdOf: () => null }
+  const table = { size: 0, isSample: false, estimatedNodes: 0, list: statuses, holdOf: () => null }
   const gossip = {
     peers: () => process.peers(),
     startSyncRound: () => process.startSyncRound(),
     coverage: process.coverage,
     clockSkewMs: process.clockSkewMs,
     status: { table, poll: noop },
-    names: { list: () => [], nameOf: () => null }
+    names: { list: statuses, nameOf: () => null }
   }
   const peer = {
     pool,

@@ -4,32 +4,27 @@ import { toHex } from '../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../lib/core/base/errors.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import type { Clock } from '../../../lib/core/base/ports.ts'
 import { sleep } from '../../../lib/core/base/sleep.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
-import type { Command } from '../../../lib/core/cutover/commands.ts'
-import { recover } from '../../../lib/core/cutover/recover.ts'
+import type { StatusReport } from '../../../lib/core/records/status-report.ts'
+import { buildFleetReport } from '../../../lib/daemon/status/publish-status.ts'
 import { Node } from '../../../lib/daemon/node/node.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
-import type { AppMeasurement, Measurements } from '../../../lib/core/records/measurement.ts'
-import { route } from '../core/analysis.ts'
-import { FakeDeployer } from '../daemon/fake-deployer.ts'
 import { FakeStore } from '../daemon/fake-store.ts'
 import { makeMembership, nodePair } from '../core/statements.ts'
-import type { Quality } from './history.ts'
+import { App, type Build } from './app.ts'
 import { founded, Host, type Network, type Process } from './network.ts'
-
-export interface Build {
-  readonly quality: Quality
-  readonly startMs: number
-  readonly artifact: Artifact
-}
 
 export interface ServerWorld {
   readonly network: Network
   readonly seed: number
   readonly traffic: number
+  readonly isDatabaseDown: boolean
   buildOf(release: string): Build
+  /** The release has exited on the server, or has failed requests. */
+  onFailure(server: Server, release: string): void
+  /** A full disk has kept the release from being downloaded. */
+  onBlocked(release: string): void
   onStart(server: Server, release: string): void
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void
   onFatal(error: unknown): void
@@ -40,6 +35,9 @@ export class Server extends Host {
   node: Node | null = null
   /** The trees for which it has found no source. */
   readonly missed = new Set<string>()
+  /** The facts `stopped …` that its node has announced itself. */
+  readonly hasStopped = new Set<string>()
+  isHeld = false
   readonly #world: ServerWorld
   readonly #pair
   readonly #membership
@@ -81,6 +79,7 @@ export class Server extends Host {
         deployer: app,
         store: this.#store(process),
         gossip: process,
+        describeDiskShortfall: async () => (app.isDiskFull ? 'the disk is full' : ''),
         traffic: { read: async () => app.measure(), split: async () => false }
       },
       {
@@ -100,10 +99,23 @@ export class Server extends Host {
     const announce = () => process.publish(this.#membership)
     announce()
     authority.onChange(announce)
+    if (!this.isHeld) await node.unhold()
     await node.attach()
     this.node = node
     this.process = process
     this.network.rewire()
+  }
+
+  /** A server that is down is released when it starts. */
+  async setHold(isHeld: boolean): Promise<void> {
+    await (isHeld ? this.node?.hold() : this.node?.unhold())
+    this.isHeld = isHeld
+  }
+
+  /** What it answers when a publisher asks for its status. */
+  async report(): Promise<StatusReport> {
+    const [status, why] = [await this.node!.status(), await this.node!.why(null)]
+    return buildFleetReport({ status, why, name: this.name, failures: [] })
   }
 
   async stop(isOrderly: boolean): Promise<void> {
@@ -133,79 +145,5 @@ export class Server extends Host {
     }
     const drop = async ({ key }: Artifact['tree']) => void this.trees.delete(toHex(key))
     return Object.assign(new FakeStore(), { fetchTree, waitForHolder, drop })
-  }
-}
-
-/** Starts releases slowly or not at all, and counts the requests that they answer. */
-class App extends FakeDeployer {
-  readonly #server: Server
-  readonly #world: ServerWorld
-  #clock: Clock | null = null
-  #counters = new Map<object, { series: string; good: number; bad: number }>()
-  #countedMs = 0
-  #series = 0
-
-  constructor(server: Server, world: ServerWorld) {
-    super(server.disk, [])
-    this.#server = server
-    this.#world = world
-  }
-
-  boot(clock: Clock): void {
-    this.#clock = clock
-    this.recover(false)
-    const { lines, pointer, slots, routed } = this
-    const found = { lines, fault: null, pointer, slots, routed, alive: false }
-    this.recovered = recover(found, clock.wallMs())
-  }
-
-  override perform(command: Command): boolean {
-    this.#count()
-    if (command.tag !== 'start') return super.perform(command)
-    const { slot, release } = command
-    const { quality, startMs } = this.#world.buildOf(release)
-    const starting = { release, status: 'starting' as const, exits: [] }
-    this.slots[slot] = starting
-    this.#world.onStart(this.#server, release)
-    this.#clock!.after(startMs, () => {
-      if (this.slots[slot] !== starting) return
-      this.#count()
-      const hasCrashed = quality === 'crash'
-      this.slots[slot] = hasCrashed ? null : { ...starting, status: 'healthy' }
-      this.tell(hasCrashed ? { tag: 'exited', slot, restarting: false } : { tag: 'healthy', slot })
-    })
-    return true
-  }
-
-  measure(): Measurements {
-    this.#count()
-    const apps = (['a', 'b'] as const).flatMap((slot): AppMeasurement[] => {
-      const process = this.slots[slot]
-      if (process?.status !== 'healthy') return []
-      const { series, good, bad } = this.#countersOf(process)
-      const routes = { 'GET /': route(Math.floor(good), 40, { failures: Math.floor(bad) }) }
-      const unknown = { http: null, unmeasured: null, cpuMs: null, memoryBytes: null, metrics: {} }
-      const { release } = process
-      return [{ slot, release, series, isRouted: slot === this.routed, routes, ...unknown }]
-    })
-    return { apps, split: null }
-  }
-
-  #countersOf(process: object) {
-    const counters = this.#counters.get(process) ?? { series: `${++this.#series}`, good: 0, bad: 0 }
-    this.#counters.set(process, counters)
-    return counters
-  }
-
-  #count(): void {
-    const { nowMs } = this.#world.network
-    const requests = (this.#world.traffic * (nowMs - this.#countedMs)) / SECOND
-    this.#countedMs = nowMs
-    const process = this.routed === null ? null : this.slots[this.routed]
-    if (process?.status !== 'healthy') return
-    const share = this.#world.buildOf(process.release).quality === 'errors' ? 1 / 3 : 0
-    const counters = this.#countersOf(process)
-    counters.bad += requests * share
-    counters.good += requests * (1 - share)
   }
 }

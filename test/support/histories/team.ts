@@ -1,4 +1,4 @@
-/** The people and jobs that publish: releases, promotions, rollbacks, aborts and revocations. */
+/** The people and jobs that publish: releases, promotions, rollbacks, controls and revocations. */
 import { type Bytes } from '../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
@@ -8,17 +8,21 @@ import {
   fleetHistory
 } from '../../../lib/publisher/release/select.ts'
 import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
+import type { Control } from '../../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { compilePlan, withQuotas, type Preset } from '../../../lib/core/rollout/plan/presets.ts'
 import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import * as build from '../core/statements.ts'
-import { treeOf, type Checker, type Published } from './checker.ts'
-import type { Action } from './history.ts'
+import type { Build } from './app.ts'
+import type { Checker } from './checker.ts'
+import type { Flaw, HardHistory, Hardship } from './hardships.ts'
+import type { ActionOf } from './history.ts'
+import { Published } from './published.ts'
 import { founded, type Network } from './network.ts'
 import { Publisher } from './publisher.ts'
-import type { Build, Server } from './server.ts'
+import { Server } from './server.ts'
 import { outcomesToName, type FleetKnowledge } from '../../../lib/core/rollout/decide/in-service.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 
@@ -28,6 +32,7 @@ interface TeamWorld {
   pass(ms: number): Promise<void>
   count(state: string): void
   log(text: string): void
+  onFatal(error: unknown): void
 }
 
 /** The time that a command spends syncing before it drafts. */
@@ -36,14 +41,15 @@ const syncMs = 8 * SECOND
 export class Team {
   readonly laptop: Publisher
   readonly #world: TeamWorld
-  readonly #isStaged: boolean
+  readonly #history: HardHistory
   readonly #statements: Statement[] = [founded.first]
+  readonly #pauses = new Map<Published, Bytes>()
   #builds = 0
 
-  constructor(world: TeamWorld, isStaged: boolean) {
+  constructor(world: TeamWorld, history: HardHistory) {
     this.laptop = new Publisher(world.network, 'publisher')
     this.#world = world
-    this.#isStaged = isStaged
+    this.#history = history
   }
 
   async found(): Promise<void> {
@@ -57,13 +63,13 @@ export class Team {
   /** The laptop also gets what jobs have published, as it would from the team's repository. */
   async openLaptop(): Promise<void> {
     if (this.laptop.process === null) await this.laptop.boot()
-    for (const release of this.#world.checker.releases) this.laptop.trees.add(treeOf(release))
+    for (const release of this.#world.checker.releases) this.laptop.trees.add(release.tree)
     await this.#sync(this.laptop)
   }
 
-  async release({ quality, via, startMs }: Extract<Action, { tag: 'release' }>): Promise<void> {
+  async release({ quality, via, startMs }: Omit<ActionOf<'release'>, 'quality'> & { readonly quality: Flaw }): Promise<void> {
     const { network, checker } = this.#world
-    const made: Build = { quality, startMs, artifact: build.makeArtifact(++this.#builds) }
+    const made = this.#build(quality, startMs)
     const home = via === 'ci' ? await this.#startJob() : this.laptop
     if (home === this.laptop) await this.openLaptop()
     const last = checker.releases.at(-1)
@@ -76,7 +82,42 @@ export class Team {
         .artifacts
     }
     const supersedes = via === 'supersede' && last ? fromZ32(last.name) : null
-    await this.#publish(home, made, { artifacts, supersedes }, 'auto')
+    await this.#publish(home, made, this.#draft(home, { artifacts, supersedes }, 'auto'))
+  }
+
+  /** Two jobs draft at the same moment, and so choose the same number. */
+  async race({ qualities, gapMs }: Extract<Hardship, { tag: 'race' }>): Promise<void> {
+    const homes = [await this.#startJob(), await this.#startJob()]
+    const jobs = homes.map((home, index) => {
+      const made = this.#build(qualities[index]!, SECOND)
+      return { home, made, body: this.#draft(home, { artifacts: [made.artifact] }, 'auto') }
+    })
+    for (const { home, made, body } of jobs) {
+      if (home !== homes[0]) await this.#world.pass(gapMs)
+      await this.#publish(home, made, body)
+    }
+  }
+
+  async pause(): Promise<void> {
+    const release = this.#world.checker.releases.at(-1)!
+    if (release.seq === 1 || release.isPaused || release.isAborted) return
+    this.#pauses.set(release, await this.#control(release, { action: 'pause' }))
+    release.isPaused = true
+    this.#world.checker.knowledge.learn(this.laptop, release.fact('paused'))
+  }
+
+  /** Resumes every paused release, and else the last one if it is halted. */
+  async resume({ isPausedOnly = false } = {}): Promise<void> {
+    const last = this.#world.checker.releases.at(-1)!
+    const isRetry = !isPausedOnly && this.#pauses.size === 0 && last.isHalted && !last.isAborted
+    for (const release of isRetry ? [last] : this.#pauses.keys()) {
+      const pause = this.#pauses.get(release)
+      this.#pauses.delete(release)
+      const fields = { resume: release.resumes + 1, lifts: pause ? [pause] : [] }
+      await this.#control(release, { action: 'resume', ...fields })
+      Object.assign(release, { resumes: fields.resume, isPaused: false, isHalted: false })
+      this.#world.count(isRetry ? 'resume after a halt' : 'resume after a pause')
+    }
   }
 
   async rollBack(): Promise<void> {
@@ -97,7 +138,7 @@ export class Team {
     if (current === target) return
     const earlier = checker.find(toZ32(target.id))!
     const copies = checker.releases.filter((release) => release.build === earlier.build)
-    const hasRun = earlier.build.quality === 'good' && copies.some(({ servedMs }) => servedMs > 0)
+    const hasRun = copies.some(({ looksGood, servedMs }) => looksGood && servedMs > 0)
     // Without peers the command warns instead.
     const warns =
       history.wasServed(target) === null &&
@@ -106,19 +147,17 @@ export class Team {
       checker.fail('rollback', `it returns to ${earlier.seq}, which was never in service`)
     this.#world.count('rollback published')
     const fields = { artifacts: target.body.artifacts, supersedes: ended.id }
-    await this.#publish(this.laptop, earlier.build, fields, 'urgent')
+    const body = this.#draft(this.laptop, fields, 'urgent')
+    const release = await this.#publish(this.laptop, earlier.build, body)
+    release.isRollback = true
   }
 
   async abort(): Promise<void> {
-    const { checker, network } = this.#world
+    const { checker } = this.#world
     const release = checker.releases.at(-1)!
     if (release.seq === 1 || release.isAborted) return
-    await this.openLaptop()
-    const head = build.headUnder(1, founded.id, network.nowMs)
-    const control = build.makeControl(founded.id, fromZ32(release.name), { head, action: 'abort' })
-    release.isAborted = true
-    checker.onStopped(this.laptop, release)
-    await this.#commit(this.laptop, build.signControl(founded.id, control))
+    await this.#control(release, { action: 'abort' }, () => (release.isAborted = true))
+    checker.knowledge.learn(this.laptop, release.fact('stopped'))
   }
 
   async revoke(servers: readonly Server[]): Promise<void> {
@@ -133,13 +172,40 @@ export class Team {
 
   wait(id: Bytes, onEnd: () => void, home = this.laptop): void {
     const { checker } = this.#world
-    const release = checker.find(toZ32(id))!
-    home.wait(id, (result) => {
-      this.#world.log(`--wait on ${home.name}: ${release.seq} ${result}`)
-      checker.observe()
-      checker.onResult(release, result)
-      onEnd()
+    home.wait(id, {
+      republish: async (old, body) => {
+        const { build: made, isRollback } = checker.find(toZ32(old.id))!
+        const release = await this.#sign(home, made, body)
+        release.isRollback = isRollback
+        this.#world.count('a job publishes again')
+        return fromZ32(release.name)
+      },
+      onResult: ({ id: ended }, result, named) => {
+        const release = checker.find(toZ32(ended))!
+        this.#world.log(`--wait on ${home.name}: ${release.seq} ${result}`)
+        checker.observe()
+        const known = checker.knowledge.peersSince(home, 0).filter((peer) => peer instanceof Server)
+        checker.onResult(release, result, { known, named })
+        onEnd()
+      },
+      onFatal: (error) => this.#world.onFatal(error)
     })
+  }
+
+  #build(quality: Flaw, startMs: number): Build {
+    const number = ++this.#builds
+    return { number, quality, startMs, artifact: build.makeArtifact(number) }
+  }
+
+  /** Returns the statement's id. */
+  async #control(release: Published, fields: Partial<Control>, onSign = (): unknown => null): Promise<Bytes> {
+    await this.openLaptop()
+    const head = build.headUnder(1, founded.id, this.#world.network.nowMs)
+    const all = { head, resume: release.resumes, ...fields }
+    const statement = build.signControl(founded.id, build.makeControl(founded.id, fromZ32(release.name), all))
+    onSign()
+    await this.#commit(this.laptop, statement)
+    return build.idOfStatement(statement)
   }
 
   #knowledge({ process }: Publisher): FleetKnowledge {
@@ -162,43 +228,39 @@ export class Team {
     await this.#world.pass(syncMs)
   }
 
-  async #publish(home: Publisher, made: Build, fields: Partial<Release>, preset: Preset) {
+  #draft(home: Publisher, fields: Partial<Release>, preset: Preset): Release {
     const { network, checker } = this.#world
-    const seq = checker.releases.length + 1
+    const seq = (checker.releases.at(-1)?.seq ?? 0) + 1
     const nodes = home.peers.filter(({ role }) => role === 'server').length
-    const isStaged = this.#isStaged && preset === 'auto' && nodes >= 4
-    const policy = isStaged ? stagedPlan(nodes) : compilePlan(preset, { nodes })
+    const { isStaged, reliesOnGate = false } = this.#history
+    const hasStages = (isStaged || reliesOnGate) && preset === 'auto' && nodes >= 4
+    const policy = hasStages ? stagedPlan(nodes, reliesOnGate) : compilePlan(preset, { nodes })
     const head = build.headUnder(1, founded.id, network.nowMs)
     const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))
-    const body = build.makeRelease(founded.id, {
-      head,
-      seq,
-      label: `${seq}.0.0`,
-      policy,
-      ext,
-      ...fields
-    })
+    return build.makeRelease(founded.id, { head, seq, label: `${seq}.0.0`, policy, ext, ...fields })
+  }
+
+  async #publish(home: Publisher, made: Build, body: Release): Promise<Published> {
+    const release = await this.#sign(home, made, body)
+    if (body.seq > 1)
+      this.wait(fromZ32(release.name), () => home !== this.laptop && home.kill(), home)
+    return release
+  }
+
+  async #sign(home: Publisher, made: Build, body: Release): Promise<Published> {
+    const { network, checker } = this.#world
     const statement = build.signRelease(founded.id, body)
-    const id = build.idOfStatement(statement)
-    const release: Published = {
-      name: toZ32(id),
-      seq,
-      build: made,
-      isStaged,
-      publishedMs: network.nowMs,
-      isAborted: false,
-      isHalted: false,
-      isMasked: false,
-      isStalled: false,
-      servedMs: 0,
-      lost: new Set()
-    }
-    checker.releases.push(release)
-    this.#world.log(`${home.name} publishes ${seq} (${made.quality}) for ${nodes} nodes`)
+    const { seq, policy } = body
+    const name = toZ32(build.idOfStatement(statement))
+    const isStaged = !policy.plan.small
+    const release = new Published({ name, seq, build: made, isStaged, publishedMs: network.nowMs })
+    checker.add(release)
+    checker.knowledge.learn(home, `published ${name}`)
+    this.#world.log(`${home.name} publishes ${seq} (${made.quality}) for ${policy.plan.nodes} nodes`)
     if (isStaged) this.#world.count('staged plan')
-    home.trees.add(treeOf(release))
+    home.trees.add(release.tree)
     await this.#commit(home, statement)
-    if (seq > 1) this.wait(id, () => home !== this.laptop && home.kill(), home)
+    return release
   }
 
   async #commit(home: Publisher, statement: Statement): Promise<void> {
@@ -208,13 +270,19 @@ export class Team {
 }
 
 /** The default plan of a large fleet, with three stages that a dozen nodes can fill. */
-function stagedPlan(nodes: number): Policy {
+function stagedPlan(nodes: number, reliesOnGate: boolean): Policy {
   const base = compilePlan('auto', { nodes: 100 })
-  const drafts = [25, 60, 100].map((share) => ({
+  const drafts = (reliesOnGate ? [40, 100] : [25, 60, 100]).map((share) => ({
     ...base.plan.stages[1]!,
     sharePpm: share * 10_000,
     bakeMs: 20 * MINUTE
   }))
   const stages = withQuotas(drafts, nodes, base.plan.holdBackPpm)
-  return { ...base, plan: { ...base.plan, nodes, stages }, ext: withPace(base.ext) }
+  const policy = { ...base, plan: { ...base.plan, nodes, stages }, ext: withPace(base.ext) }
+  if (!reliesOnGate) return policy
+  return {
+    ...policy,
+    gate: { ...policy.gate, failFast: 'off' },
+    approvals: { ...policy.approvals, shadow: 'off' }
+  }
 }

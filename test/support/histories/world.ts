@@ -1,19 +1,18 @@
 /** Plays a history, then ends all faults and checks where the fleet ends up. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { resumeNumber } from '../../../lib/core/trust/queries/release-permission.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
-import { Checker, looksGood, waitLimitsMs, type Published, type Violation } from './checker.ts'
-import {
-  type Action,
-  type History,
-  type Target,
-  applyAction,
-  type ActionOf,
-  type Playable
-} from './history.ts'
+import type { Build } from './app.ts'
+import { Checker, type Violation } from './checker.ts'
+import { Faults } from './faults.ts'
+import type { HardHistory, Hardship } from './hardships.ts'
+import { type Action, type Target, applyAction, type ActionOf, type Playable } from './history.ts'
 import { Network } from './network.ts'
+import type { Published } from './published.ts'
 import { Seeder } from './publisher.ts'
-import { Server, type Build, type ServerWorld } from './server.ts'
+import { Server, type ServerWorld } from './server.ts'
 import { Team } from './team.ts'
+import { ViewChecker, waitLimitsMs } from './view-checker.ts'
 
 export interface Result {
   readonly violation: Violation | null
@@ -27,8 +26,12 @@ const convergenceMs = 4 * HOUR
 /** Without traffic, a stage of a few nodes proves too little, and holds for three more bakes. */
 const stagedConvergenceMs = 10 * HOUR
 const checkMs = MINUTE
+/** Jobs that can reach each other have settled a shared number by then. */
+const raceMs = 2 * MINUTE
+/** One more than the newest releases that a channel always keeps. */
+const burstReleases = 9
 
-export async function play(history: History): Promise<Result> {
+export async function play(history: HardHistory): Promise<Result> {
   const world = new World(history)
   await world.begin()
   for (const step of history.steps) {
@@ -46,21 +49,28 @@ class World implements ServerWorld, Playable<Server> {
   readonly checker: Checker
   readonly reached = new Map<string, number>()
   readonly trace: string[] = []
-  readonly #history: History
+  readonly #history: HardHistory
   readonly team: Team
   readonly #seeder: Seeder | null
+  isDatabaseDown = false
+  readonly #views: ViewChecker
+  readonly #faults = new Faults(this)
   readonly #rebooting = new Map<Server, () => void>()
   #checksMs: number[] = []
   #isRolloutOpen = false
 
-  constructor(history: History) {
-    this.network = new Network(history.seed)
+  constructor(history: HardHistory) {
+    this.network = new Network(history)
     this.seed = history.seed
     this.traffic = history.traffic
     this.checker = new Checker(this.network, (state) => this.count(state))
+    this.checker.reliesOnGate = history.reliesOnGate === true
+    this.#views = new ViewChecker(this.network, this.checker, (state) => this.count(state))
     this.#history = history
     this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
-    this.team = new Team(this, history.isStaged)
+    this.team = new Team(this, history)
+    if (history.isStar === true) this.count('star network')
+    if (history.servers >= 60) this.count('60 servers')
   }
 
   count(state: string): void {
@@ -88,10 +98,20 @@ class World implements ServerWorld, Playable<Server> {
     const detail = [facts['phase'], facts['stage'], facts['result'], facts['reason']]
     this.log(`${server.name} ${event} ${release.seq} ${detail.filter(Boolean).join(' ')}`)
     if (event !== 'halted') return
-    release.isHalted ||= !release.isAborted
-    this.checker.onStopped(server, release)
-    if (release.build.quality === 'good' && !release.isAborted && release.lost.size < 2)
-      this.checker.fail('verdict', `${server.name} halts ${release.seq}, which is good`)
+    // A node that has yet to hear of a resume may repeat the earlier halt.
+    if (resumeNumber(server.process!.authority.trustState, fromZ32(release.name)) < release.resumes)
+      return
+    server.hasStopped.add(release.fact('stopped'))
+    this.checker.onHalted(server, release)
+  }
+
+  onFailure(server: Server, release: string): void {
+    const { failedOn } = this.checker.find(release)!
+    if (!failedOn.has(server)) failedOn.set(server, this.network.nowMs)
+  }
+
+  onBlocked(release: string): void {
+    this.checker.find(release)!.wasBlocked = true
   }
 
   onFatal(error: unknown): void {
@@ -102,7 +122,7 @@ class World implements ServerWorld, Playable<Server> {
     await this.#seeder?.boot()
     await this.team.found()
     for (let i = 0; i < this.#history.servers; i++) await this.join()
-    await this.pass(this.seed % 3 === 0 ? 2 * MINUTE : 30 * MINUTE)
+    await this.pass(this.seed % 3 === 0 || this.#history.servers > 12 ? 2 * MINUTE : 30 * MINUTE)
   }
 
   async pass(ms: number, everyMs = checkMs): Promise<void> {
@@ -112,15 +132,63 @@ class World implements ServerWorld, Playable<Server> {
       this.#checksMs = this.#checksMs.filter((atMs) => atMs > network.nowMs)
       await network.run(Math.min(endMs, network.nowMs + everyMs, ...this.#checksMs) - network.nowMs)
       checker.observe()
-      this.#isRolloutOpen = await checker.compareViews()
+      checker.checkProgress()
+      this.#isRolloutOpen = await this.#views.check()
     }
   }
 
-  async apply(action: Action): Promise<void> {
+  async apply(action: Action | Hardship): Promise<void> {
+    const { team } = this
     this.log(JSON.stringify(action))
     this.count(action.tag)
     this.checker.onDisturbance()
-    await applyAction(this, action)
+    switch (action.tag) {
+      case 'outage':
+      case 'join-without-variable':
+      case 'hold':
+      case 'fill-disk':
+      case 'set-clock':
+      case 'lose-messages':
+        return await this.#faults.begin(action)
+      case 'release-flawed':
+        return await team.release({ ...action, tag: 'release', via: 'laptop', startMs: SECOND })
+      case 'race':
+        return await this.#race(action)
+      case 'burst':
+        return await this.#burst()
+      case 'lose-site':
+        return await this.#loseSite()
+      case 'pause':
+        return await team.pause()
+      case 'resume':
+        return await team.resume()
+      default:
+        return await applyAction(this, action)
+    }
+  }
+
+  async #race(action: Extract<Hardship, { tag: 'race' }>): Promise<void> {
+    await this.team.race(action)
+    await this.pass(raceMs)
+    if (this.checker.releases.at(-1)!.isDisputed)
+      this.checker.fail('race', 'the newest two releases still share a number')
+  }
+
+  async #burst(): Promise<void> {
+    for (let i = 0; i < burstReleases; i++) {
+      await this.team.release({ tag: 'release', quality: 'crash', via: 'laptop', startMs: SECOND })
+      await this.pass(20 * SECOND)
+    }
+  }
+
+  async #loseSite(): Promise<void> {
+    const { online, team } = this
+    for (const server of online) await this.stop(server, false)
+    const wasOpen = team.laptop.process !== null
+    team.closeLaptop()
+    await this.restartSeeder()
+    if (wasOpen) await team.openLaptop()
+    for (let i = 0; i < Math.min(3, online.length); i++) await this.join()
   }
 
   get online(): readonly Server[] {
@@ -143,11 +211,13 @@ class World implements ServerWorld, Playable<Server> {
     this.log('faults stop')
     this.partition(0)
     for (const boot of this.#rebooting.values()) boot()
+    await this.#faults.endAll()
     await this.team.openLaptop()
+    await this.team.resume({ isPausedOnly: true })
     if (checker.online.length === 0) await this.join()
     checker.onDisturbance()
     const last = await this.#converge()
-    if (checker.violation !== null || isDeliverable(last)) return
+    if (checker.violation !== null || last.isDeliverable) return
     await this.apply({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
     this.count('fix after a failure')
     await this.#converge()
@@ -156,23 +226,30 @@ class World implements ServerWorld, Playable<Server> {
   /** Every server reaches the last release if it is good, and otherwise leaves all that are not. */
   async #converge(): Promise<Published> {
     const { checker, network } = this
-    const last = checker.releases.at(-1)!
+    let last = checker.releases.at(-1)!
     let hasResult = false
     this.team.wait(fromZ32(last.name), () => (hasResult = true))
     const isRight = (server: Server): boolean => {
       const release = checker.find(server.runs)
-      if (isDeliverable(last)) return release === last
+      if (last.isDeliverable) return release === last
       const current = checker.inService(network.hosts)
       if (current === undefined) return true
+      // A server that the release in service has failed on, or a later one, waits for a fix.
+      const hasFailedHere = checker.releases.some(
+        (one) => one.seq >= current.seq && one.looksGood && !one.isStopped && one.failedOn.has(server)
+      )
+      if (hasFailedHere) return true
       if (release === undefined || release.seq < current.seq) return false
-      return looksGood(release) && !release.isHalted && !release.isAborted
+      return release.looksGood && !release.isStopped
     }
     const isSlow = this.#history.isStaged && this.traffic === 0
     const endMs = network.nowMs + (isSlow ? stagedConvergenceMs : convergenceMs)
     while (checker.violation === null) {
       await this.pass(2 * checkMs, 2 * checkMs)
+      // A job may have published again.
+      last = checker.releases.at(-1)!
       const wrong = checker.online.filter((server) => !isRight(server))
-      const isOver = !this.#isRolloutOpen || !isDeliverable(last)
+      const isOver = !this.#isRolloutOpen || !last.isDeliverable
       if (wrong.length === 0 && hasResult && isOver) break
       if (network.nowMs < endMs) continue
       const runs = wrong.map((server) => `${server.name} runs ${checker.find(server.runs)?.seq}`)
@@ -186,8 +263,9 @@ class World implements ServerWorld, Playable<Server> {
     return last
   }
 
-  async join(): Promise<void> {
+  async join(prepare?: (server: Server) => void): Promise<void> {
     const server = new Server(this)
+    prepare?.(server)
     server.side = this.team.laptop.side
     await server.boot()
   }
@@ -205,7 +283,9 @@ class World implements ServerWorld, Playable<Server> {
     if (server === undefined) return
     this.log(`${server.name} stops`)
     await server.stop(isOrderly)
-    this.checker.onDeparture(server, isOrderly)
+    this.checker.onDeparture(server)
+    this.#views.onDeparture(server, isOrderly)
+    if (!isOrderly) this.checker.onUnreachable(server)
     this.#checksMs.push(this.network.nowMs + waitLimitsMs[isOrderly ? 'left' : 'vanished'])
   }
 
@@ -237,18 +317,19 @@ class World implements ServerWorld, Playable<Server> {
   async silence(forMs: number): Promise<void> {
     const { network } = this
     await this.pass(checkMs)
-    for (let i = 0; i < 60 && (this.#isRolloutOpen || this.#rebooting.size > 0); i++)
-      await this.pass(2 * checkMs)
-    if (this.#isRolloutOpen) return
+    const isBusy = (): boolean =>
+      this.#isRolloutOpen ||
+      this.#rebooting.size > 0 ||
+      !this.#faults.isEmpty ||
+      this.online.some(({ runs }) => runs === null)
+    for (let i = 0; i < 20 && isBusy(); i++) await this.pass(2 * checkMs)
+    if (isBusy()) return
     this.count('days of silence')
     network.gridMs = 2 * HOUR
+    this.checker.onDisturbance()
     await this.pass(forMs - (network.nowMs % network.gridMs) - 1, forMs)
     network.gridMs = 0
+    this.checker.onDisturbance()
     await this.pass(checkMs)
   }
-}
-
-/** A good release stalls or halts only if several of its servers were lost. */
-function isDeliverable({ build, isAborted, isHalted, isStalled }: Published): boolean {
-  return build.quality === 'good' && !isAborted && !isHalted && !isStalled
 }

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { defaultHistories, historyNamed, twentyReleases } from '../../e2e/chaos/histories.ts'
 import { Rules, type NodeEvent } from '../../e2e/chaos/rules.ts'
-import { drawHistory, type History, type Quality } from '../../support/histories/history.ts'
+import { drawBasicHistory, type History, type Quality } from '../../support/histories/history.ts'
 
 function kindsOf(histories: readonly History[]): readonly string[] {
   const kinds = histories.flatMap(({ steps }) =>
@@ -35,7 +35,7 @@ test('the ten replayed histories are small and have every kind of action', (t) =
   t.is(histories.length, 10)
   t.ok(histories.includes(twentyReleases))
   t.ok(histories.every(({ servers }) => servers <= 4))
-  t.alike(kindsOf(histories), kindsOf(Array.from({ length: 200 }, (_, seed) => drawHistory(seed))))
+  t.alike(kindsOf(histories), kindsOf(Array.from({ length: 200 }, (_, seed) => drawBasicHistory(seed))))
 })
 
 test('a replay rejects the start of a release older than the one in service', async (t) => {

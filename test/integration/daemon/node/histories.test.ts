@@ -1,7 +1,8 @@
 /** A fixed sample of the random histories; `npm run test:histories` plays thousands. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { drawHistory, shrink, type Quality, type Step } from '../../../support/histories/history.ts'
+import { drawHistory } from '../../../support/histories/hardships.ts'
+import { drawBasicHistory, shrink, type Quality, type Step } from '../../../support/histories/history.ts'
 import { play } from '../../../support/histories/world.ts'
 
 const seeds = [5, 13, 15, 18, 23, 24, 34, 35, 40, 42, 56, 57, 59]
@@ -107,7 +108,7 @@ test('a canary that returns takes turns with its replacement', { timeout }, asyn
 test('seeds that once failed pass', { timeout }, async (t) => {
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
-    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+    t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
 })
 
 test('a rollback reaches the server of the bad release first', { timeout }, async (t) => {

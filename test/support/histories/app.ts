@@ -1,0 +1,134 @@
+/** A server's app: it starts slowly or not at all, and counts the requests that it answers. */
+import type { Clock } from '../../../lib/core/base/ports.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Command } from '../../../lib/core/cutover/commands.ts'
+import { recover } from '../../../lib/core/cutover/recover.ts'
+import type { SlotName } from '../../../lib/core/cutover/state.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
+import type { AppMeasurement, Measurements } from '../../../lib/core/records/measurement.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { route } from '../core/analysis.ts'
+import { FakeDeployer } from '../daemon/fake-deployer.ts'
+import type { Flaw } from './hardships.ts'
+import type { Server, ServerWorld } from './server.ts'
+
+export interface Build {
+  /** Builds are numbered from 1. All but the first need a variable that a server can lack. */
+  readonly number: number
+  readonly quality: Flaw
+  readonly startMs: number
+  readonly artifact: Artifact
+}
+
+export class App extends FakeDeployer {
+  lacksVariable = false
+  isDiskFull = false
+  readonly #server: Server
+  readonly #world: ServerWorld
+  #clock: Clock | null = null
+  #counters = new Map<object, { series: string; good: number; bad: number }>()
+  #countedMs = 0
+  #series = 0
+  /** When each build with a late crash begins to crash here. */
+  readonly #crashesFromMs = new Map<Build, number>()
+
+  constructor(server: Server, world: ServerWorld) {
+    super(server.disk, [])
+    this.#server = server
+    this.#world = world
+  }
+
+  boot(clock: Clock): void {
+    this.#clock = clock
+    this.recover(false)
+    const { lines, pointer, slots, routed } = this
+    const found = { lines, fault: null, pointer, slots, routed, alive: false }
+    this.recovered = recover(found, clock.wallMs())
+  }
+
+  override perform(command: Command): boolean {
+    this.count()
+    if (command.tag === 'start') this.#start(command.slot, command.release)
+    else if (command.tag === 'preflight' && this.isDiskFull) {
+      this.#world.onBlocked(command.release)
+      this.tell({ tag: 'failed', op: command.op, reason: 'disk' })
+    } else return super.perform(command)
+    return true
+  }
+
+  measure(): Measurements {
+    this.count()
+    const apps = (['a', 'b'] as const).flatMap((slot): AppMeasurement[] => {
+      const process = this.slots[slot]
+      if (process?.status !== 'healthy') return []
+      const { series, good, bad } = this.#countersOf(process)
+      const routes = { 'GET /': route(Math.floor(good), 40, { failures: Math.floor(bad) }) }
+      const unknown = { http: null, unmeasured: null, cpuMs: null, memoryBytes: null, metrics: {} }
+      const { release } = process
+      return [{ slot, release, series, isRouted: slot === this.routed, routes, ...unknown }]
+    })
+    return { apps, split: null }
+  }
+
+  /** Adds the requests since the last call. Call it before their fate changes. */
+  count(): void {
+    const { network, traffic, isDatabaseDown } = this.#world
+    const requests = (traffic * (network.nowMs - this.#countedMs)) / SECOND
+    this.#countedMs = network.nowMs
+    const process = this.routed === null ? null : this.slots[this.routed]
+    if (process?.status !== 'healthy') return
+    const hasErrors = this.#world.buildOf(process.release).quality === 'errors'
+    const share = isDatabaseDown ? 1 : hasErrors ? 1 / 3 : 0
+    if (share * requests > 0) this.#world.onFailure(this.#server, process.release)
+    const counters = this.#countersOf(process)
+    counters.bad += requests * share
+    counters.good += requests * (1 - share)
+  }
+
+  /** Whether the build would exit if it were started now. */
+  cannotStart(build: Build): boolean {
+    const { isDatabaseDown, network } = this.#world
+    if (isDatabaseDown || build.quality === 'crash') return true
+    if (this.lacksVariable && build.number > 1) return true
+    if (build.quality === 'partial') return this.#draw(build) < 0.5
+    return network.nowMs >= (this.#crashesFromMs.get(build) ?? Infinity)
+  }
+
+  #start(slot: SlotName, release: string): void {
+    const build = this.#world.buildOf(release)
+    const starting = { release, status: 'starting' as const, exits: [] }
+    this.slots[slot] = starting
+    this.#world.onStart(this.#server, release)
+    this.#clock!.after(build.startMs, () => {
+      if (this.slots[slot] !== starting) return
+      if (this.cannotStart(build)) return this.#exit(slot, release)
+      this.count()
+      const healthy = (this.slots[slot] = { ...starting, status: 'healthy' })
+      this.tell({ tag: 'healthy', slot })
+      if (build.quality !== 'late') return
+      const { nowMs } = this.#world.network
+      const atMs = this.#crashesFromMs.get(build) ?? nowMs + (2 + 30 * this.#draw(build)) * MINUTE
+      this.#crashesFromMs.set(build, atMs)
+      this.#clock!.after(atMs - nowMs, () => this.slots[slot] === healthy && this.#exit(slot, release))
+    })
+  }
+
+  #exit(slot: SlotName, release: string): void {
+    this.count()
+    this.slots[slot] = null
+    this.#world.onFailure(this.#server, release)
+    const cause = this.#world.isDatabaseDown ? { lacksService: true as const } : {}
+    this.tell({ tag: 'exited', slot, restarting: false, ...cause })
+  }
+
+  /** A number in [0, 1) that depends on the build and the server. */
+  #draw({ number }: Build): number {
+    return new SeededRandom((this.#world.seed * 64 + number) * 256 + this.#server.id).next()
+  }
+
+  #countersOf(process: object) {
+    const counters = this.#counters.get(process) ?? { series: `${++this.#series}`, good: 0, bad: 0 }
+    this.#counters.set(process, counters)
+    return counters
+  }
+}

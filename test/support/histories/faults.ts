@@ -1,0 +1,96 @@
+/** Begins and ends the faults of single servers, of messages and of the database. */
+import type { Checker } from './checker.ts'
+import type { Fault } from './hardships.ts'
+import type { Network } from './network.ts'
+import type { Server } from './server.ts'
+
+interface FaultWorld {
+  readonly network: Network
+  readonly checker: Checker
+  isDatabaseDown: boolean
+  join(prepare?: (server: Server) => void): Promise<void>
+  log(text: string): void
+  onFatal(error: unknown): void
+}
+
+type End = () => Promise<void> | void
+
+export class Faults {
+  readonly #world: FaultWorld
+  /** By kind and server. A fault that is repeated lasts until its new end. */
+  readonly #ends = new Map<string, End>()
+
+  constructor(world: FaultWorld) {
+    this.#world = world
+  }
+
+  get isEmpty(): boolean {
+    return this.#ends.size === 0
+  }
+
+  async begin(fault: Fault): Promise<void> {
+    const { network, checker } = this.#world
+    const { online } = checker
+    const server = 'pick' in fault ? online[Math.floor(fault.pick * online.length)] : undefined
+    if ('pick' in fault && server === undefined) return
+    const isNew = fault.tag === 'join-without-variable'
+    const name = `${fault.tag} ${isNew ? network.hosts.length + 1 : (server?.name ?? '')}`
+    this.#world.log(`begins: ${name}`)
+    const end = await this.#apply(fault, server!)
+    this.#ends.set(name, end)
+    network.clock.after(fault.forMs, () => {
+      if (this.#ends.get(name) === end)
+        this.#end(name).catch((error: unknown) => this.#world.onFatal(error))
+    })
+  }
+
+  async endAll(): Promise<void> {
+    for (const name of this.#ends.keys()) await this.#end(name)
+  }
+
+  async #end(name: string): Promise<void> {
+    const end = this.#ends.get(name)!
+    this.#ends.delete(name)
+    this.#world.log(`ends: ${name}`)
+    this.#world.checker.onDisturbance()
+    await end()
+  }
+
+  async #apply(fault: Fault, server: Server): Promise<End> {
+    const { network } = this.#world
+    switch (fault.tag) {
+      case 'outage':
+        this.#setDatabase(true)
+        return () => this.#setDatabase(false)
+      case 'join-without-variable': {
+        await this.#world.join(({ app }) => (app.lacksVariable = true))
+        const { app } = network.hosts.at(-1) as Server
+        return () => void (app.lacksVariable = false)
+      }
+      case 'hold':
+        await server.setHold(true)
+        return () => server.setHold(false)
+      case 'fill-disk':
+        server.app.isDiskFull = true
+        return () => void (server.app.isDiskFull = false)
+      case 'set-clock':
+        server.setClock(fault.offsetMs)
+        this.#world.checker.onUnreachable(server)
+        return () => server.setClock(0)
+      case 'lose-messages':
+      default:
+        network.setLoss(fault.share)
+        return () => network.setLoss(0)
+    }
+  }
+
+  #setDatabase(isDown: boolean): void {
+    const { checker, network } = this.#world
+    for (const { app } of checker.online) app.count()
+    this.#world.isDatabaseDown = isDown
+    checker.outageEndMs = isDown ? Infinity : network.nowMs
+    // An outage during the comparison can hide a release's own errors.
+    for (const release of checker.releases)
+      release.isMasked ||= release.build.quality === 'errors' && !release.isStopped
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * What only the simulated fleet can suffer: faults of one server, message or clock, and publishers
+ * that get in each other's way. They are added to a basic history, which real daemons can replay.
+ */
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { drawBasicHistory, type Action, type History, type Quality } from './history.ts'
+
+/** `late` crashes for good after some minutes. `partial` exits at start on some servers only. */
+export type Flaw = Quality | 'late' | 'partial'
+
+/** A fault that ends by itself. `pick` is in [0, 1) and selects a server. */
+export type Fault = { readonly forMs: number } & (
+  | { readonly tag: 'outage' | 'join-without-variable' }
+  | { readonly tag: 'hold' | 'fill-disk'; readonly pick: number }
+  | { readonly tag: 'set-clock'; readonly pick: number; readonly offsetMs: number }
+  | { readonly tag: 'lose-messages'; readonly share: number }
+)
+
+export type Hardship =
+  | Fault
+  | { readonly tag: 'release-flawed'; readonly quality: Flaw }
+  /** Two jobs publish the same number, `gapMs` apart. */
+  | { readonly tag: 'race'; readonly qualities: readonly Quality[]; readonly gapMs: number }
+  /** More failing releases in a row than a channel is sure to keep. */
+  | { readonly tag: 'burst' }
+  /** All servers are lost, all other programs restart, and new servers arrive. */
+  | { readonly tag: 'lose-site' }
+  | { readonly tag: 'pause' | 'resume' }
+
+export type HardStep = (Action | Hardship) & { readonly afterMs: number }
+
+export interface HardHistory extends Omit<History, 'steps'> {
+  /** Whether servers reach only seeders and publishers, and never each other. */
+  readonly isStar?: boolean
+  /** Whether the limits on statements and evidence are so small that ordinary use reaches them. */
+  readonly hasSmallLimits?: boolean
+  /** Whether the plan has no other rule for a halt than the statistical gate. */
+  readonly reliesOnGate?: boolean
+  readonly steps: readonly HardStep[]
+}
+
+const weights: Readonly<Record<Hardship['tag'], number>> = {
+  outage: 2,
+  'join-without-variable': 2,
+  hold: 2,
+  'fill-disk': 2,
+  'set-clock': 2,
+  'lose-messages': 2,
+  'release-flawed': 4,
+  race: 2,
+  burst: 1,
+  'lose-site': 1,
+  pause: 2,
+  resume: 2
+}
+
+/** Large fleets take long, so one seed in this many has 60 servers, and one tests the gate. */
+const largeEvery = 400
+
+class Dice {
+  readonly #random: SeededRandom
+
+  constructor(seed: number) {
+    // Not the numbers from which the basic history was drawn.
+    this.#random = new SeededRandom(seed + 2 ** 30)
+  }
+
+  next(): number {
+    return this.#random.next()
+  }
+
+  oneOf<T>(list: readonly T[]): T {
+    return list[Math.floor(this.next() * list.length)]!
+  }
+}
+
+export function drawHistory(seed: number): HardHistory {
+  const dice = new Dice(seed)
+  if (seed % (largeEvery / 2) === 0) return drawLargeHistory(seed, dice)
+  const basic = drawBasicHistory(seed)
+  const kinds = (Object.keys(weights) as Hardship['tag'][])
+    .filter(() => dice.next() < 0.4)
+    .flatMap((tag) => Array.from({ length: weights[tag] }, () => tag))
+  // Hardships replace steps, so that a history takes no longer to play.
+  const steps = basic.steps.map((step): HardStep => {
+    const share = step.tag === 'release' ? 0.25 : 0.55
+    if (kinds.length === 0 || dice.next() >= share) return step
+    return { ...drawHardship(dice.oneOf(kinds), dice), afterMs: step.afterMs }
+  })
+  const first = steps.findIndex(({ tag }) => tag === 'burst')
+  return {
+    ...basic,
+    isStar: dice.next() < 0.2,
+    hasSmallLimits: first >= 0 || dice.next() < 0.1,
+    steps: steps.filter(({ tag }, index) => tag !== 'burst' || index === first)
+  }
+}
+
+function drawLargeHistory(seed: number, dice: Dice): HardHistory {
+  const reliesOnGate = seed % largeEvery !== 0
+  const flaws: readonly Flaw[] = reliesOnGate
+    ? ['crash', 'partial']
+    : ['good', 'partial', 'errors', 'late', 'crash']
+  const quality = flaws[Math.floor(seed / largeEvery) % flaws.length]!
+  const fault = drawHardship(dice.oneOf(['hold', 'fill-disk', 'lose-messages'] as const), dice)
+  return {
+    seed,
+    servers: reliesOnGate ? 32 : 60,
+    hasSeeder: true,
+    traffic: 10,
+    isStaged: false,
+    reliesOnGate,
+    steps: [
+      { tag: 'release-flawed', quality, afterMs: 0 },
+      { ...fault, afterMs: MINUTE }
+    ]
+  }
+}
+
+function drawHardship(tag: Hardship['tag'], dice: Dice): Hardship {
+  const forMs = dice.oneOf([MINUTE, 5 * MINUTE, 30 * MINUTE, 2 * HOUR])
+  const quality = (): Quality => dice.oneOf(['good', 'good', 'crash'])
+  switch (tag) {
+    case 'outage':
+      return { tag, forMs: dice.oneOf([20 * SECOND, MINUTE, 5 * MINUTE, 20 * MINUTE]) }
+    case 'join-without-variable':
+      return { tag, forMs }
+    case 'hold':
+    case 'fill-disk':
+      return { tag, forMs, pick: dice.next() }
+    case 'set-clock': {
+      const offsetMs = dice.oneOf([-1, 1]) * dice.oneOf([2 * MINUTE, 20 * MINUTE, 3 * HOUR])
+      return { tag, forMs, pick: dice.next(), offsetMs }
+    }
+    case 'lose-messages':
+      return { tag, forMs, share: dice.oneOf([0.1, 0.5]) }
+    case 'release-flawed':
+      return { tag, quality: dice.oneOf(['late', 'partial']) }
+    case 'race':
+      return { tag, qualities: [quality(), quality()], gapMs: dice.oneOf([0, SECOND, 90 * SECOND]) }
+    default:
+      return { tag }
+  }
+}
