@@ -196,7 +196,7 @@ test('S66 a widen skips waiting, never the first bake', (t) => {
   const { fleet, next } = createFleet()
   const run = fleet.nodes[0]!.memory.runs[toHex(next)]!
   fleet.control(next, { action: 'widen', stage: 3 })
-  fleet.run(run.bakeMs! + 10 * MINUTE - 1 - fleet.nowMs)
+  fleet.run(run.staged.bakeMs! + 10 * MINUTE - 1 - fleet.nowMs)
   t.is(stageOf(fleet), 1)
   fleet.run(MINUTE)
   t.is(stageOf(fleet), 3, 'stage 2 is skipped, including its bake')

@@ -17,8 +17,8 @@ import { selectRecords } from './select-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { artifactsFor } from '../../core/records/authority/platforms.ts'
 import { cryptBlocks } from '../../core/trust/private/core-cipher.ts'
-import { knownOutcome } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
+import { outcomeOf } from '../../core/rollout/decide/outcome.ts'
 
 /** Summary of an export. Ids are z-base-32. */
 export interface ExportSummary {
@@ -113,7 +113,7 @@ function latestReleases(
   const all = channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
   const fleet = { trustState, pool, nowMs: nowMs() }
   const isGood = (facts: ReleaseFacts): boolean =>
-    !facts.aborted && knownOutcome(fleet, facts) !== 'halted'
+    !facts.aborted && outcomeOf('known', fleet, facts) !== 'halted'
   return [...new Set(all)].flatMap(
     (name) => channelReleases(trustState, name).findLast(isGood)?.known ?? []
   )

@@ -5,12 +5,12 @@ import type { Pool } from '../../core/evidence/pool.ts'
 import { feedKey } from '../feed/core-manager.ts'
 import type { GossipOptions } from '../gossip/options.ts'
 import { GossipNetwork } from '../gossip/gossip-network.ts'
-import { newestCompleted } from '../../core/rollout/decide/completed-release.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { Identity } from './identity.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { equal } from '../../core/base/bytes.ts'
+import { newestCompleted } from '../../core/rollout/decide/in-service.ts'
 
 interface ReplicaState {
   readonly clock: Clock

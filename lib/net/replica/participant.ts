@@ -98,21 +98,12 @@ export class Participant {
    */
   #decide(input: DecideInput): Decision {
     const { network, nowMs, trustState } = input
-    const answers: boolean[] = []
-    const settledSince: typeof network.settledSince = (sinceMs, options) => {
-      const isSettled = network.settledSince(sinceMs, options)
-      answers.push(isSettled)
-      return isSettled
-    }
     const hasPeers = network.peers > 0
     let seen = this.#seen
     if (seen?.trustState !== trustState || seen.hasPeers !== hasPeers || seen.atMs > nowMs)
       seen = this.#seen = { trustState, hasPeers, atMs: nowMs }
-    const decision = decide({
-      ...input,
-      network: { ...network, settledSince, changedMs: seen.atMs }
-    })
-    if (answers.includes(false) && Math.abs(nowMs - this.#syncedMs) >= syncIntervalMs) {
+    const decision = decide({ ...input, network: { ...network, changedMs: seen.atMs } })
+    if (decision.needsSync && Math.abs(nowMs - this.#syncedMs) >= syncIntervalMs) {
       this.#syncedMs = nowMs
       this.#deps.gossip.startSyncRound()
     }

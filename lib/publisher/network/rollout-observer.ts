@@ -24,11 +24,7 @@ import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { evictOldest } from '../../net/gossip/collections.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import {
-  survivingOutcome,
-  releaseInService,
-  type FleetKnowledge
-} from '../../core/rollout/decide/in-service.ts'
+import { releaseInService } from '../../core/rollout/decide/in-service.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { newRun } from '../../core/rollout/stages/context.ts'
 import type { PublisherContext } from '../context.ts'
@@ -49,6 +45,7 @@ import { stageProgress } from '../fleet/stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
+import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -142,7 +139,7 @@ export class RolloutObserver {
     const { trustState } = this.#authority
     const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
     const facts = channelReleases(trustState, body.channel).find((other) => other.hex === hex)
-    const outcome = facts === undefined ? null : survivingOutcome(fleet, facts)
+    const outcome = facts === undefined ? null : outcomeOf('verdict', fleet, facts)
     if (outcome !== null) return outcome
     const decision = this.#decisions.get(body.channel)
     if (decision?.halted.some((other) => equal(other, id))) return 'halted'
@@ -177,7 +174,7 @@ export class RolloutObserver {
     const failed = canaries.filter((node) => node.live.result === 'fail' || isRetrying(node))
     const sinceMs = view.small
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
-      : memory.runs[facts.hex]?.bakeMs
+      : memory.runs[facts.hex]?.staged.bakeMs
     const step = [facts.hex, view.resume, view.small ? canaries.length : view.stage].join('/')
     return {
       facts,

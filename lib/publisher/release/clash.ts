@@ -10,11 +10,7 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import {
-  knownOutcome,
-  outcomesToName,
-  type FleetKnowledge
-} from '../../core/rollout/decide/in-service.ts'
+import { outcomesToName } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { withQuotas } from '../../core/rollout/plan/presets.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
@@ -32,6 +28,7 @@ import type { ObservedRollout } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import { countFollowers } from './queue.ts'
 import { rolledBackBy, treesKey } from './select.ts'
+import { outcomeOf, type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
 
 /** Time to hear of further releases with the number, and of the one that nodes have begun. */
 const listenMs = 3 * SECOND
@@ -121,7 +118,7 @@ export function blockedRollouts(
   // Once any node has begun a later release, the others leave the earlier ones.
   const begun = all.findLastIndex(
     (facts) =>
-      facts.equals === 0 && (followers(facts.known) > 0 || knownOutcome(fleet, facts) !== null)
+      facts.equals === 0 && (followers(facts.known) > 0 || outcomeOf('known', fleet, facts) !== null)
   )
   return all
     .filter(({ equals, known }, index) => index > begun && equals > 0 && followers(known) > 0)

@@ -1,6 +1,5 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal } from '../../core/base/bytes.ts'
-import { followersOf, type FleetKnowledge } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -10,6 +9,8 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ChannelStatus } from '../network/rollout-observer.ts'
+import { followersOf } from '../../core/rollout/stages/liveness.ts'
+import { type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
 
 const endedPhases: ReadonlySet<string> = new Set(['completed', 'halted', 'ended'])
 

@@ -14,13 +14,10 @@ import {
 } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
-import {
-  followersOf,
-  knownOutcome,
-  wasInService,
-  type FleetKnowledge
-} from '../../core/rollout/decide/in-service.ts'
+import { wasInService } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { followersOf } from '../../core/rollout/stages/liveness.ts'
+import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
@@ -43,21 +40,21 @@ export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseH
     trustState: fleet.trustState,
     failureOf(release) {
       const { facts } = factsOf(release)
-      return facts && knownOutcome(fleet, facts) === 'halted' ? 'was halted' : null
+      return facts && outcomeOf('known', fleet, facts) === 'halted' ? 'was halted' : null
     },
     wasServed(release) {
       const { facts, earlier, later } = factsOf(release)
       if (facts === undefined || wasInService(fleet, facts)) return facts !== undefined
       if (facts.first) return null
       // Where an earlier outcome has survived, this one would have too.
-      const wouldBeKnown = isSynced || later.some((other) => knownOutcome(fleet, other) !== null)
+      const wouldBeKnown = isSynced || later.some((other) => outcomeOf('known', fleet, other) !== null)
       const isMissing = wouldBeKnown && earlier.some((other) => wasInService(fleet, other))
       return facts.superseded || isMissing ? false : null
     },
     isLive(release) {
       const { facts } = factsOf(release)
       if (facts === undefined || facts.aborted || facts.superseded) return false
-      return knownOutcome(fleet, facts) === null && followersOf(fleet, facts).length > 0
+      return outcomeOf('known', fleet, facts) === null && followersOf(fleet, facts).length > 0
     }
   }
 }

@@ -108,11 +108,11 @@ export class PartitionSide {
       view.phase,
       view.stage,
       view.reading.tag,
-      run?.held,
-      run?.solo,
-      run?.bakeMs,
+      run?.staged.held,
+      run?.staged.solo,
+      run?.staged.bakeMs,
       run?.startMs,
-      run?.reservesActive
+      run?.staged.reservesActive
     ].join(' ')
     const isSame = fingerprint === this.#fingerprint
     this.#fingerprint = fingerprint

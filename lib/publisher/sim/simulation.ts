@@ -229,7 +229,7 @@ export class Simulation {
     for (const index of planner.openStage(run.stage)) {
       if (this.#topology.sideOf(index) !== side) continue
       // In solo mode every node of the stage checks at once whether it goes first.
-      const atMs = run.solo ? nowMs : planner.turnMs(index, run.stage, run.startMs)
+      const atMs = run.staged.solo ? nowMs : planner.turnMs(index, run.stage, run.startMs)
       this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
     }
   }

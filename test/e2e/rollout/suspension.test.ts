@@ -75,7 +75,7 @@ test('S104 a brake suspends a stage without stalling, and the bake then restarts
   fleet.run(endMs - fleet.nowMs + 30 * SECOND)
   t.is(stageOf(node), 1, 'expiry does not advance the stage')
   t.is(conditionOf(node, 'brake')?.text, 'no brake')
-  t.is(runOf(node, release)?.bakeMs, endMs, 'the bake counts from its end')
+  t.is(runOf(node, release)?.staged.bakeMs, endMs, 'the bake counts from its end')
   fleet.run(endMs + 8 * MINUTE - 1 - fleet.nowMs)
   t.is(stageOf(node), 1, 'one more full bake')
   fleet.run(MINUTE)
@@ -96,7 +96,7 @@ test('S104 a node offline during a brake restarts the bake from its expiry', (t)
   sleeper.off = false
   sleeper.nextMs = fleet.nowMs
   fleet.run(SECOND)
-  t.is(runOf(sleeper, release)?.bakeMs, endMs)
+  t.is(runOf(sleeper, release)?.staged.bakeMs, endMs)
   t.is(runOf(sleeper, release)?.lapsedMs, endMs)
 })
 
@@ -154,7 +154,7 @@ test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => 
   const release = fleet.release(2, threeStagePlan(100, { stages }))
   runUntilBaking(fleet, release)
   const node = waitingNode(fleet, release)
-  const bakeMs = runOf(node, release)?.bakeMs ?? 0
+  const bakeMs = runOf(node, release)?.staged.bakeMs ?? 0
   const staleMs = heardMs + HOUR
   t.ok(fleet.nowMs < staleMs && staleMs < bakeMs + 2 * HOUR, 'the beacons end in mid-bake')
   fleet.run(staleMs - fleet.nowMs)
@@ -171,7 +171,7 @@ test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => 
   fleet.run(SECOND)
   t.is(conditionOf(node, 'trust')?.ok, true)
   const pausedMs = backMs - staleMs
-  const now = runOf(node, release)?.bakeMs ?? 0
+  const now = runOf(node, release)?.staged.bakeMs ?? 0
   t.ok(Math.abs(now - bakeMs - pausedMs) < MINUTE, 'elapsed bake time is kept')
 })
 
@@ -231,7 +231,7 @@ test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
   const before = runOf(node, release)
   const after = back.memory.runs[toHex(release)]
   t.is(after?.stage, 1)
-  t.is(after?.bakeMs, before?.bakeMs)
+  t.is(after?.staged.bakeMs, before?.staged.bakeMs)
 })
 
 test('S47 with over an hour of clock skew a node neither reports nor upgrades', (t) => {

@@ -121,7 +121,7 @@ export class Server extends Host {
   async stop(isOrderly: boolean): Promise<void> {
     if (isOrderly) {
       const leaving = this.node?.leave()
-      await this.network.run(SECOND)
+      await this.network.run(2 * SECOND)
       await leaving
     }
     this.node = null

@@ -23,8 +23,9 @@ import { Published } from './published.ts'
 import { founded, type Network } from './network.ts'
 import { Publisher } from './publisher.ts'
 import { Server } from './server.ts'
-import { outcomesToName, type FleetKnowledge } from '../../../lib/core/rollout/decide/in-service.ts'
+import { outcomesToName } from '../../../lib/core/rollout/decide/in-service.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
+import { type FleetKnowledge } from '../../../lib/core/rollout/decide/outcome.ts'
 
 interface TeamWorld {
   readonly network: Network

@@ -4,6 +4,7 @@ import { type RolloutContext, canariesOf } from '../stages/context.ts'
 import { analysisSettings } from './settings.ts'
 import type { AnalysisState } from './types.ts'
 import { includesId } from '../decide/input.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** What a node that runs the release may report about it. */
 export function analysisOutcome(
@@ -52,7 +53,7 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
   if (input.pool.isOpen) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
   return canariesOf(context)
-    .filter((reporter) => reporter.stage === stage && reporter.live.seq === 0)
+    .filter((reporter) => reporter.stage === stage && reporter.live.seq === reportSeq.enrolment)
     .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
 }
 

@@ -26,12 +26,14 @@ import type { ReleaseFacts } from './release-facts.ts'
 import type { Run, OwnEnrolment } from './memory.ts'
 import { once } from './memoize.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
-import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
+import { isNewer, runsNewerRelease } from './release-queue.ts'
 import { wasInService } from './in-service.ts'
 import { firstRelease } from './first-install.ts'
 import { includesId } from './input.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { rolloutStatus } from './outcome.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -275,8 +277,8 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
 function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
   const { input, facts } = context
   if (!turn.isCounted || isCanary(run)) return false
-  const isOpen = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
-  if (!isOpen) return false
+  const mayEnrol = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
+  if (!mayEnrol) return false
   const { treatment } = input.node
   if (treatment === null || !equal(treatment.release, facts.id)) return mustWithdraw(context)
   const hasFailed = treatment.state === 'failed' && treatment.resume === run.resume
@@ -297,7 +299,7 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
   if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
   const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-  const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= 5 }
+  const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= reportSeq.last }
   return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
 }
 
@@ -332,7 +334,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
     stratum: 0,
     enrolMs: nowMs,
     isReporter: false,
-    seq: 0,
+    seq: reportSeq.enrolment,
     isFinished: true
   }
   return { ...run, enrolments: [...run.enrolments, enrolment] }
@@ -341,7 +343,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 /** Controls enrol after the same kind of jitter delay as canaries. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, wakeup } = context
-  if (facts.rollout.bands.small || run.isCatchingUp || run.solo || isExcludedFromArms(context))
+  if (facts.rollout.bands.small || run.isCatchingUp || run.staged.solo || isExcludedFromArms(context))
     return false
   if (!isActive(run)) return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false

@@ -4,7 +4,7 @@ import { analysisBlock } from '../analysis/gate-input.ts'
 import { runAuthorityChecks } from './authority-checks.ts'
 import { eligibilityConditions } from './eligibility.ts'
 import { isOwnDelayOver, evaluateOperatorConditions } from './operator-conditions.ts'
-import { rolloutStatus, isNewer } from './release-queue.ts'
+import { isNewer } from './release-queue.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
 import {
   authorityCheckInput,
@@ -24,6 +24,7 @@ import {
 import { type Quarantined, includesId } from './input.ts'
 import type { Run } from './memory.ts'
 import { result, type CheckOutcome } from './check-outcome.ts'
+import { rolloutStatus } from './outcome.ts'
 
 /** In its rollout, as a first install, late, manually, or in place of a stopped release. */
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'

@@ -112,6 +112,8 @@ export interface Decision {
   readonly act: RolloutAction
   /** The latest time to decide again, for any action. Null: only after an event. */
   readonly untilMs: number | null
+  /** The decision waits for a sync with peers, which the caller should start. */
+  readonly needsSync: boolean
   /** The release whose rollout is open, or null. */
   readonly live: Bytes | null
   /** Releases that must not be started: halted by the fleet or aborted. */

@@ -9,7 +9,7 @@ import { includesId, type DecideInput } from './input.ts'
 import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
 import type { DecisionState } from './release-action.ts'
 import { hasFilesOf, type ReleaseFacts } from './release-facts.ts'
-import { rolloutStatus } from './release-queue.ts'
+import { rolloutStatus } from './outcome.ts'
 
 /**
  * The release to install, or whose unmet conditions explain the wait. If none is known to be in

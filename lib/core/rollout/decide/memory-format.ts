@@ -9,6 +9,8 @@ import {
   type OwnEnrolment,
   type RolloutMemory,
   type Run,
+  type SmallPlanState,
+  type StagedPlanState,
   type Suspension,
   phases
 } from './memory.ts'
@@ -69,7 +71,10 @@ const suspension = json.object<Suspension>({
   isManual: ['byPeople', json.boolean]
 })
 
-const run = json.object<Run>({
+/** Every version has stored the fields of both kinds of plan side by side. */
+type StoredRun = Omit<Run, 'small' | 'staged'> & SmallPlanState & StagedPlanState
+
+const storedRun = json.object<StoredRun>({
   resume: ['resume', json.number],
   phase: ['phase', json.oneOf(...phases)],
   stage: ['stage', json.number],
@@ -101,6 +106,26 @@ const run = json.object<Run>({
   failedMs: ['failedMs', json.nullable(json.number)],
   failedTries: ['failedTries', json.number]
 })
+
+function fromStored(stored: StoredRun): Run {
+  const { nextMs, front, late, doubled, ...notSmall } = stored
+  const { bakeMs, bakeTimes, enrolledAtBake, held, solo, ...rest } = notSmall
+  const { openHeldMs, reservesActive, unchecked, isShadowReported, ...common } = rest
+  const staged = {
+    bakeMs, bakeTimes, enrolledAtBake, held, solo,
+    ...(openHeldMs !== undefined && { openHeldMs }),
+    ...(reservesActive !== undefined && { reservesActive }),
+    ...(unchecked !== undefined && { unchecked }),
+    ...(isShadowReported !== undefined && { isShadowReported })
+  }
+  return { ...common, small: { nextMs, front, late, doubled }, staged }
+}
+
+const run = json.converted(storedRun, fromStored, ({ small, staged, ...common }) => ({
+  ...common,
+  ...small,
+  ...staged
+}))
 
 const census = json.object<CensusMemory>({
   anchor: ['anchor', json.string],

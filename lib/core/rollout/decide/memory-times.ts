@@ -12,7 +12,11 @@ function mapRun(run: Run, map: TimeMap): Run {
     ...mapStamps(run, map),
     ...(run.suspension ? { suspension: mapStamps(run.suspension, map) } : {}),
     enrolments: run.enrolments.map((enrolment) => mapStamps(enrolment, map)),
-    front: mapTimes(run.front, map, Object.keys(run.front))
+    small: {
+      ...mapStamps(run.small, map),
+      front: mapTimes(run.small.front, map, Object.keys(run.small.front))
+    },
+    staged: mapStamps(run.staged, map)
   }
 }
 

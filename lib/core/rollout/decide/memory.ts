@@ -62,35 +62,23 @@ export interface Suspension {
   readonly isManual: boolean
 }
 
-/** This node's state for one rollout and resume number. */
+/** This node's state for one rollout and resume number. A plan uses `small` or `staged`. */
 export interface Run {
   readonly resume: number
   readonly phase: Phase
-  /** The current stage, starting at 1; 0 before the first. */
+  /** The current stage, starting at 1; 0 before the first. A small plan has one. */
   readonly stage: number
   readonly seenMs: number
   /** Local start of the stage; jitter counts from it. */
   readonly startMs: number
-  readonly bakeMs: number | null
-  readonly bakeTimes: 1 | 2
-  readonly enrolledAtBake: number
-  /** The evidence reached the hold threshold. Cleared when it falls below a third of that. */
-  readonly held: boolean
   readonly heldSinceMs: number | null
   /** Set while the rollout is suspended, such as by a brake, a pause or stale beacons. */
   readonly suspension?: Suspension | null
   /** End of the last brake or pause in this stage. The bake restarts from there. */
   readonly lapsedMs?: number | null
-  /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
-  readonly openHeldMs?: number
-  /** No shadow passed, so a single node upgrades first. */
-  readonly solo: boolean
-  /** The first stage opened without a passed shadow. Never cleared. */
-  readonly unchecked?: boolean
-  /** This node's shadow result was published or is no longer needed. */
-  readonly isShadowReported?: boolean
   /** The node missed part of the rollout. It follows the majority and does not report. */
   readonly isCatchingUp: boolean
+  /** When the evidence first called for a halt. */
   readonly crossedMs: number | null
   readonly haltStage: number | null
   /** When the end of the rollout was learned. The rollback delay counts from it. */
@@ -99,17 +87,55 @@ export interface Run {
   /** The highest stage that this node gave a verdict for. */
   readonly verdictStage: number
   readonly verdictKind: 'none' | 'widen-to' | 'halted' | 'completed'
-  /** Small plan: since when this node has been next. `front` has the same for other nodes. */
-  readonly nextMs: number | null
-  readonly front: Readonly<Record<string, number>>
-  readonly late: readonly string[]
-  /** Small plan: deadlines are doubled after a stall without a failure. */
-  readonly doubled: boolean
-  /** Reserve reporters are called up because the stage has been held for one bake. */
-  readonly reservesActive?: boolean
   /** Time of the failed attempt that awaits its single retry. */
   readonly failedMs: number | null
   readonly failedTries: number
+  readonly small: SmallPlanState
+  readonly staged: StagedPlanState
+}
+
+/** The queue of a small plan, in which nodes take turns. */
+export interface SmallPlanState {
+  /** Since when this node has been next. `front` has the same for other nodes, by hex key. */
+  readonly nextMs: number | null
+  readonly front: Readonly<Record<string, number>>
+  /** The nodes that let their turns pass, in that order. */
+  readonly late: readonly string[]
+  /** Deadlines are doubled after a stall without a failure. */
+  readonly doubled: boolean
+}
+
+/** The current stage of a staged plan, which fills and then bakes. */
+export interface StagedPlanState {
+  /** When the bake began; null while the stage fills. */
+  readonly bakeMs: number | null
+  readonly bakeTimes: 1 | 2
+  readonly enrolledAtBake: number
+  /** The evidence reached the hold threshold. Cleared when it falls below a third of that. */
+  readonly held: boolean
+  /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
+  readonly openHeldMs?: number
+  /** Reserve reporters are called up because the stage has been held for one bake. */
+  readonly reservesActive?: boolean
+  /** No shadow passed, so a single node upgrades first. */
+  readonly solo: boolean
+  /** The first stage opened without a passed shadow. Never cleared. */
+  readonly unchecked?: boolean
+  /** This node's shadow result was published or is no longer needed. */
+  readonly isShadowReported?: boolean
+}
+
+export function withSmall(run: Run, changes: Partial<SmallPlanState>): Run {
+  return { ...run, small: { ...run.small, ...changes } }
+}
+
+export function withStaged(run: Run, changes: Partial<StagedPlanState>): Run {
+  return { ...run, staged: { ...run.staged, ...changes } }
+}
+
+/** Whether the rollout has not ended, as far as this node knows. */
+export function isUnderWay({ phase }: Run): boolean {
+  return phase !== 'completed' && phase !== 'halted' && phase !== 'ended'
 }
 
 /** Persisted whenever it changes. An unchanged memory keeps its object identity. */

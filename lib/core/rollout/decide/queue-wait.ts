@@ -30,7 +30,7 @@ function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, nowMs:
 function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
   const { plan } = policy
   if (plan.small) return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
-  const sinceMs = run.bakeMs ?? nowMs
+  const sinceMs = run.staged.bakeMs ?? nowMs
   const bakes = stepDurationsMs(policy, { hasTraffic: true }).slice(Math.max(0, run.stage - 1))
   const [first = 0, ...later] = bakes
   return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))

@@ -1,7 +1,8 @@
 /** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
-import type { NextWakeup, RolloutContext } from '../stages/context.ts'
+import type { RolloutContext } from '../stages/context.ts'
+import type { NextWakeup } from './wakeup.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
 import {
   evaluateConditions,

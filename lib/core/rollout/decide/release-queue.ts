@@ -2,38 +2,10 @@
 import { equal } from '../../base/bytes.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
-import { isVotedDown } from '../approval/vote-result.ts'
-import { isPresumedCompleted } from './completed-release.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { DecideInput } from './input.ts'
-import type { Run } from './memory.ts'
-import { followersOf } from './in-service.ts'
-
-export type RolloutStatus = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
-
-/** An abort or supersession takes precedence, then local evidence, then the majority verdict. */
-export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutStatus {
-  if (facts.aborted || facts.superseded) return 'ended'
-  const run = input.memory.runs[facts.hex]
-  if (run !== undefined) {
-    const status = statusOfRun(run, facts.rollout.resume)
-    // A lost vote ends the rollout before it starts. Votes that arrive late may reopen it.
-    const isWaiting = status === 'open' && run.phase === 'waiting'
-    return isWaiting && isVotedDown(input, facts.hex, facts.rollout.policy) ? 'ended' : status
-  }
-  const { running } = input.node
-  // The first release has no baseline to compare with, so it has no rollout.
-  if (facts.first && (running === null || equal(running, facts.id))) return 'completed'
-  const verdict = input.pool.verdicts(facts.hex)
-  if (verdict.tag === 'completed') return 'completed'
-  if (verdict.tag === 'halted') return 'halted'
-  return isPresumedCompleted(input, facts.known) ? 'completed' : 'new'
-}
-
-function statusOfRun({ phase, resume }: Run, current: number): RolloutStatus {
-  if (current > resume && phase !== 'completed') return 'resumed'
-  return phase === 'completed' || phase === 'halted' || phase === 'ended' ? phase : 'open'
-}
+import { rolloutStatus } from './outcome.ts'
+import { followersOf } from '../stages/liveness.ts'
 
 /**
  * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them

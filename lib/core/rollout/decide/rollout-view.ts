@@ -2,7 +2,8 @@ import { PPM } from '../../base/units.ts'
 import { toE } from '../../evidence/fixed-point.ts'
 import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from './release-facts.ts'
-import type { NextWakeup, RolloutContext } from '../stages/context.ts'
+import type { RolloutContext } from '../stages/context.ts'
+import { NextWakeup } from './wakeup.ts'
 import { describeAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../stages/channel-members.ts'
 import { smallReasons } from '../stages/small-plan.ts'
@@ -17,7 +18,6 @@ import type { Run } from './memory.ts'
 export function buildRolloutView(
   input: DecideInput,
   live: ReleaseFacts | null,
-  wakeup: NextWakeup,
   queued: readonly ReleaseFacts[]
 ): RolloutView {
   const members = (
@@ -31,7 +31,7 @@ export function buildRolloutView(
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
   const small = rollout.bands.small
-  const context = { input, facts: live, wakeup }
+  const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = stallReason(context, run)
   const reasons = blockingReasons(context, run)
   const good = small

@@ -10,6 +10,7 @@ import {
   isFailFastStage,
   canariesOf
 } from '../stages/context.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** Whether the release is quarantined here because of this host. */
 export function hasHostFault({ input, facts }: RolloutContext): boolean {
@@ -40,7 +41,7 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
 function mayCrashAgain(context: RolloutContext): boolean {
   const restartedMs = context.input.node.health?.restartedMs
   if (restartedMs === undefined) return false
-  return !context.wakeup.reached(restartedMs + Math.min(MINUTE, checkpointMs(context, 2)))
+  return !context.wakeup.reached(restartedMs + Math.min(MINUTE, checkpointMs(context, checkpoint.closing)))
 }
 
 /** Whether a canary retries its first failure before it counts. */
@@ -56,6 +57,6 @@ export function reportedTries(context: RolloutContext, treatment: Treatment): nu
   const isFirst =
     treatment.cause === 'migration' &&
     runsReleaseCommand(context.facts.rollout.policy) &&
-    !canariesOf(context).some(({ live }) => live.result === 'ok' && live.seq >= 2)
+    !canariesOf(context).some(({ live }) => live.result === 'ok' && live.seq >= reportSeq.success)
   return Math.max(isFirst ? 2 : 1, treatment.tries)
 }

@@ -20,6 +20,8 @@ import { isFirstNodeDone } from '../stages/pace.ts'
 import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
 import { allowsRetry, isOutcomeDeferred, reportedTries } from './fault-attribution.ts'
 import { mustWithdraw } from './withdrawal.ts'
+import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { isPacedSmall } from '../stages/modes.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
@@ -56,7 +58,7 @@ export function enrol(
     stratum,
     enrolMs: input.nowMs,
     isReporter: publishes,
-    seq: 0,
+    seq: reportSeq.enrolment,
     isFinished: role === 'none',
     ...(isRestarted ? { restarts: true as const } : {})
   }
@@ -146,7 +148,7 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
 export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdate {
   const isQuiet = ({ isFinished, reserve, isReporter: publishes }: OwnEnrolment) =>
-    isFinished && (reserve !== true || publishes || run.reservesActive !== true)
+    isFinished && (reserve !== true || publishes || run.staged.reservesActive !== true)
   if (run.enrolments.every(isQuiet)) return { run, evidence: [] }
   let next = run
   const evidence: EvidenceDraft[] = []
@@ -170,7 +172,7 @@ function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
 
 /** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
 function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
-  if (run.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter) return null
+  if (run.staged.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter) return null
   const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
   const { input, facts } = context
@@ -180,7 +182,7 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: causeOfMark(enrolled.mark), tries: 0 }
-  if (seq > 0) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+  if (seq > reportSeq.enrolment) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
   return { enrolment: { ...enrolled, isReporter: true }, evidence }
 }
 
@@ -200,7 +202,7 @@ function canaryOutcome(
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (treatment === null || toHex(treatment.release) !== facts.hex) {
-    if (enrolled.seq > 0 || !enrolled.isReporter || !mustWithdraw(context)) return null
+    if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }
@@ -230,15 +232,15 @@ function failedUpgradeOutcome(
     .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
   const memory = { failedMs: input.nowMs, failedTries: tries }
   // In a paced small plan, failures on different nodes need not halt.
-  const mayGoOn = others === 0 || (facts.rollout.bands.small && isPaced(facts.rollout.policy))
-  const isFirst = tries === 1 && mayGoOn && enrolled.seq === 0 && allowsRetry(context)
+  const mayGoOn = others === 0 || isPacedSmall(facts.rollout)
+  const isFirst = tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context)
   if (isFirst) {
-    // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
-    const evidence = [draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause, tries })]
-    return { enrolment: { ...enrolled, seq: 1 }, evidence, run: memory }
+    // An `ok` at the first checkpoint is not a success. It means "one attempt failed, still alive".
+    const evidence = [draftOutcome(context, enrolled, { seq: reportSeq.first, result: 'ok', cause, tries })]
+    return { enrolment: { ...enrolled, seq: reportSeq.first }, evidence, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
-  const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+  const seq = Math.min(reportSeq.last, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
   return { ...recordFailure(context, enrolled, { seq, cause, tries }), run: memory }
 }
 
@@ -261,7 +263,7 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
   if (isOwn && restarted.atMs >= enrolled.enrolMs && restarted.state === 'failed') {
     const age = context.input.nowMs - restarted.atMs
-    const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+    const seq = Math.min(reportSeq.last, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
     return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
   }
   if (enrolled.sinceMs !== undefined)
@@ -286,14 +288,14 @@ function checkpointOutcome(
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
   const seq = checkpointsPassed(context, input.nowMs - sinceMs)
   if (loopedMs !== null && loopedMs > sinceMs) {
-    const next = Math.min(5, Math.max(enrolled.seq, seq) + 1)
+    const next = Math.min(reportSeq.last, Math.max(enrolled.seq, seq) + 1)
     return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
   }
-  for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
+  for (const at of checkpoints.slice(seq)) wakeup.reached(sinceMs + checkpointMs(context, at))
   const isCanary = enrolled.arm === 'canary'
   const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
-  // Small plans reserve checkpoint 0 for announcing a retry.
-  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < 2)
+  // Small plans reserve the first checkpoint for announcing a retry.
+  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < reportSeq.success)
   const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
@@ -314,7 +316,7 @@ function recordSuccess(
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
   const outcome = { seq, result: 'ok', cause: causeOfMark(mark), tries } as const
   return {
-    enrolment: { ...current, seq, mark, isFinished: seq >= 5 },
+    enrolment: { ...current, seq, mark, isFinished: seq >= reportSeq.last },
     evidence: [draftOutcome(context, current, outcome)]
   }
 }
@@ -331,9 +333,7 @@ function recordFailure(
 }
 
 function checkpointsPassed(context: RolloutContext, ageMs: number): number {
-  let count = 0
-  while (count < 5 && checkpointMs(context, count) <= ageMs) count++
-  return count
+  return checkpoints.find((at) => checkpointMs(context, at) > ageMs) ?? reportSeq.last
 }
 
 export function draftOutcome(
@@ -366,16 +366,14 @@ interface SuccessReport {
   readonly mark?: AnalysisMark
 }
 
-/** In a small plan, 1 is not a success, 2 is, and 3 also ends the closing wait on every version. */
-const smallSeq = { success: 2, final: 3 }
 /** A hold needs a later number to be lifted. */
-const lastHoldSeq = 4
+const lastHoldSeq = reportSeq.watch
 
-/** The report that is due for a version started at `sinceMs`, `checkpoints` checkpoints ago. */
+/** The report that is due for a version started at `sinceMs`, `passed` passed ago. */
 function dueSuccessReport(
   context: RolloutContext,
   enrolled: OwnEnrolment,
-  checkpoints: number,
+  passed: number,
   sinceMs: number
 ): SuccessReport | null {
   const outcome = analysisOutcome(context)
@@ -387,13 +385,13 @@ function dueSuccessReport(
   }
   // No failure can follow the last report, so that waits until none could halt the rollout.
   const watchedMs = 4 * analysisSettings(context.facts.rollout.policy).watchMs
-  const isTooEarly = checkpoints === 5 && !context.wakeup.reached(sinceMs + watchedMs)
+  const isTooEarly = passed === reportSeq.last && !context.wakeup.reached(sinceMs + watchedMs)
   const isEarly = outcome === 'measured' || hasFollowed(context, sinceMs)
-  const reached = reachedSeq(context, isTooEarly ? 4 : checkpoints, isEarly)
+  const reached = reachedSeq(context, isTooEarly ? reportSeq.watch : passed, isEarly)
   if (reached === 0) return null
   const mark = outcome === 'measured' ? 'measured' : undefined
   const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
-  if (seq < next || seq > 5) return null
+  if (seq < next || seq > reportSeq.last) return null
   return mark === undefined ? { seq } : { seq, mark }
 }
 
@@ -415,12 +413,12 @@ function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
 }
 
 /** The number that the node has earned, or 0. A paced plan takes an early result at once. */
-function reachedSeq({ facts }: RolloutContext, checkpoints: number, hasResult: boolean): number {
+function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
   const { policy, bands } = facts.rollout
   const isEarly = hasResult && isPaced(policy)
-  if (!bands.small) return Math.max(checkpoints, isEarly ? 1 : 0)
-  if (!isEarly && checkpoints < smallSeq.success) return 0
-  return Math.max(checkpoints, isPaced(policy) ? smallSeq.final : smallSeq.success)
+  if (!bands.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
+  if (!isEarly && passed < reportSeq.success) return 0
+  return Math.max(passed, isPaced(policy) ? reportSeq.closing : reportSeq.success)
 }
 
 /**
@@ -431,7 +429,8 @@ function reachedSeq({ facts }: RolloutContext, checkpoints: number, hasResult: b
 function isSoonReplaced(context: RolloutContext, { stage }: OwnEnrolment, seq: number): boolean {
   const { rollout } = context.facts
   if (seq >= checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)) return false
-  return checkpointMs(context, seq) <= rollout.policy.time.reportMs / 2
+  const next = checkpoints[seq]
+  return next !== undefined && checkpointMs(context, next) <= rollout.policy.time.reportMs / 2
 }
 
 /** Tells a small plan, shortly before it would skip this node, that the analysis takes longer. */
@@ -440,8 +439,8 @@ function dueDelayReport(
   { seq, enrolMs }: OwnEnrolment
 ): SuccessReport | null {
   const { policy, bands } = context.facts.rollout
-  if (!bands.small || seq > 0 || !isAnalysing(context)) return null
+  if (!bands.small || seq > reportSeq.enrolment || !isAnalysing(context)) return null
   const { migrateMs, startMs, shadowMs } = policy.time
-  const dueMs = enrolMs + checkpointMs(context, 1) + migrateMs + startMs + shadowMs
-  return context.wakeup.reached(dueMs) ? { seq: 1, mark: 'analysing' } : null
+  const dueMs = enrolMs + checkpointMs(context, checkpoint.success) + migrateMs + startMs + shadowMs
+  return context.wakeup.reached(dueMs) ? { seq: reportSeq.first, mark: 'analysing' } : null
 }

@@ -1,5 +1,5 @@
 /** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
-import { isCovered, type RolloutContext } from './context.ts'
+import type { RolloutContext } from './context.ts'
 import { stepSmall } from './small-plan.ts'
 import { stepStaged } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
@@ -17,20 +17,4 @@ export function advanceRun(context: RolloutContext, run: Run): Run {
     current = next
   }
   return current
-}
-
-/**
- * Adopts the majority's final verdict if this node was offline or lacks evidence. A node with full
- * evidence decides for itself.
- */
-export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
-  const { input, facts } = context
-  const verdict = input.pool.verdicts(facts.hex)
-  if (verdict.tag !== 'halted' && verdict.tag !== 'completed') return run
-  if (run.phase === 'halted' || run.phase === 'completed' || run.phase === 'ended') return run
-  const lacksEvidence = run.isCatchingUp || run.phase === 'waiting' || !isCovered(context, run)
-  if (!lacksEvidence) return run
-  return verdict.tag === 'halted'
-    ? { ...run, phase: 'halted', haltStage: verdict.stage, isCatchingUp: true }
-    : { ...run, phase: 'completed', isCatchingUp: true }
 }

@@ -20,6 +20,7 @@ import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-pla
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
 import { isOffline, isGone, livenessOf } from './liveness.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
 const singleFailureNodesMax = 200
@@ -51,20 +52,20 @@ export function yieldsTo(
   const failures = canaries.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
-  const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < 2)
-  if ((hasFailed && isFailureRare) || (hasFailedShadow && run.solo)) return true
+  const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < reportSeq.success)
+  if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
-  return run.phase === 'hold' && (run.held || isSilent() || resourceHolders(context).length > 0)
+  return run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
 }
 
 /** Whether this node has no peer to sync with, and a queued release is planned for it alone. */
 function isLastNode(context: RolloutContext, run: Run, queued: readonly ReleaseFacts[]): boolean {
   if (queued.at(-1)?.rollout.policy.plan.nodes !== 1 || isSettled(context, run.seenMs)) return false
-  return context.wakeup.reached(run.seenMs + checkpointMs(context, 0))
+  return context.wakeup.reached(run.seenMs + checkpointMs(context, checkpoint.first))
 }
 
 /** Whether the rollout still awaits an approval, while the newest release has all of its own. */
@@ -88,7 +89,7 @@ function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
  * quota.
  */
 function cannotFill(context: RolloutContext, run: Run): boolean {
-  if (run.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
+  if (run.staged.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
   if (!haveTurnsPassed(context, run)) return false
   const missing = nodesYetToUpgrade(context, run)
   if (missing === null) return false
@@ -103,7 +104,7 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   const { inFlight, required, waiting, good } = progress
   // A plan that requires data never skips a node, even one that has been retired.
   if (requiresData(context) && inFlight.length > 0) {
-    return inFlight.every(({ receivedMs }) => wakeup.reached(receivedMs + reportDueMs(context, 2)))
+    return inFlight.every(({ receivedMs }) => wakeup.reached(receivedMs + reportDueMs(context, checkpoint.closing)))
   }
   // It completes as soon as the node has synced, and must not end without its verdict.
   const isDone =
@@ -114,10 +115,10 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
     inFlight.length === 0 &&
     awaited.every(({ hex }) => hasMissedTurn(context, run, hex)) &&
     finalReportsAwaited(context, progress).every(({ receivedMs }) =>
-      wakeup.reached(receivedMs + reportDueMs(context, 2))
+      wakeup.reached(receivedMs + reportDueMs(context, checkpoint.closing))
     ) &&
     // An empty queue at the start only means that the census is incomplete.
-    (progress.members > 0 || wakeup.reached(run.startMs + reportDueMs(context, 1)))
+    (progress.members > 0 || wakeup.reached(run.startMs + reportDueMs(context, checkpoint.success)))
   )
 }
 
@@ -136,7 +137,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   }
 
   if (!facts.rollout.bands.small && (isActive(run) || run.phase === 'stalled')) {
-    const isFilling = run.bakeMs === null && !(run.solo && input.pool.aggregate(facts.hex).n > 0)
+    const isFilling = run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
     return (
       describe(missing, 'upgrade') ?? describe(stillBaking(context, run).filter(isHere), 'report')

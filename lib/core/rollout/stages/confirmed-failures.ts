@@ -2,18 +2,20 @@
  * The halt rules of paced plans, which widen before all evidence is in. They need no controls, so
  * they also apply after the rollout has completed.
  */
-import { isPaced } from '../../records/authority/pace-extension.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext, isHaltConfirmed } from './context.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { followsPace } from './modes.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small
  * plan; elsewhere one in a hundred, and at least one, may be a false report.
  */
-export function hasConfirmedFailures({ input, facts }: RolloutContext): boolean {
-  const { policy, bands } = facts.rollout
-  if (!isPaced(policy) || input.pool.isOpen) return false
+export function hasConfirmedFailures(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { bands } = facts.rollout
+  if (!followsPace(context)) return false
   const { confirmed, n } = input.pool.aggregate(facts.hex)
   return confirmed > (bands.small ? 0 : Math.max(1, Math.floor(n / 100)))
 }
@@ -33,8 +35,8 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
  */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const { policy, bands } = facts.rollout
-  if (run.phase !== 'completed' || !isPaced(policy) || input.pool.isOpen) return run
+  const { bands } = facts.rollout
+  if (run.phase !== 'completed' || !followsPace(context)) return run
   const { nowMs } = input
   const halted: Run = { ...run, phase: 'halted', haltStage: bands.list.length, learnedMs: nowMs }
   if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
@@ -53,5 +55,5 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
 /** Whether a completed rollout can still halt. */
 export function isWatched(context: RolloutContext, { learnedMs }: Run): boolean {
   const { watchMs } = analysisSettings(context.facts.rollout.policy)
-  return context.input.nowMs < (learnedMs ?? 0) + Math.max(checkpointMs(context, 3), 4 * watchMs)
+  return context.input.nowMs < (learnedMs ?? 0) + Math.max(checkpointMs(context, checkpoint.watch), 4 * watchMs)
 }

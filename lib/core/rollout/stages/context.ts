@@ -24,35 +24,16 @@ import {
 } from '../decide/authority-checks.ts'
 import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
 import { exposedPpm, channelReleases, type ReleaseFacts } from '../decide/release-facts.ts'
-import { rolloutStatus } from '../decide/release-queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
+import type { NextWakeup } from '../decide/wakeup.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from './liveness.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-
-/** The earliest of the times a decision depends on, so that a node can sleep until then. */
-export class NextWakeup {
-  readonly #nowMs: number
-  #untilMs = Infinity
-
-  constructor(nowMs: number) {
-    this.#nowMs = nowMs
-  }
-
-  /** Whether `atMs` has passed. If not, it is recorded as a time to wake up. */
-  reached(atMs: number): boolean {
-    if (atMs <= this.#nowMs) return true
-    this.#untilMs = Math.min(this.#untilMs, atMs)
-    return false
-  }
-
-  get untilMs(): number | null {
-    return this.#untilMs === Infinity ? null : this.#untilMs
-  }
-}
+import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { rolloutStatus } from '../decide/outcome.ts'
 
 /** One rollout as seen by one node at one point in time. */
 export interface RolloutContext {
@@ -69,14 +50,9 @@ export function newRun(resume: number, nowMs: number): Run {
     stage: 0,
     seenMs: nowMs,
     startMs: nowMs,
-    bakeMs: null,
-    bakeTimes: 1,
-    enrolledAtBake: 0,
-    held: false,
     heldSinceMs: null,
     suspension: null,
     lapsedMs: null,
-    solo: false,
     isCatchingUp: false,
     crossedMs: null,
     haltStage: null,
@@ -84,18 +60,16 @@ export function newRun(resume: number, nowMs: number): Run {
     enrolments: [],
     verdictStage: 1,
     verdictKind: 'none',
-    nextMs: null,
-    front: {},
-    late: [],
-    doubled: false,
     failedMs: null,
-    failedTries: 0
+    failedTries: 0,
+    small: { nextMs: null, front: {}, late: [], doubled: false },
+    staged: { bakeMs: null, bakeTimes: 1, enrolledAtBake: 0, held: false, solo: false }
   }
 }
 
-/** Age of checkpoint `c` in ms. */
-export function checkpointMs({ facts }: RolloutContext, c: number): number {
-  return facts.rollout.policy.gate.checkpointsMs[c] ?? Infinity
+/** The age of a version at a checkpoint. */
+export function checkpointMs({ facts }: RolloutContext, at: Checkpoint): number {
+  return facts.rollout.policy.gate.checkpointsMs[at] ?? Infinity
 }
 
 /** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
@@ -103,13 +77,13 @@ export const tinyNodes = 5
 
 /** Whether evidence was synced with peers since `sinceMs`. A node on its own has nobody to ask. */
 export function isSettled(context: RolloutContext, sinceMs: number): boolean {
-  const { input, facts } = context
+  const { input, facts, wakeup } = context
   if (facts.rollout.policy.plan.nodes <= 1) return true
-  if (input.network.settledSince(sinceMs)) return true
+  if (wakeup.synced(input.network, sinceMs)) return true
   const alone = aloneness(context, input.memory.runs[facts.hex] ?? newRun(0, input.nowMs))
   if (alone === 'certain') return true
   // A publisher that dialled in shows that this node is not the one that is cut off.
-  const hasWitness = alone !== null && input.network.settledSince(sinceMs, { anyPeer: true })
+  const hasWitness = alone !== null && wakeup.synced(input.network, sinceMs, { anyPeer: true })
   return hasWitness || scheduleRecheck(context)
 }
 
@@ -119,7 +93,7 @@ export function mayStart(context: RolloutContext, { seenMs }: Run): boolean {
   const { network, pool, nowMs } = input
   if (facts.rollout.policy.plan.nodes > 1) return isSettled(context, seenMs)
   if (network.peers === 0 || pool.presence.size < 2) return true
-  if (network.settledSince(seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
+  if (wakeup.synced(network, seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
     return true
   return wakeup.reached(nowMs + SECOND)
 }
@@ -343,7 +317,7 @@ export function isActive({ phase }: Run): boolean {
 /** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
 export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
   const { draw, policy } = context.facts.rollout
-  const bakeMs = bandAt(context, stage)?.bakeMs ?? checkpointMs(context, 1)
+  const bakeMs = bandAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
   return startMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
 }

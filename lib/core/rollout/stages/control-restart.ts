@@ -4,10 +4,12 @@
  */
 import { firstOperatorBlock } from '../decide/operator-conditions.ts'
 import { channelReleases } from '../decide/release-facts.ts'
-import { findLiveRelease, rolloutStatus } from '../decide/release-queue.ts'
+import { findLiveRelease } from '../decide/release-queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
-import { NextWakeup, suspensionReason, type RolloutContext } from './context.ts'
+import { suspensionReason, type RolloutContext } from './context.ts'
+import { NextWakeup } from '../decide/wakeup.ts'
+import { rolloutStatus } from '../decide/outcome.ts'
 
 export function restartsControls({ facts }: Pick<RolloutContext, 'facts'>): boolean {
   return facts.rollout.policy.mode.control === 'sham-restart'

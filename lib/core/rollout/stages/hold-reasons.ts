@@ -23,7 +23,7 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const next = bandAt(context, run.stage + 1)
   const soloReason = soloStallReason(context, run)
   if (soloReason !== null) return [soloReason]
-  if (run.bakeMs === null && band !== undefined) {
+  if (run.staged.bakeMs === null && band !== undefined) {
     const { canaries = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
     return [
       `${canaries} of ${band.minCanaries} treated nodes and ${controls} of ${band.minControls} controls report`
@@ -31,12 +31,12 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   }
   const reasons: string[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
-  const { canariesDone: done = 0, canaries = run.enrolledAtBake } =
+  const { canariesDone: done = 0, canaries = run.staged.enrolledAtBake } =
     aggregate.stages[run.stage] ?? {}
   // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
-  const withdrawn = canaries < run.enrolledAtBake ? withdrawnNodes(context, run).length : 0
+  const withdrawn = canaries < run.staged.enrolledAtBake ? withdrawnNodes(context, run).length : 0
   const present = stageCounts(context, run)?.canaries ?? Infinity
-  const expected = Math.min(run.enrolledAtBake - withdrawn, present)
+  const expected = Math.min(run.staged.enrolledAtBake - withdrawn, present)
   const need = Math.ceil((expected * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
   const needsProof = band?.population !== 1 && !isHoldExpired
@@ -105,7 +105,7 @@ export function reasonsToHold(context: RolloutContext, run: Run): readonly strin
 export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
-  if (run.held) reasons.push('treated nodes fail more often than controls')
+  if (run.staged.held) reasons.push('treated nodes fail more often than controls')
   const { hex, rollout } = context.facts
   const { ceilingLg } = evaluateGate(context.input.pool.aggregate(hex), rollout)
   if (ceilingLg >= thresholds(rollout).ceiling) {
@@ -120,7 +120,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
  */
 export function isOpenHoldOver(
   { input, facts, wakeup }: RolloutContext,
-  { openHeldMs }: Run
+  { staged: { openHeldMs } }: Run
 ): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false
   return wakeup.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)

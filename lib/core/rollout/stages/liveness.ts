@@ -5,8 +5,10 @@ import type { CensusMember } from '../../evidence/census/census-set.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
-import { channelMembers } from './channel-members.ts'
+import { type MembersInput, channelMembers } from './channel-members.ts'
 import type { NodePresence } from '../../evidence/presence-store.ts'
+import { type NextWakeup } from '../decide/wakeup.ts'
+import { type Voter } from '../../evidence/reports/verdict-set.ts'
 
 /** A node repeats its presence this often during a rollout, and is gone after three are missing. */
 export const heartbeatMs = 45 * SECOND
@@ -22,7 +24,7 @@ const recheckMs = 5 * SECOND
 interface Context {
   readonly input: DecideInput
   readonly facts: { readonly rollout: Rollout }
-  readonly wakeup: { reached(atMs: number): boolean }
+  readonly wakeup: NextWakeup
 }
 
 /**
@@ -50,7 +52,7 @@ export function livenessOf(
   const sinceMs = isFollowing ? record.heardMs : expectedSinceMs(input, record, seenMs)
   if (!wakeup.reached(sinceMs + missedHeartbeats * everyMs)) return 'online'
   // Silence means nothing to a node that has not heard from any peer itself.
-  if (input.network.settledSince(sinceMs + (missedHeartbeats - 1) * everyMs, { anyPeer: true }))
+  if (wakeup.synced(input.network, sinceMs + (missedHeartbeats - 1) * everyMs, { anyPeer: true }))
     return isFollowing ? 'vanished' : 'left'
   wakeup.reached(input.nowMs + recheckMs)
   return 'online'
@@ -121,4 +123,19 @@ export function hasMajority(context: Context, run: Run): boolean {
   const left = members.filter(({ hex }) => input.pool.presence.get(hex)?.state === 'left').length
   if (online === 0 || !isCensusOver(context, { ...run, startMs: run.seenMs })) return false
   return 2 * online > rollout.bands.nodes - left || wakeup.reached(run.seenMs + HOUR)
+}
+
+/** The members whose latest record says that the release's rollout is still open. */
+export function followersOf(input: MembersInput, { rollout }: Context['facts']): readonly Voter[] {
+  const { pool, nowMs } = input
+  const present = [...pool.presence.values()].filter(
+    ({ subject, heardMs, everyMs }) =>
+      subject === rollout.subject &&
+      nowMs < heardMs + missedHeartbeats * Math.max(heartbeatMs, everyMs)
+  )
+  const counted = channelMembers(input, rollout).filter(
+    ({ hex, about }) =>
+      rollout.hex.startsWith(about) && !(hasHeartbeats(rollout) && pool.presence.has(hex))
+  )
+  return [...present, ...counted]
 }

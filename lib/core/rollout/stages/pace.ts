@@ -1,5 +1,4 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
-import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Precedent } from '../analysis/analysis.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
@@ -7,6 +6,7 @@ import { isBriefBake } from '../plan/duration.ts'
 import { bandAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { stageCounts } from './presence.ts'
+import { followsPace } from './modes.ts'
 
 /** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
@@ -17,12 +17,11 @@ export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
 }
 
 /** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */
-export function isFirstNodeDone({ input, facts }: RolloutContext): boolean {
-  if (!isPaced(facts.rollout.policy) || input.pool.isOpen) return false
-  return !precedentOf(input.pool, facts.hex).isFirstNode
+export function isFirstNodeDone(context: RolloutContext): boolean {
+  return followsPace(context) && !precedentOf(context.input.pool, context.facts.hex).isFirstNode
 }
 
-/** In an open network anyone can create keys, so its reports never speed a rollout up. */
+/** Whether enough of the stage has a measured pass. In an open network a pass may be forged. */
 function isStageMeasured(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
@@ -39,7 +38,7 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
 function isStageReported(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { policy, bands } = facts.rollout
-  if (input.pool.isOpen || !isBriefBake(policy, bands.list[run.stage - 1]?.bakeMs ?? 0))
+  if (!isBriefBake(policy, bands.list[run.stage - 1]?.bakeMs ?? 0))
     return false
   const { done, failed } = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
@@ -52,7 +51,7 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
   // After a brake or pause the stage bakes in full, so that people can act.
-  if (!isPaced(policy) || (run.lapsedMs ?? null) !== null) return false
+  if (!followsPace(context) || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
   const turnsMs = ((bandAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)

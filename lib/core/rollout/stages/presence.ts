@@ -9,6 +9,7 @@ import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from './live
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import type { StageCount } from '../../evidence/reports/aggregator.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** Whether the census shows that no node of a stage is online. */
 export function isStageEmpty(context: RolloutContext, run: Run, stage: number): boolean {
@@ -77,7 +78,7 @@ export function stageCounts(context: RolloutContext, run: Run): StageCount | und
   const counts = context.input.pool.aggregate(context.facts.hex).stages[run.stage]
   const departed = departedNodes(context, run)
   if (counts === undefined || departed.length === 0) return counts
-  const pending = departed.filter(({ live }) => live.seq === 0 || live.tries > 0).length
+  const pending = departed.filter(({ live }) => live.seq === reportSeq.enrolment || live.tries > 0).length
   return {
     ...counts,
     canaries: Math.max(0, counts.canaries - departed.length),

@@ -42,7 +42,7 @@ export function isReportNeeded(
   run: Run,
   position: RolloutPosition
 ): boolean {
-  if (run.solo) return true
+  if (run.staged.solo) return true
   const quota = bandAt(context, run.stage)?.minCanaries ?? 0
   return quota > 0 && isReporter(context, { arm: 'canary', stage: run.stage, position })
 }

@@ -3,7 +3,7 @@ import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
-import type { Run } from '../decide/memory.ts'
+import { withStaged, type Run } from '../decide/memory.ts'
 import { countOnlineNodes, isStageEmpty } from './presence.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { applySuspension } from './suspension.ts'
@@ -16,6 +16,7 @@ import {
   canariesOf
 } from './context.ts'
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -77,13 +78,13 @@ export function leaveShadow(
     // With open membership, evidence only holds for a limited time and never halts.
     if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
     if (!wakeup.reached(run.startMs + gate.openHoldMs)) return run
-    return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
+    return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
   if (state === 'passed') return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
   const isBegun = input.pool.aggregate(facts.hex).n > 0
   if (!isBegun && (state === 'open' || approvals.shadow === 'require')) return run
-  return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
+  return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
 }
 
 /**
@@ -97,7 +98,7 @@ export function isShadowTurn(
 ): boolean {
   const { input, facts, wakeup } = context
   const { rollout, hex } = facts
-  if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.isShadowReported === true)
+  if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.staged.isShadowReported === true)
     return false
   if (!input.self.member || member === null) return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
@@ -120,13 +121,13 @@ export function reportShadow(context: RolloutContext, run: Run): EvidenceUpdate 
   const found = input.node.shadowed ?? null
 
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
-  if (!isOwn || run.isShadowReported === true) return { run, evidence: [] }
-  const updated = { ...run, isShadowReported: true }
+  if (!isOwn || run.staged.isShadowReported === true) return { run, evidence: [] }
+  const updated = withStaged(run, { isShadowReported: true })
   const { u, stratum } = rolloutPosition(context)
   if (!input.self.member || !input.pool.lacksShadow(facts.hex, u))
     return { run: updated, evidence: [] }
   const { result, cause } = found
-  const outcome = { seq: 1, result, cause, tries: 0 }
+  const outcome = { seq: reportSeq.first, result, cause, tries: 0 }
   return {
     run: updated,
     evidence: [draftOutcome(context, { arm: 'canary', stage: 0, stratum }, outcome)]
@@ -139,10 +140,10 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
   if (run.phase === 'shadow') return `first shadows: ${results}`
-  if (run.solo && run.unchecked !== true) return 'one node runs the release command first'
+  if (run.staged.solo && run.staged.unchecked !== true) return 'one node runs the release command first'
   if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
-  if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
-  return `unchecked, no shadow passed: ${results}${run.solo ? '; one node upgrades first' : ''}`
+  if (run.staged.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
+  return `unchecked, no shadow passed: ${results}${run.staged.solo ? '; one node upgrades first' : ''}`
 }
 
 function isFailed(context: RolloutContext, results: ShadowSummary): boolean {

@@ -17,6 +17,7 @@ import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { isCensusOver, isOffline, isGone, livenessOf } from './liveness.ts'
 import { cached } from '../decide/memoize.ts'
+import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
 
@@ -58,7 +59,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     measured: Math.min(measured, good.length),
     isOpen: input.pool.isOpen
   }
-  const width = run.doubled ? 1 : smallWidth(facts.rollout.policy, successes)
+  const width = run.small.doubled ? 1 : smallWidth(facts.rollout.policy, successes)
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   return { ...lists, ...queueOf(context, run, reporters), tries, free }
 }
@@ -81,7 +82,7 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   // A regression is confirmed by two attempts, and each may be extended.
   const extraMs =
     mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
-  const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1) + extraMs
+  const allowedMs = reportDueMs(context, checkpoint.success) * (run.small.doubled ? 2 : 1) + extraMs
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
 }
 
@@ -122,7 +123,7 @@ function queueOf(
   // Older nodes know only the drawn order, and two orders would wait for each other.
   const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
   const rank = (member: CensusMember): number => {
-    if (run.late.includes(member.hex)) return 2 + run.late.indexOf(member.hex)
+    if (run.small.late.includes(member.hex)) return 2 + run.small.late.indexOf(member.hex)
     return goesLast(member) ? 1 : repairs?.startsWith(runningOn(member)) === true ? -1 : 0
   }
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
@@ -131,7 +132,7 @@ function queueOf(
 }
 
 /**
- * The nodes whose report at checkpoint 2 is awaited: the last to succeed, or any other once that
+ * The nodes whose report at the closing checkpoint is awaited: the last to succeed, or any other once that
  * one is overdue.
  */
 export function finalReportsAwaited(
@@ -141,20 +142,20 @@ export function finalReportsAwaited(
   const { presence } = context.input.pool
   const good = progress.good.filter(({ hex }) => presence.get(hex)?.state !== 'left')
   const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
-  const awaited = good.filter(({ receivedMs, live }) => receivedMs === lastMs && live.seq < 3)
-  if (awaited.length === 0 || good.every(({ live }) => live.seq < 3)) return awaited
-  return context.wakeup.reached(lastMs + reportDueMs(context, 2)) ? [] : awaited
+  const awaited = good.filter(({ receivedMs, live }) => receivedMs === lastMs && live.seq < reportSeq.closing)
+  if (awaited.length === 0 || good.every(({ live }) => live.seq < reportSeq.closing)) return awaited
+  return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
 }
 
 /** Time from a node's enrolment until its report for a checkpoint is overdue. */
-export function reportDueMs(context: RolloutContext, checkpoint: number): number {
+export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
   const { reportMs, migrateMs, startMs, shadowMs } = context.facts.rollout.policy.time
-  return checkpointMs(context, checkpoint) + reportMs + migrateMs + startMs + shadowMs
+  return checkpointMs(context, at) + reportMs + migrateMs + startMs + shadowMs
 }
 
-/** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 announces a retry or a withdrawal. */
+/** Success is an `ok` at the success checkpoint or later. Checkpoint `first` announces a retry or a withdrawal. */
 export function hasSucceeded({ live, conflict }: Reporter): boolean {
-  return !conflict && live.result === 'ok' && live.seq >= 2 && markOf(live) !== 'held'
+  return !conflict && live.result === 'ok' && live.seq >= reportSeq.success && markOf(live) !== 'held'
 }
 
 /**

@@ -3,7 +3,8 @@ import { toHex } from '../../base/bytes.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { isFirstNodeDone } from './pace.ts'
-import type { Run } from '../decide/memory.ts'
+import { withSmall, type Run } from '../decide/memory.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 
 /** The waiting nodes in order, and how many may start now. */
 interface Queue {
@@ -20,19 +21,19 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   const { nowMs } = input
   const ownKey = toHex(input.self.nodeKey)
   const front: Record<string, number> = {}
-  let late = run.late
+  let late = run.small.late
   const next = waiting.slice(0, free)
   // No node needs to be skipped if all may start at once.
   const hasBacklog = waiting.length > next.length
   for (const { hex } of next) {
-    const sinceMs = hex === ownKey ? (run.nextMs ?? ownTurnMs(context)) : (run.front[hex] ?? nowMs)
+    const sinceMs = hex === ownKey ? (run.small.nextMs ?? ownTurnMs(context)) : (run.small.front[hex] ?? nowMs)
     if (hasBacklog && wakeup.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
       late = [...late.filter((other) => other !== hex), hex]
     } else front[hex] = sinceMs
   }
   const { [ownKey]: nextMs = null, ...others } = front
-  const same = nextMs === run.nextMs && late === run.late && equalFront(others, run.front)
-  return same ? run : { ...run, nextMs, front: others, late }
+  const same = nextMs === run.small.nextMs && late === run.small.late && equalFront(others, run.small.front)
+  return same ? run : withSmall(run, { nextMs, front: others, late })
 }
 
 /**
@@ -46,8 +47,8 @@ function ownTurnMs(context: RolloutContext): number {
 
 /** Whether a waiting node has let its turn pass. */
 export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): boolean {
-  if (run.late.includes(hex)) return true
-  const sinceMs = hex === toHex(context.input.self.nodeKey) ? run.nextMs : (run.front[hex] ?? null)
+  if (run.small.late.includes(hex)) return true
+  const sinceMs = hex === toHex(context.input.self.nodeKey) ? run.small.nextMs : (run.small.front[hex] ?? null)
   return sinceMs !== null && context.wakeup.reached(sinceMs + turnTimeoutMs(context, false))
 }
 
@@ -57,7 +58,7 @@ export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): b
  */
 function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
   const { settleMs } = context.facts.rollout.policy.gate
-  return 2 * (checkpointMs(context, 1) + (isSelf ? 0 : settleMs))
+  return 2 * (checkpointMs(context, checkpoint.success) + (isSelf ? 0 : settleMs))
 }
 
 function equalFront(

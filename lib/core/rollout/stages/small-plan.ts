@@ -22,8 +22,10 @@ import {
   mayStart,
   isHaltConfirmed
 } from './context.ts'
-import type { Run } from '../decide/memory.ts'
+import { withSmall, type Run } from '../decide/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { followsPace } from './modes.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -36,7 +38,7 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
     case 'pending-halt':
       return confirmHalt(context, run)
     case 'stalled':
-      if (context.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
+      if (context.facts.widenTo > 0) return withSmall({ ...run, phase: 'filling' }, { doubled: true })
       if (mustHalt(context, run, smallPlanProgress(context, run))) {
         if (run.crossedMs === null) return beginHalt(context, run)
         // The halt timed out for lack of synced evidence, which can still arrive.
@@ -74,14 +76,14 @@ export function smallReasons(context: RolloutContext, run: Run): readonly string
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
-  if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null)
+  if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
     return false
-  // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
+  // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
-  if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, 1))) return false
+  if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success))) return false
   const { settleMs } = facts.rollout.policy.gate
-  const hasWaited = input.self.shortLived === true || wakeup.reached(run.nextMs + settleMs)
-  return hasWaited && isSettled(context, run.nextMs) && input.self.member
+  const hasWaited = input.self.shortLived === true || wakeup.reached(run.small.nextMs + settleMs)
+  return hasWaited && isSettled(context, run.small.nextMs) && input.self.member
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {
@@ -104,22 +106,22 @@ function stepActive(context: RolloutContext, run: Run): Run {
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
   const mayRecover = isPaced(context.facts.rollout.policy) && progress.inFlight.length > 0
   if (hasFailed && !mayRecover && !input.pool.isOpen)
-    return { ...run, phase: 'stalled', nextMs: null }
+    return withSmall({ ...run, phase: 'stalled' }, { nextMs: null })
   const silent = progress.silent.length + lostCanaries(context, run).length
-  const isSilent = silent > (run.doubled ? progress.members : 1)
+  const isSilent = silent > (run.small.doubled ? progress.members : 1)
   const isBlocked = isSilent || hasFailed || isHeld
   if (run.suspension || isBlocked || hasHaltEvidence(context, run, progress)) {
     // Suspended time does not count towards the hold.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
-      run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
+      run.phase === 'hold' && run.heldSinceMs === since && run.small.nextMs === null
         ? run
-        : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
+        : withSmall({ ...run, phase: 'hold', heldSinceMs: since }, { nextMs: null })
     if (since === null || isHeld || silent < 2) return onHold
-    if (!wakeup.reached(since + 4 * checkpointMs(context, 1))) return onHold
+    if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return onHold
     // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
     return progress.tries === 0
-      ? { ...onHold, phase: 'filling', doubled: true, heldSinceMs: null }
+      ? withSmall({ ...onHold, phase: 'filling', heldSinceMs: null }, { doubled: true })
       : { ...onHold, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
@@ -140,7 +142,7 @@ function areFailuresTolerated(
 function hasHaltEvidence(context: RolloutContext, run: Run, { tries }: SmallPlanProgress): boolean {
   const { input, facts } = context
   if (tries < 2) return hasRepeatedSilence(context, run)
-  if (!isPaced(facts.rollout.policy) || input.pool.isOpen) return true
+  if (!followsPace(context)) return true
   if (hasConfirmedFailures(context) || hasRepeatedSilence(context, run)) return true
   return isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
 }
@@ -154,7 +156,7 @@ function mustHalt(context: RolloutContext, run: Run, progress: SmallPlanProgress
  * back the others.
  */
 function beginHalt({ input }: RolloutContext, run: Run): Run {
-  return { ...run, phase: 'pending-halt', crossedMs: input.nowMs, nextMs: null }
+  return withSmall({ ...run, phase: 'pending-halt', crossedMs: input.nowMs }, { nextMs: null })
 }
 
 /**
@@ -167,18 +169,19 @@ function isOpenWaitOver(
 ): boolean {
   if (!input.pool.isOpen || stage === 0) return false
   const { draw, policy } = facts.rollout
-  const turnMs = (policy.gate.checkpointsMs[1] ?? 0) * policy.plan.members
+  const turnMs = (policy.gate.checkpointsMs[checkpoint.success] ?? 0) * policy.plan.members
   const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })
   const drawnMs = Number((BigInt(turnMs) * u) >> 64n)
   return wakeup.reached(startMs + policy.gate.openHoldMs + drawnMs)
 }
 
 function proceedIndependently({ input }: RolloutContext, run: Run): Run {
-  if (run.phase === 'filling' && run.nextMs !== null) return run
-  return { ...run, phase: 'filling', heldSinceMs: null, nextMs: run.nextMs ?? input.nowMs }
+  if (run.phase === 'filling' && run.small.nextMs !== null) return run
+  const nextMs = run.small.nextMs ?? input.nowMs
+  return withSmall({ ...run, phase: 'filling', heldSinceMs: null }, { nextMs })
 }
 
-/** Complete when all required members succeeded and the last one has reached checkpoint 2. */
+/** Complete when all required members succeeded and the last one has reached the closing checkpoint. */
 function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
   const { input, facts, wakeup } = context
   const { good, inFlight, retrying, required, silent } = progress
@@ -192,7 +195,7 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   if (input.self.member && !isSigned && !live.has(toHex(input.self.nodeKey))) return false
   // A live node that never reports is awaited only until the last checkpoint.
   const isReportAwaited = silent.some(
-    ({ hex, receivedMs }) => live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, 4))
+    ({ hex, receivedMs }) => live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, checkpoint.last))
   )
   if (isReportAwaited || finalReportsAwaited(context, progress).length > 0) return false
   // A node that has just started knows only itself, so require synced evidence.
@@ -207,6 +210,6 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   }
   const { settleMs } = facts.rollout.policy.gate
   if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
-  const timeoutMs = Math.max(checkpointMs(context, 1), 4 * settleMs)
+  const timeoutMs = Math.max(checkpointMs(context, checkpoint.success), 4 * settleMs)
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }

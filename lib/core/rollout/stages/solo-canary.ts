@@ -8,10 +8,11 @@ import type { U64 } from '../../evidence/draws.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import type { Run } from '../decide/memory.ts'
+import { withStaged, type Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { assignedNodes } from './stage-size.ts'
 import { isGone, livenessOf } from './liveness.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
@@ -29,7 +30,7 @@ interface SoloProgress {
 function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
-  const bakeMs = checkpointMs({ input, facts, wakeup }, 1)
+  const bakeMs = checkpointMs({ input, facts, wakeup }, checkpoint.success)
   let lost = 0
   let isUnderWay = false
   let nextMs = run.startMs
@@ -47,26 +48,26 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
 }
 
 /**
- * Opens the stage once a canary reports a measured pass, or success at checkpoint 1. In an open
+ * Opens the stage once a canary reports a measured pass, or success at the success checkpoint. In an open
  * network anyone can create keys, so silent canaries delay the others for at most `openHold`.
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
-  if (!run.solo) return run
+  if (!run.staged.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
   const isExpired = input.pool.isOpen && wakeup.reached(run.startMs + openHoldMs)
   const mayOpen = isExpired || input.pool.reporters(facts.hex).some(hasBaked)
-  return mayOpen ? { ...run, solo: false, startMs: input.nowMs } : run
+  return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
 }
 
 function hasBaked({ live }: Reporter): boolean {
   const mark = markOf(live)
-  return mark === 'measured' || (live.result === 'ok' && live.seq >= 2 && mark !== 'held')
+  return mark === 'measured' || (live.result === 'ok' && live.seq >= reportSeq.success && mark !== 'held')
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
 export function soloStallReason(context: RolloutContext, run: Run): string | null {
-  if (!run.solo || context.input.pool.isOpen) return null
+  if (!run.staged.solo || context.input.pool.isOpen) return null
   const { lost } = soloProgress(context, run)
   if (lost < canariesMax) return null
   return `${lost} solo canaries upgraded, and none reported success`
@@ -107,6 +108,6 @@ function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): bool
 
 /** Whether the release command failed on the node that went first, which halts under every plan. */
 export function hasFirstCommandFailed({ input, facts }: RolloutContext, run: Run): boolean {
-  if (!run.solo || !runsReleaseCommand(facts.rollout.policy)) return false
+  if (!run.staged.solo || !runsReleaseCommand(facts.rollout.policy)) return false
   return input.pool.reporters(facts.hex).some(({ arm, live }) => arm === 'canary' && live.tries > 1)
 }

@@ -6,7 +6,7 @@ import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
 import { canaryQuota } from '../plan/presets.ts'
-import type { Run } from '../decide/memory.ts'
+import { withStaged, type Run } from '../decide/memory.ts'
 import {
   countOnlineNodes,
   isFirstNodeExpected,
@@ -24,23 +24,12 @@ import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
-import {
-  NextWakeup,
-  armsAt,
-  bandAt,
-  checkpointMs,
-  isCovered,
-  suspensionReason,
-  tinyNodes,
-  mayStart,
-  type RolloutContext,
-  isHaltConfirmed,
-  canariesOf,
-  isFailFastStage
-} from './context.ts'
+import { armsAt, bandAt, checkpointMs, isCovered, suspensionReason, tinyNodes, mayStart, type RolloutContext, isHaltConfirmed, canariesOf, isFailFastStage } from './context.ts'
+import { NextWakeup } from '../decide/wakeup.ts'
 import { hasMajority } from './liveness.ts'
 import { hasConfirmedFailures } from './confirmed-failures.ts'
 import { hasRepeatedSilence } from './lost-canaries.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -87,23 +76,20 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   }
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.approvals.shadow === 'off' || facts.known.body.kind === 'params'
-  const solo = run.solo || runsReleaseCommand(policy)
-  if (isSkipped) return startStage({ ...run, solo }, 1, input.nowMs)
-  return { ...run, solo, phase: 'shadow', startMs: input.nowMs }
+  const next = withStaged(run, { solo: run.staged.solo || runsReleaseCommand(policy) })
+  if (isSkipped) return startStage(next, 1, input.nowMs)
+  return { ...next, phase: 'shadow', startMs: input.nowMs }
 }
 
 function startStage(run: Run, stage: number, nowMs: number): Run {
-  return {
-    ...run,
-    phase: 'filling',
-    stage,
-    startMs: nowMs,
-    bakeMs: null,
-    bakeTimes: 1,
-    heldSinceMs: null,
-    lapsedMs: null,
-    reservesActive: false
-  }
+  return withStaged(
+    { ...run, phase: 'filling', stage, startMs: nowMs, heldSinceMs: null, lapsedMs: null },
+    { bakeMs: null, bakeTimes: 1, reservesActive: false }
+  )
+}
+
+function startBake(run: Run, nowMs: number, enrolledAtBake: number): Run {
+  return withStaged({ ...run, phase: 'baking' }, { bakeMs: nowMs, enrolledAtBake })
 }
 
 /** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
@@ -116,8 +102,8 @@ function stepActive(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
   const lg = holdLg(aggregate, facts.rollout, input.nowMs)
-  const held = run.held ? lg >= bounds.holdExit : lg >= bounds.hold
-  const next = endSoloIfPassed(context, held === run.held ? run : { ...run, held })
+  const held = run.staged.held ? lg >= bounds.holdExit : lg >= bounds.hold
+  const next = endSoloIfPassed(context, held === run.staged.held ? run : withStaged(run, { held }))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
@@ -131,8 +117,8 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
   if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
   if (hasHaltEvidence(context, run)) return null
-  const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
-  const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
+  const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
+  const baked = run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
   if (baked || mayEndBakeEarly(context, run)) return startStage(run, facts.widenTo, input.nowMs)
   return null
 }
@@ -153,21 +139,21 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const minCanaries = isReduced
     ? Math.min(band.minCanaries, canaryQuota(band.maxCanaries, (nodes * canariesPpm) / PPM))
     : band.minCanaries
-  const mayBake = !run.solo && !isStageAbandoned(context, run)
+  const mayBake = !run.staged.solo && !isStageAbandoned(context, run)
   const isFilled =
     mayBake &&
     canaries >= effectiveQuota(context, run, minCanaries, canaries) &&
     controls >= controlsQuota(context, run, band)
-  if (isFilled) return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: canaries }
+  if (isFilled) return startBake(run, nowMs, canaries)
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   if (canaries === 0 && maySkip(context, run, band)) {
     // A single node of the next stage replaces canaries that departed.
-    const solo = run.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
+    const solo = run.staged.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
     if (bandAt(context, run.stage + 1) !== undefined)
-      return startStage({ ...run, solo }, run.stage + 1, nowMs)
+      return startStage(withStaged(run, { solo }), run.stage + 1, nowMs)
     return mayFinishEmpty(context, run)
-      ? { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: 0 }
+      ? startBake(run, nowMs, 0)
       : run
   }
   if (!wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
@@ -179,7 +165,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     controls * 2 >= band.minControls &&
     aggregate.failed === 0
   if (isHalfFilled)
-    return { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: canaries }
+    return withStaged(startBake(run, nowMs, canaries), { bakeTimes: 2 })
   // A stored stall would keep repaired nodes from filling the stage.
   const awaitsRepair = aggregate.failed === 0 && withdrawnNodes(context, run).length > 0
   return awaitsRepair ? run : { ...run, phase: 'stalled' }
@@ -236,19 +222,19 @@ function effectiveQuota(
 function leaveBaking(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const band = bandAt(context, run.stage)
-  if (band === undefined || run.bakeMs === null) return run
+  if (band === undefined || run.staged.bakeMs === null) return run
   if (run.suspension)
     return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
   // An empty last stage still bakes, but any other needs a node to observe.
   if (isStageAbandoned(context, run) && !mayFinishEmpty(context, run))
-    return { ...run, phase: 'filling', bakeMs: null, heldSinceMs: null }
+    return withStaged({ ...run, phase: 'filling', heldSinceMs: null }, { bakeMs: null })
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
   const isHeld = resourceHolders(context).length > 0
   const hard = evidenceToHold(context, run)
   const isBaked =
     mayEndBakeEarly(context, run) ||
-    wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band.bakeMs) * run.bakeTimes)
+    wakeup.reached(run.staged.bakeMs + effectiveBakeMs(context, run, band.bakeMs) * run.staged.bakeTimes)
   const soft = isBaked ? reasonsToWait(context, run) : []
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
@@ -258,13 +244,13 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.
-  const reservesActive = run.reservesActive === true || wakeup.reached(since + band.bakeMs)
+  const reservesActive = run.staged.reservesActive === true || wakeup.reached(since + band.bakeMs)
   const isSame =
-    run.phase === 'hold' && run.heldSinceMs === since && run.reservesActive === reservesActive
-  const open = input.pool.isOpen ? { openHeldMs: run.openHeldMs ?? since } : {}
+    run.phase === 'hold' && run.heldSinceMs === since && run.staged.reservesActive === reservesActive
+  const open = input.pool.isOpen ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
   const onHold: Run = isSame
     ? run
-    : { ...run, ...open, phase: 'hold', heldSinceMs: since, reservesActive }
+    : withStaged({ ...run, phase: 'hold', heldSinceMs: since }, { ...open, reservesActive })
   if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
   if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
   if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold
@@ -273,7 +259,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
   const isSmallSample = facts.rollout.bands.nodes < smallSampleNodes
   if (hasNoFailures && next?.approve === 0 && isSmallSample && !awaitsOlderNode(context, run))
-    return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
+    return withStaged(startStage(run, run.stage + 1, input.nowMs), { bakeTimes: 2 })
   return { ...onHold, phase: 'stalled' }
 }
 
@@ -301,7 +287,7 @@ function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   const { input, wakeup } = context
   if (input.pool.isOpen || !hasHaltEvidence(context, run)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
-  wakeup.reached(input.nowMs + checkpointMs(context, 1))
+  wakeup.reached(input.nowMs + checkpointMs(context, checkpoint.success))
   const isComplete = isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
@@ -312,7 +298,7 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   const crossedMs = run.crossedMs ?? nowMs
   if (!hasHaltEvidence(context, run)) {
     if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
-    return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
+    return withStaged({ ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs }, { held: true })
   }
   const { settleMs } = facts.rollout.policy.gate
   if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }

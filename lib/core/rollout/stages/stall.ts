@@ -30,6 +30,7 @@ import {
 } from './small-plan-progress.ts'
 import { stallBakes } from './staged-plan.ts'
 import { isCensusOver } from './liveness.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY
@@ -60,7 +61,7 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
   if (run.phase === 'hold' && context.input.pool.isOpen) return null
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)
-    return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, 1)) ? rise : null
+    return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success)) ? rise : null
   const reason = bands.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
@@ -147,7 +148,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): string | null {
     const isOut = (): boolean =>
       isStageExhausted(context, run) || (!hasCanary && haveTurnsPassed(context, run))
     // A solo canary opens the stage, whose other nodes then decide whether it fills.
-    if (withdrawn.length > 0 && !(run.solo && hasCanary) && isOut())
+    if (withdrawn.length > 0 && !(run.staged.solo && hasCanary) && isOut())
       return withdrawalReason(context, withdrawn)
     const isLate = wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)
     return isLate ? `stage ${run.stage} did not fill in time` : null
@@ -171,5 +172,5 @@ function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): str
 
 /** The time after its enrolment by which a node has a result, even after a repeated analysis. */
 function overdueMs(context: RolloutContext): number {
-  return reportDueMs(context, 2) + 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+  return reportDueMs(context, checkpoint.closing) + 2 * analysisSettings(context.facts.rollout.policy).extendedMs
 }

@@ -1,4 +1,4 @@
-import type { Run } from '../decide/memory.ts'
+import { withSmall, withStaged, type Run } from '../decide/memory.ts'
 import { longAbsenceMs } from '../reporting/absence.ts'
 import { suspensionCause, type RolloutContext } from './context.ts'
 
@@ -15,7 +15,8 @@ export function applySuspension(context: RolloutContext, run: Run): Run {
     const bySigners = cause.isManual || suspension?.isManual === true
     if (suspension?.isManual === bySigners) return run
     const sinceMs = suspension?.sinceMs ?? nowMs
-    return { ...run, suspension: { sinceMs, isManual: bySigners }, heldSinceMs: null, nextMs: null }
+    const suspended = { ...run, suspension: { sinceMs, isManual: bySigners }, heldSinceMs: null }
+    return withSmall(suspended, { nextMs: null })
   }
   if (suspension !== null) {
     return suspension.isManual
@@ -39,20 +40,25 @@ export function discountAbsence({ input }: RolloutContext, run: Run): Run {
 
 /** Restarts the bake, or the jitter delays if the stage was still filling. */
 function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number): Run {
-  const reset = { suspension: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
-  if (run.bakeMs === null) return { ...run, ...reset, startMs: atMs }
+  const resumed = { ...withoutSuspension(run), lapsedMs: atMs }
+  if (run.staged.bakeMs === null) return { ...resumed, startMs: atMs }
   const enrolledAtBake = input.pool.aggregate(facts.hex).stages[run.stage]?.canaries ?? 0
-  return { ...run, ...reset, bakeMs: atMs, enrolledAtBake }
+  return withStaged(resumed, { bakeMs: atMs, enrolledAtBake })
 }
 
 /** Shifts the stage's timer by the suspended time, but never backwards if the clock jumps. */
 function continueStage(run: Run, sinceMs: number, nowMs: number): Run {
   const shift = (ms: number) => ms + Math.max(0, nowMs - Math.max(ms, sinceMs))
-  const reset = { suspension: null, heldSinceMs: null, nextMs: null, front: {} }
-  if (run.bakeMs === null) return { ...run, ...reset, startMs: shift(run.startMs) }
-  return { ...run, ...reset, bakeMs: shift(run.bakeMs) }
+  const resumed = withoutSuspension(run)
+  if (run.staged.bakeMs === null) return { ...resumed, startMs: shift(run.startMs) }
+  return withStaged(resumed, { bakeMs: shift(run.staged.bakeMs) })
 }
 
-function timerStartMs({ bakeMs, startMs }: Run): number {
-  return bakeMs ?? startMs
+/** The turns of a small plan begin anew. */
+function withoutSuspension(run: Run): Run {
+  return withSmall({ ...run, suspension: null, heldSinceMs: null }, { nextMs: null, front: {} })
+}
+
+function timerStartMs({ staged, startMs }: Run): number {
+  return staged.bakeMs ?? startMs
 }

@@ -29,6 +29,7 @@ import type { Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { cached } from '../decide/memoize.ts'
 import { includesId } from '../decide/input.ts'
+import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 
 /** It is the node's turn when the first three fields are true. */
 export interface Turn {
@@ -76,7 +77,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   }
   const enrolment = run.enrolments.find(({ arm }) => arm === 'canary')
   if (run.failedTries > 0 && run.failedMs !== null) {
-    const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
+    const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, checkpoint.first))
     return {
       ...base,
       isAdmitted: isOver && run.phase === 'filling' && !hasOtherCanary(context, run),
@@ -152,7 +153,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const isJitterOver =
     isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, run.stage, opened.startMs)))
-  const isSoloWaitOver = !run.solo || isSoloTurn(context, run, u)
+  const isSoloWaitOver = !run.staged.solo || isSoloTurn(context, run, u)
   const isCounted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
   const isAllowedUnderHold = isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
   const turn = { isAdmitted, isSoloWaitOver, isJitterOver, text, isCounted, isAllowedUnderHold }
@@ -185,12 +186,12 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxCanaries = run.reservesActive === true ? band.maxCanariesOnHold : band.maxCanaries
+  const maxCanaries = run.staged.reservesActive === true ? band.maxCanariesOnHold : band.maxCanaries
   if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
   if (run.enrolments.some(({ arm, stage }) => arm === 'canary' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
-  const openMs = last.receivedMs + checkpointMs(context, 0)
+  const openMs = last.receivedMs + checkpointMs(context, checkpoint.first)
   if (!wakeup.reached(openMs)) return false
   const { settleMs } = rollout.policy.gate
   // The eligible range doubles every `settle`, because the next nodes may be offline.

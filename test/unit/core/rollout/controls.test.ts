@@ -43,7 +43,7 @@ test('S104 small plan: the next node does not lose its turn during a brake', (t)
   fleet.run(HOUR, () => fleet.running(next) === 1)
   fleet.brake(next, 2 * HOUR)
   fleet.run(3 * HOUR)
-  t.ok(fleet.nodes.every(({ memory }) => memory.runs[toHex(next)]?.late.length === 0))
+  t.ok(fleet.nodes.every(({ memory }) => memory.runs[toHex(next)]?.small.late.length === 0))
 })
 
 test('after a resume, an upgraded node re-enrols unless the release failed on it', (t) => {

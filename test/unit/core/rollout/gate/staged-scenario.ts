@@ -11,12 +11,10 @@ import { emptyMemory, type Run } from '../../../../../lib/core/rollout/decide/me
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import { channelReleases } from '../../../../../lib/core/rollout/decide/release-facts.ts'
-import { adoptMajorityVerdict, advanceRun } from '../../../../../lib/core/rollout/stages/advance.ts'
-import {
-  NextWakeup,
-  newRun,
-  type RolloutContext
-} from '../../../../../lib/core/rollout/stages/context.ts'
+import { adoptMajorityVerdict } from '../../../../../lib/core/rollout/decide/adoption.ts'
+import { advanceRun } from '../../../../../lib/core/rollout/stages/advance.ts'
+import { newRun, type RolloutContext } from '../../../../../lib/core/rollout/stages/context.ts'
+import { NextWakeup } from '../../../../../lib/core/rollout/decide/wakeup.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { simEpochMs, createSimNetwork } from '../../../../../lib/publisher/sim/network.ts'
 

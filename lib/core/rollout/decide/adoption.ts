@@ -1,0 +1,197 @@
+/**
+ * Decides when a node takes a rollout's outcome from others in place of its own evaluation. What it
+ * can believe, and from whom, is in `outcome.ts`.
+ */
+import { equal } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
+import { noRelease } from '../../evidence/census/census-set.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { channelMembers } from '../stages/channel-members.ts'
+import { isWatched } from '../stages/confirmed-failures.ts'
+import { canariesOf, haltStageOf, isCovered, isSettled, newRun, type RolloutContext } from '../stages/context.ts'
+import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../stages/liveness.ts'
+import { isPacedSmall } from '../stages/modes.ts'
+import type { DecisionBuilder } from './decision-builder.ts'
+import { releaseInService } from './in-service.ts'
+import type { DecideInput } from './input.ts'
+import { isUnderWay, type Run } from './memory.ts'
+import { outcomeOf, rolloutStatus, type Outcome } from './outcome.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from './release-queue.ts'
+import type { NextWakeup } from './wakeup.ts'
+
+/** A larger fleet is not told the outcome of a staged plan by fewer nodes than this. */
+const stagedVotersMin = 16
+
+const askMs = 30 * SECOND
+
+/**
+ * Statements arrive before the verdicts on them, so an empty node syncs before it picks a release.
+ */
+export function hasAskedPeers(
+  { network, pool, self, nowMs }: DecideInput,
+  releases: readonly ReleaseFacts[],
+  wakeup: NextWakeup
+): boolean {
+  const { peers, changedMs } = network
+  if (peers === 0 || changedMs === undefined || pool.isOpen || self.shortLived === true) return true
+  // Statements arrive in any order.
+  const named = releases.slice(-1).flatMap(({ known }) => inServiceOf(known.body).completed)
+  const isComplete =
+    network.lacksStatements?.() !== true &&
+    named.every((id) => releases.some((facts) => equal(facts.id, id)))
+  const isNewChannel = releases.length < 2 && releases.every(({ known }) => known.body.seq === 1)
+  if ((isComplete && isNewChannel) || wakeup.reached(changedMs + askMs)) return true
+  if (isComplete && wakeup.synced(network, changedMs, { anyPeer: true })) return true
+  return wakeup.reached(nowMs + SECOND)
+}
+
+/** Brings the node's runs in line with the outcomes and the rollout that its peers know of. */
+export function followFleet(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[],
+  wakeup: NextWakeup
+): void {
+  const { nowMs, node, self, pool } = builder.input
+  // In an open network anyone can report, so a report on a newer release ends no rollout.
+  const begun = pool.isOpen ? -1 : newestBegun(builder.input, releases)
+  const inService = node.running === null ? releaseInService(builder.input, self.channel) : null
+  const oldest = inService === null ? 0 : releases.indexOf(inService)
+  releases.forEach((facts, index) => {
+    const context = { input: builder.input, facts, wakeup }
+    const run = builder.getRun(facts.hex)
+    if (run !== null && run.resume !== facts.rollout.resume) return
+    const place = { isPast: index < begun, isRelevant: index >= oldest }
+    const outcome = outcomeToAdopt(context, run, place)
+    if (outcome !== null) {
+      builder.setRun(facts.hex, {
+        ...(run ?? newRun(facts.rollout.resume, nowMs)),
+        phase: outcome,
+        haltStage: outcome === 'halted' ? haltStageOf(context) : null,
+        isCatchingUp: run?.phase !== 'completed' || run.isCatchingUp,
+        learnedMs: nowMs
+      })
+    } else if (run === null) {
+      // Nodes that install the first release have no rollout in which to confirm it.
+      const isOnly = facts.first && releases.length === 1 && !pool.isOpen
+      if (isOnly && !isNewer(builder.input, facts) && node.busy === null)
+        builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
+    } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
+      // A pending halt is confirmed first, because only that rolls the canaries back.
+      builder.setRun(facts.hex, { ...run, phase: 'ended' })
+    }
+  })
+  dropQueuedRuns(builder, releases)
+}
+
+/** Records when a completion was learned from verdicts. A late joiner's delay starts then. */
+export function recordCompletions(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): void {
+  for (const facts of releases) {
+    const { input } = builder
+    if (facts.first || builder.getRun(facts.hex) !== null) continue
+    if (rolloutStatus(input, facts) === 'completed' && isNewer(input, facts))
+      builder.setRun(facts.hex, completedRun(facts, input.nowMs, input.nowMs))
+  }
+}
+
+function completedRun({ rollout }: ReleaseFacts, nowMs: number, learnedMs: number): Run {
+  return { ...newRun(rollout.resume, nowMs), phase: 'completed', isCatchingUp: true, learnedMs }
+}
+
+/** A release that this node picked before it had heard from the others may only be queued. */
+function dropQueuedRuns(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): void {
+  const started = releases.findLastIndex(
+    ({ hex }) => (builder.getRun(hex)?.phase ?? 'waiting') !== 'waiting'
+  )
+  const followed = fleetRelease(builder.input, releases, started)
+  if (followed === null || builder.getRun(followed.hex) !== null) return
+  for (const { hex } of releases.slice(releases.indexOf(followed) + 1)) builder.dropRun(hex)
+}
+
+/** Where a release stands in its channel. */
+interface Place {
+  /** The fleet has begun a newer release. */
+  readonly isPast: boolean
+  /** No newer release is in service. */
+  readonly isRelevant: boolean
+}
+
+function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place): Outcome | null {
+  const { input, facts } = context
+  // Only a resume lifts a halt.
+  if (run?.phase === 'halted' || run?.phase === 'pending-halt') return null
+  // An empty node has nothing to lose by believing any source.
+  if (input.node.running === null && run?.phase !== 'completed')
+    return facts.first || !place.isRelevant ? null : outcomeOf('known', input, facts)
+  const isBehindNode = runsNewerRelease(input, facts) && (run === null || !isUnderWay(run))
+  if (isBehindNode || (facts.first && run === null)) return null
+  const verdict = outcomeOf('verdict', input, facts)
+  if (run?.phase === 'completed') {
+    const mayHalt = isPacedSmall(facts.rollout) && isWatched(context, run)
+    return verdict === 'halted' && mayHalt ? verdict : null
+  }
+  if (verdict !== null) return acceptsVerdict(context, run, verdict, place) ? verdict : null
+  const recorded = outcomeOf('record', input, facts)
+  return recorded ?? (run !== null && isInstalledEverywhere(context, run) ? 'completed' : null)
+}
+
+/** A node decides from its own evidence, unless that is lost or nobody is left to add to it. */
+function acceptsVerdict(
+  context: RolloutContext,
+  run: Run | null,
+  verdict: Outcome,
+  { isPast }: Place
+): boolean {
+  const { input, facts } = context
+  const { bands } = facts.rollout
+  if (verdict === 'halted' && bands.small) return true
+  const voters = input.pool.finalVerdicts(facts.hex)[verdict]
+  const nodes = Math.min(bands.nodes, input.pool.census(input.nowMs).nodes)
+  if (!bands.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4))) return false
+  if (isPast || run?.phase === 'ended') return true
+  // Until it has synced, the node does not know who else still follows the rollout.
+  if (run === null || rolloutStatus(input, facts) !== 'open' || !isSettled(context, run.seenMs))
+    return false
+  const isLast =
+    input.pool.presence.size > 0 &&
+    followersOf(input, facts).every(({ key }) => equal(key, input.self.nodeKey))
+  const lacksEvidence =
+    run.phase === 'waiting' ||
+    run.phase === 'stalled' ||
+    run.isCatchingUp ||
+    input.pool.aggregate(facts.hex).n === 0
+  return lacksEvidence || isLast
+}
+
+/** Servers that found no release in service install the newest, and then none is left to report. */
+function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { presence } = input.pool
+  if (!isUnderWay(run) || run.phase === 'waiting' || presence.size === 0) return false
+  const reporters = canariesOf(context)
+  if (reporters.some((node) => node.live.tries > 0 || !isGone(livenessOf(context, run, node))))
+    return false
+  const running = channelMembers(input, facts.rollout)
+    .filter((member) => !isOffline(context, run, member))
+    .map(({ hex }) => presence.get(hex)?.running)
+  const runsIt = (prefix: string | undefined): boolean => facts.hex.startsWith(prefix ?? '-')
+  if (!running.some(runsIt) || !running.every((prefix) => runsIt(prefix) || prefix === noRelease))
+    return false
+  return isCensusOver(context, run) && isSettled(context, run.startMs)
+}
+
+/**
+ * Adopts the majority's final verdict if this node was offline or lacks evidence. A node with full
+ * evidence decides for itself.
+ */
+export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
+  const { input, facts } = context
+  const verdict = input.pool.verdicts(facts.hex)
+  if (verdict.tag !== 'halted' && verdict.tag !== 'completed') return run
+  if (!isUnderWay(run)) return run
+  const lacksEvidence = run.isCatchingUp || run.phase === 'waiting' || !isCovered(context, run)
+  if (!lacksEvidence) return run
+  return verdict.tag === 'halted'
+    ? { ...run, phase: 'halted', haltStage: verdict.stage, isCatchingUp: true }
+    : { ...run, phase: 'completed', isCatchingUp: true }
+}
