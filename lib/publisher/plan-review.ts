@@ -173,13 +173,13 @@ function reporterSettings({ stages, nodes, holdBackPpm }: Policy['plan']): objec
   const isUsual = quotas(stages) === quotas(withQuotas(stages, nodes, holdBackPpm))
   return {
     treated: [...new Set(stages.map(({ maxCanaries }) => maxCanaries))],
-    controls: [...new Set(stages.map(({ maxControls }) => maxControls))],
+    controls: [...new Set(stages.map(({ maxBaseline }) => maxBaseline))],
     quotas: isUsual ? 'by fleet size' : quotas(stages)
   }
 }
 
 function quotas(stages: readonly Stage[]): string {
-  return stages.map(({ minCanaries, minControls }) => `${minCanaries}+${minControls}`).join(' ')
+  return stages.map(({ minCanaries, minBaseline }) => `${minCanaries}+${minBaseline}`).join(' ')
 }
 
 function stageText({ population, sharePpm, bakeMs, approve }: Stage): string {

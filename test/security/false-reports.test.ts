@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
 import { HOUR } from '../../lib/core/base/units.ts'
-import { armOf } from '../../lib/core/evidence/stage-bands.ts'
+import { armOf } from '../../lib/core/evidence/stage-plan.ts'
 import { drawPosition, verdictCutoff, verdictRank } from '../../lib/core/evidence/draws.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
 import { rolloutsOf } from '../../lib/core/evidence/rollouts.ts'
@@ -59,8 +59,8 @@ function vote(ctx: Fleet, key: Bytes, word: 'widen-to' | 'halted' | 'completed',
 
 /** Returns `count` keys that are eligible to sign verdicts. */
 function voters(ctx: Fleet, count: number): readonly Bytes[] {
-  const { draw, bands } = ctx.rollout
-  const line = verdictCutoff(bands.nodes)
+  const { draw, stagePlan } = ctx.rollout
+  const line = verdictCutoff(stagePlan.nodes)
   const out: Bytes[] = []
   for (let i = 0; out.length < count; i++) {
     if (verdictRank(draw, keyOf(i)) < line) out.push(keyOf(i))
@@ -118,19 +118,19 @@ test('S105 below sixteen nodes, absent slots count against the majority', (t) =>
 
 test('S105 ignores votes from nodes that were not drawn', (t) => {
   const ctx = fleet(100_000)
-  const { draw, bands } = ctx.rollout
+  const { draw, stagePlan } = ctx.rollout
   const ineligible = Array.from({ length: 50 }, (_, i) => keyOf(i)).find(
-    (key) => verdictRank(draw, key) >= verdictCutoff(bands.nodes)
+    (key) => verdictRank(draw, key) >= verdictCutoff(stagePlan.nodes)
   )!
   t.is(vote(ctx, ineligible, 'completed', 18), 'ignored')
 })
 
 /** Adds stage 1 reports. Only canaries selected by `fails` report a failure. */
 function reportStage(ctx: Fleet, fails: (hex: string) => boolean): void {
-  const { draw, bands } = ctx.rollout
+  const { draw, stagePlan } = ctx.rollout
   for (let i = 0; i < 1_500; i++) {
     const key = keyOf(i)
-    const arm = armOf(bands, 1, { u: drawPosition(draw.seed, key), population: 0, lag: 0 })
+    const arm = armOf(stagePlan, 1, { u: drawPosition(draw.seed, key), population: 0, lag: 0 })
     if (arm === null) continue
     const failed = arm === 'canary' && fails(toHex(key))
     ctx.say(

@@ -32,7 +32,7 @@ import { hourly, tenMinutes, censusTtlMs, type CensusMember } from './census/cen
 import { verdictRank, type U64 } from './draws.ts'
 import { summariseFleet, type FleetSummary } from './census/fleet-summary.ts'
 import { indexSetView } from './set-view-index.ts'
-import { noTiers, type Tiers } from './stage-bands.ts'
+import { noTiers, type Tiers } from './stage-plan.ts'
 import { emptyAggregate, type Aggregate } from './reports/aggregator.ts'
 import { MembershipStore } from './membership/membership-store.ts'
 import type { PoolOptions, PoolView } from './pool-view.ts'

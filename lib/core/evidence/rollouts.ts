@@ -9,7 +9,7 @@ import { releaseSeed } from '../trust/state/release-draw.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import { excludedKeys, resumeNumber } from '../trust/queries/release-permission.ts'
-import { computeBands, type Bands, populationOf, type NodePosition } from './stage-bands.ts'
+import { planStages, type StagePlan, populationOf, type NodePosition } from './stage-plan.ts'
 import { type RolloutDraw, drawPosition } from './draws.ts'
 import type { PoolMember } from './membership/pool-member.ts'
 
@@ -22,7 +22,7 @@ export interface Rollout {
   readonly subject: string
   readonly draw: RolloutDraw
   readonly policy: Policy
-  readonly bands: Bands
+  readonly stagePlan: StagePlan
   readonly resume: number
   /** The release's platforms, sorted. Nodes are compared only within a platform. */
   readonly platforms: readonly string[]
@@ -68,7 +68,7 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
     subject: hex.slice(0, 32),
     draw: { seed: releaseSeed(known), resume },
     policy: body.policy,
-    bands: computeBands(body.policy),
+    stagePlan: planStages(body.policy),
     resume,
     platforms,
     strata: labelSelectors(body.policy, platforms.length),

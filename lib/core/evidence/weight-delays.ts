@@ -2,7 +2,7 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import { PPM } from '../base/units.ts'
-import { stageOf } from './stage-bands.ts'
+import { stageOf } from './stage-plan.ts'
 import { drawPosition, type U64 } from './draws.ts'
 import { stageLag, type Rollout } from './rollouts.ts'
 import type { PoolMember } from './membership/pool-member.ts'
@@ -66,14 +66,14 @@ function computeDelays(
   for (const { key, member } of memberList) {
     const { weight = 1 } = member
     const u = drawPosition(rollout.draw.seed, key)
-    const stage = stageOf(rollout.bands, { u, population: 0, lag: stageLag(rollout, member) }) ?? 0
+    const stage = stageOf(rollout.stagePlan, { u, population: 0, lag: stageLag(rollout, member) }) ?? 0
     if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
     else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }
   heavyNodes.sort((a, b) => (a.u < b.u ? -1 : a.u > b.u ? 1 : a.hex < b.hex ? -1 : 1))
   let load = 0
   let waiting: readonly HeavyNode[] = []
-  for (const { stage, population, reachPpm } of rollout.bands.list) {
+  for (const { stage, population, reachPpm } of rollout.stagePlan.list) {
     if (population === 1) continue
     load += lightWeightByStage.get(stage) ?? 0
     const candidates = [...waiting, ...heavyNodes.filter((node) => node.stage === stage)]

@@ -89,7 +89,7 @@ export function buildDecisionInput(
       quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       busy: isBusy(state) ? toId(op?.release) : null,
-      treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
+      upgrade: treatment && { ...treatment, release: fromZ32(treatment.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
       sources: current.sources,

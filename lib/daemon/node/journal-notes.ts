@@ -3,7 +3,7 @@ import * as json from '../../core/records/json-format.ts'
 import {
   causeFormat,
   rolloutMemoryFormat,
-  treatmentFormat
+  ownUpgradeFormat
 } from '../../core/rollout/decide/memory-format.ts'
 import { emptyMemory } from '../../core/rollout/decide/memory.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
@@ -77,7 +77,7 @@ export const erasNote = note('eras', eraMemoryFormat, noEras)
 export const overridesNote = note('words', overrides, noOverrides)
 
 const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]> } = {
-  treatment: note('treatment', json.nullable(treatmentFormat), null),
+  treatment: note('treatment', json.nullable(ownUpgradeFormat), null),
   attempts: note('attempts', json.record(json.number), {}),
   cores: note('cores', releases, []),
   applied: note('applied', releases, []),

@@ -5,13 +5,13 @@ import type { Report } from '../../core/cutover/commands.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import type { Verdicts } from '../../core/cutover/state.ts'
 import type { Cause } from '../../core/records/evidence/types.ts'
-import type { ControlRestart, Treatment, ShadowRunResult } from '../../core/rollout/decide/input.ts'
+import type { BaselineRestart, OwnUpgrade, ShadowRunResult } from '../../core/rollout/decide/input.ts'
 
 /** A result, with its release as a z32 id. */
 type Stored<T> = Omit<T, 'release'> & { readonly release: string }
 
 /** This node's result as a canary in a rollout. */
-export type TreatmentRecord = Stored<Treatment>
+export type TreatmentRecord = Stored<OwnUpgrade>
 
 /** State beyond the cutover state machine's own. Each field is stored as a journal note. */
 export interface PersistedState {
@@ -31,7 +31,7 @@ export interface PersistedState {
 }
 
 /** A control restart, identified by its op number. */
-export interface RestartRecord extends ControlRestart {
+export interface RestartRecord extends BaselineRestart {
   readonly op: number
 }
 

@@ -5,13 +5,13 @@ import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
 import type { Presence } from '../../core/records/evidence/types.ts'
 import type { Decision } from '../../core/rollout/decide/decision.ts'
-import { hasHeartbeats, heartbeatMs } from '../../core/rollout/stages/liveness.ts'
+import { repeatsPresence, presenceIntervalMs } from '../../core/rollout/stages/liveness.ts'
 import { signEvidence } from '../../core/trust/sign.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
 
 /** A rollout that is still open after this time probably waits for people, and can take days. */
 const slowAfterMs = 4 * HOUR
-const slowHeartbeatMs = 10 * MINUTE
+const slowIntervalMs = 10 * MINUTE
 /** Peers keep a record for a day. */
 const idleRenewalMs = 12 * HOUR
 
@@ -44,13 +44,13 @@ export class PresenceReporter {
     if (this.#current?.state === 'left') return false
     const { pool } = this.#services
     const rollout = live && pool.rollout(toHex(live))
-    const run = rollout && hasHeartbeats(rollout) ? memory.runs[rollout.hex] : undefined
+    const run = rollout && repeatsPresence(rollout) ? memory.runs[rollout.hex] : undefined
     const isSlow = run !== undefined && this.#clock.wallMs() > run.startMs + slowAfterMs
     const next: Announcement = {
       state: run === undefined ? 'idle' : run.phase === 'waiting' ? 'waiting' : 'started',
       subject: run && live ? live.slice(0, 16) : alloc(16),
       running: running?.slice(0, 8) ?? alloc(8),
-      everyMs: run === undefined ? 0 : isSlow ? slowHeartbeatMs : heartbeatMs
+      everyMs: run === undefined ? 0 : isSlow ? slowIntervalMs : presenceIntervalMs
     }
     // A record from before a restart may have a higher number, if the clock was set back.
     const held = pool.presence.get(toHex(this.#identity.pair.key))

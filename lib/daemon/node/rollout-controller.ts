@@ -15,7 +15,7 @@ import {
   mayExceedMaxPause,
   findOperatorBlock
 } from '../../core/rollout/decide/operator-conditions.ts'
-import { findRestartBlock } from '../../core/rollout/stages/control-restart.ts'
+import { findRestartBlock } from '../../core/rollout/stages/baseline-restart.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'

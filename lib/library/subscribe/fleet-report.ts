@@ -53,7 +53,7 @@ function buildReport({ input, decision }: Decided): Omit<StatusReport, 'name' | 
 }
 
 function reportedState(
-  { running, quarantine, treatment }: DecideInput['node'],
+  { running, quarantine, upgrade }: DecideInput['node'],
   decision: Decision
 ): ReportedState {
   const { about, act } = decision
@@ -65,7 +65,7 @@ function reportedState(
   if (!quarantine.some(({ release, why }) => why !== 'fleet' && equal(release, about))) {
     return waitingState(decision.conditions, running !== null)
   }
-  const cause = treatment !== null && equal(treatment.release, about) ? `: ${treatment.cause}` : ''
+  const cause = upgrade !== null && equal(upgrade.release, about) ? `: ${upgrade.cause}` : ''
   return {
     state: 'failed',
     reason: plainReason('QUARANTINED', `the program reported a failure${cause}`)

@@ -8,14 +8,14 @@ import { noEras } from '../../core/rollout/eras/state-machine.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import type { Receipts } from './report-receipts.ts'
 import * as json from '../../core/records/json-format.ts'
-import { rolloutMemoryFormat, treatmentFormat } from '../../core/rollout/decide/memory-format.ts'
+import { rolloutMemoryFormat, ownUpgradeFormat } from '../../core/rollout/decide/memory-format.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import type { EraMemory } from '../../core/rollout/eras/memory.ts'
-import type { Treatment } from '../../core/rollout/decide/input.ts'
+import type { OwnUpgrade } from '../../core/rollout/decide/input.ts'
 import { orNull } from '../../core/base/errors.ts'
 
 /** The stored result of an upgrade. `release` is a z32 id. */
-export interface Trial extends Omit<Treatment, 'release'> {
+export interface Trial extends Omit<OwnUpgrade, 'release'> {
   readonly release: string
 }
 
@@ -62,7 +62,7 @@ const fileFormat = json.object<SubscriptionState>(
   {
     running: ['running', json.nullable(json.id)],
     previous: ['previous', json.nullable(json.id)],
-    trial: ['trial', json.withDefault(json.nullable(treatmentFormat), null)],
+    trial: ['trial', json.withDefault(json.nullable(ownUpgradeFormat), null)],
     failed: ['failed', json.withDefault(json.array(json.id), [])],
     params: ['params', json.withDefault(json.record(json.string), {})],
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],

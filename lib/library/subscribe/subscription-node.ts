@@ -331,7 +331,7 @@ export class SubscriptionNode extends Resource {
         busy: null,
         sources: this.#sources.observe(observed.peers.length),
         highest: authority.height(this.#channel),
-        treatment: trial && { ...trial, release: fromZ32(trial.release) }
+        upgrade: trial && { ...trial, release: fromZ32(trial.release) }
       },
       network: {
         peers: observed.peers.length,

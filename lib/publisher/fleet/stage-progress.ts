@@ -9,7 +9,7 @@ import type { RolloutState } from './rollout-state.ts'
 import type { RolloutSummary, Stage } from './types.ts'
 
 interface ProgressInput {
-  readonly rollout: Pick<Rollout, 'policy' | 'bands'>
+  readonly rollout: Pick<Rollout, 'policy' | 'stagePlan'>
   readonly view: Pick<RolloutView, 'stage' | 'good'>
   readonly state: RolloutState
   readonly nodes: number
@@ -33,7 +33,7 @@ export function stageProgress(
     return { ...stageProgress({ ...input, hasTraffic: true }), idleLeftMs }
   }
   const { state, elapsedMs } = input
-  const { steps, current } = input.rollout.bands.small ? batchSteps(input) : stagedSteps(input)
+  const { steps, current } = input.rollout.stagePlan.small ? batchSteps(input) : stagedSteps(input)
   const stages = steps.map((step, index): Stage => {
     if (state === 'completed' || index < current) return { ...step, state: 'done' }
     return { ...step, state: index === current ? 'current' : 'pending' }
@@ -46,7 +46,7 @@ export function stageProgress(
 
 function stagedSteps({ rollout, view, hasTraffic }: ProgressInput): Steps {
   const durations = stepDurationsMs(rollout.policy, { hasTraffic: hasTraffic === true })
-  const steps = rollout.bands.list.map(({ reachPpm }, i) => ({
+  const steps = rollout.stagePlan.list.map(({ reachPpm }, i) => ({
     reach: formatShare(reachPpm),
     durationMs: durations[i] ?? 0
   }))

@@ -286,7 +286,7 @@ export class RolloutObserver {
         quarantine: [],
         staged: null,
         busy: null,
-        treatment: null
+        upgrade: null
       },
       network: {
         peers: gossip?.peers().length ?? 0,

@@ -2,9 +2,9 @@ import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/decide/decision.ts'
 import type {
   NodeFacts,
-  ControlRestart,
+  BaselineRestart,
   ShadowRunResult,
-  Treatment
+  OwnUpgrade
 } from '../../core/rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import type { AgentAnalysis } from './agent-analysis.ts'
@@ -40,8 +40,8 @@ export class Agent {
   #shadowed: ShadowRunResult | null = null
   /** When a control's restart of its current version completes. */
   #restartMs = Infinity
-  #restarted: ControlRestart | null = null
-  #treatment: Treatment | null = null
+  #restarted: BaselineRestart | null = null
+  #upgrade: OwnUpgrade | null = null
   #quarantine: NodeFacts['quarantine'] = []
   #newFailure: ScheduledFailure = noFailure
   #oldFailure: ScheduledFailure = noFailure
@@ -71,13 +71,13 @@ export class Agent {
       quarantine: this.#quarantine,
       staged: this.#staged,
       busy: this.#busyWith(),
-      treatment: this.#treatment,
+      upgrade: this.#upgrade,
       shadowed: this.#shadowed,
       restarted: this.#restarted,
       analysis: this.#analysis?.current ?? null,
       hasBaseline: () => this.#analysis?.model.hasBaseline(nowMs) ?? false,
       health: { loopedMs: this.#loopedMs, isBad: false },
-      metrics: model.measured(this.index, this.#treatment?.state === 'running')
+      metrics: model.measured(this.index, this.#upgrade?.state === 'running')
     }
   }
 
@@ -86,7 +86,7 @@ export class Agent {
     this.memory = decision.memory
     this.#untilMs = decision.untilMs ?? Infinity
     for (const { body, stage } of decision.evidence) {
-      if (body.tag !== 'enrol' || body.enrol.arm !== 'control') continue
+      if (body.tag !== 'enrol' || body.enrol.arm !== 'baseline') continue
       this.#oldFailure = earlierFailure(this.#oldFailure, model.oldFails(this.index, stage, nowMs))
     }
     this.#perform(decision.act, nowMs, model)
@@ -124,7 +124,7 @@ export class Agent {
 
   /** When the new version started here, or Infinity. */
   get startedMs(): number {
-    return this.#treatment?.startedMs ?? Infinity
+    return this.#upgrade?.startedMs ?? Infinity
   }
 
   /** Records a download that began before this agent was instantiated. */
@@ -167,7 +167,7 @@ export class Agent {
         if (action.atMs > nowMs) return
         this.#analysis?.cancel()
         this.#rollBack()
-        this.#treatment = null
+        this.#upgrade = null
         // Decide again immediately, as another action may follow.
         this.#untilMs = nowMs
     }
@@ -199,20 +199,20 @@ export class Agent {
   #restart(nowMs: number, model: FailureModel): void {
     this.#restartMs = Infinity
     this.#restarted = { atMs: nowMs, state: 'running', cause: 'none' }
-    const stage = this.#controlStage()
+    const stage = this.#baselineStage()
     const failure = model.restartFails(this.index, stage, nowMs)
     const later = { ...failure, atMs: Math.max(failure.atMs, nowMs + 1) }
     this.#oldFailure = earlierFailure(this.#oldFailure, later)
   }
 
   /** The newest stage in which it is a control. */
-  #controlStage(): number {
+  #baselineStage(): number {
     const enrolments = Object.values(this.memory.runs).flatMap((run) => run.enrolments)
-    return enrolments.findLast(({ arm }) => arm === 'control')?.stage ?? 0
+    return enrolments.findLast(({ arm }) => arm === 'baseline')?.stage ?? 0
   }
 
   #switch(release: Bytes, nowMs: number, model: FailureModel): void {
-    const current = this.#treatment
+    const current = this.#upgrade
     const tries = current !== null && equal(current.release, release) ? current.tries : 0
     const run = this.memory.runs[toHex(release)]
     const stage = run?.enrolments.findLast(({ arm }) => arm === 'canary')?.stage ?? 0
@@ -220,7 +220,7 @@ export class Agent {
     this.#previous = this.running
     this.running = release
     this.#oldFailure = noFailure
-    this.#treatment = {
+    this.#upgrade = {
       release,
       resume: run?.resume ?? 0,
       startedMs: nowMs,
@@ -240,13 +240,13 @@ export class Agent {
     for (let state = analysis.advance(nowMs); state !== null; state = analysis.advance(nowMs)) {
       if (state === 'regressed') {
         this.#rollBack()
-        const treatment = this.#treatment
-        this.#treatment = treatment?.tries ? { ...treatment, state: 'failed' } : null
+        const upgrade = this.#upgrade
+        this.#upgrade = upgrade?.tries ? { ...upgrade, state: 'failed' } : null
       } else if (state === 'inconclusive') {
         this.#quarantine = [...this.#quarantine, { release, why: 'host', retryAtMs: null }]
       } else if (state === 'failed') {
         const resume = this.memory.runs[toHex(release)]?.resume ?? 0
-        this.#treatment = { release, resume, startedMs: nowMs, state, cause: 'health', tries: 2 }
+        this.#upgrade = { release, resume, startedMs: nowMs, state, cause: 'health', tries: 2 }
         this.failures++
         this.#addToQuarantine(release)
       }
@@ -268,14 +268,14 @@ export class Agent {
 
   /** A local failure rolls back immediately, regardless of the fleet's verdict. */
   #fail(nowMs: number): void {
-    const treatment = this.#treatment
+    const upgrade = this.#upgrade
     this.#newFailure = noFailure
-    if (treatment === null || treatment.startedMs > nowMs) return
-    const { release, tries } = treatment
+    if (upgrade === null || upgrade.startedMs > nowMs) return
+    const { release, tries } = upgrade
     this.failures++
     this.#analysis?.cancel()
     this.#rollBack()
-    this.#treatment = { ...treatment, state: 'failed', cause: 'crash-loop', tries: tries + 1 }
+    this.#upgrade = { ...upgrade, state: 'failed', cause: 'crash-loop', tries: tries + 1 }
     this.#addToQuarantine(release)
   }
 

@@ -204,16 +204,16 @@ export class FailureModel {
     nowMs: number,
     { rate, stream, round }: Readonly<Record<'rate' | 'stream' | 'round', number>>
   ): ScheduledFailure {
-    const { bands, policy } = this.#rollout
-    const band = bands.list[stage - 1]
-    const isOnce = bands.small || band === undefined
+    const { stagePlan, policy } = this.#rollout
+    const planned = stagePlan.list[stage - 1]
+    const isOnce = stagePlan.small || planned === undefined
     for (let bake = 0; bake < (isOnce ? 1 : bakesMax); bake++) {
       const draw = round + 1_000 * bake
       if (randomFor(this.#seed, node, stream, draw) >= rate) continue
-      const last = isOnce ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
+      const last = isOnce ? 2 : checkpointsInBake(this.#rollout, planned.bakeMs)
       const windowMs = policy.gate.checkpointsMs[last - 1] ?? 0
       const age = windowMs * randomFor(this.#seed, node, stream + 1, draw)
-      return { atMs: nowMs + bake * (band?.bakeMs ?? 0) + age, stage, bake }
+      return { atMs: nowMs + bake * (planned?.bakeMs ?? 0) + age, stage, bake }
     }
     return noFailure
   }

@@ -37,11 +37,11 @@ export class ReportFalsifier {
     if (config.how === 'silent') return null
     if (config.how === 'lost') return outcome.arm === 'canary' ? null : draft
     if (config.how === 'ok') {
-      if (outcome.arm === 'control' || outcome.result !== 'fail') return draft
+      if (outcome.arm === 'baseline' || outcome.result !== 'fail') return draft
       const healthy = { ...outcome, result: 'ok' as const, cause: 'none' as const, tries: 0 }
       return { ...draft, body: { tag: 'outcome', outcome: healthy } }
     }
-    if (outcome.arm !== (config.how === 'failed' ? 'canary' : 'control')) return draft
+    if (outcome.arm !== (config.how === 'failed' ? 'canary' : 'baseline')) return draft
     const key = `${node} ${stage}`
     if (this.#reportedFailure.has(key)) return null
     this.#reportedFailure.add(key)

@@ -1,5 +1,5 @@
 import { alloc, equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import type { Tiers } from '../../core/evidence/stage-bands.ts'
+import type { Tiers } from '../../core/evidence/stage-plan.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import type { PoolMember } from '../../core/evidence/membership/pool-member.ts'
 import { hash } from '../../core/trust/hash.ts'

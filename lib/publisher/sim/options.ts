@@ -1,5 +1,5 @@
 /** The parameters of a rollout simulation. */
-import type { Tiers } from '../../core/evidence/stage-bands.ts'
+import type { Tiers } from '../../core/evidence/stage-plan.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'
 import type { Effect, ShadowFaults } from './failure-model.ts'

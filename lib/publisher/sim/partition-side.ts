@@ -1,5 +1,5 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import type { Tiers } from '../../core/evidence/stage-bands.ts'
+import type { Tiers } from '../../core/evidence/stage-plan.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'

@@ -1,7 +1,7 @@
 import { assert } from '../../core/base/assert.ts'
 import { alloc, equal, toHex } from '../../core/base/bytes.ts'
 import { DAY, HOUR, SECOND, MINUTE, PPM } from '../../core/base/units.ts'
-import { noTiers } from '../../core/evidence/stage-bands.ts'
+import { noTiers } from '../../core/evidence/stage-plan.ts'
 import { rollbackDelayMs, prefetchMs } from '../../core/evidence/draws.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import { rolloutsOf, type Rollout } from '../../core/evidence/rollouts.ts'
@@ -86,7 +86,7 @@ export class Simulation {
     this.#fleet = new SimFleet(nodes, salt, this.network)
     const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
     this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
-    this.#wakesAll = options.asksAll === true || rollout.bands.small
+    this.#wakesAll = options.asksAll === true || rollout.stagePlan.small
     const { settleMs, checkpointsMs } = policy.gate
     const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
@@ -132,7 +132,7 @@ export class Simulation {
       nodes: this.#fleet.size,
       ending,
       stage: main.view?.stage ?? 0,
-      stages: this.#rollout.bands.list.length,
+      stages: this.#rollout.stagePlan.list.length,
       exposed,
       failed,
       endedMs: endedMs - simEpochMs,
@@ -203,7 +203,7 @@ export class Simulation {
       this.#snapshots.push(toPhaseSnapshot(nowMs - simEpochMs, view, this.headcount()))
     }
     if (this.#wakesAll) {
-      if (hasChanged || (hasNewEvidence && this.#rollout.bands.small)) this.#stepAll(nowMs)
+      if (hasChanged || (hasNewEvidence && this.#rollout.stagePlan.small)) this.#stepAll(nowMs)
       return
     }
     if (!hasChanged) return
@@ -403,8 +403,8 @@ function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): Rol
 /**
  * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
  */
-function windDownMs({ bands, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
-  const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
+function windDownMs({ stagePlan, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
+  const lastBakeMs = stagePlan.list[stagePlan.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
   return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
 }

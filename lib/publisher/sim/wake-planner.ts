@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { HOUR } from '../../core/base/units.ts'
-import { stageOf, type Tiers } from '../../core/evidence/stage-bands.ts'
+import { stageOf, type Tiers } from '../../core/evidence/stage-plan.ts'
 import {
   censusCutoff,
   censusSalt,
@@ -19,7 +19,7 @@ import type { Run, OwnEnrolment } from '../../core/rollout/decide/memory.ts'
 import { shadowTicks } from '../../core/rollout/stages/shadow-phase.ts'
 import type { Agent } from './agent.ts'
 import { tierOf, type SimFleet } from './fleet.ts'
-import { needsRestart } from '../../core/rollout/stages/control-restart.ts'
+import { needsRestart } from '../../core/rollout/stages/baseline-restart.ts'
 
 /**
  * Selects the nodes that need to run `decide`. A node that neither acts nor reports only updates
@@ -46,7 +46,7 @@ export class WakePlanner {
     network: Bytes,
     { fleet, tiers }: { readonly fleet: SimFleet; readonly tiers: Tiers }
   ) {
-    const { draw, bands } = rollout
+    const { draw, stagePlan } = rollout
     const { size } = fleet
     this.#rollout = rollout
     this.#network = network
@@ -55,7 +55,7 @@ export class WakePlanner {
     this.#votes = new Uint8Array(size)
     this.#controls = new Uint8Array(size)
     this.#inCensus = new Uint8Array(size)
-    const cutoff = verdictCutoff(bands.nodes)
+    const cutoff = verdictCutoff(stagePlan.nodes)
     const voters: number[] = []
     const isFlat = tiers[1] + tiers[2] === 0
     const lagOf = (key: Bytes) => stageLag(rollout, { lag: tierOf(toHex(key), tiers) })
@@ -63,7 +63,7 @@ export class WakePlanner {
     for (let i = 0; i < size; i++) {
       const key = fleet.key(i)
       const u = positionOf(key)
-      this.#stages[i] = stageOf(bands, { u, population: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
+      this.#stages[i] = stageOf(stagePlan, { u, population: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
     }
     const rankOf = verdictRanks(draw)
     for (let i = 0; i < size; i++) {
@@ -76,8 +76,8 @@ export class WakePlanner {
 
   /** Opens a stage and returns its canaries and reporting controls. */
   openStage(stage: number): readonly number[] {
-    const { draw, bands } = this.#rollout
-    const cutoff = bands.list[stage - 1]?.controlCutoffOnHold ?? 0n
+    const { draw, stagePlan } = this.#rollout
+    const cutoff = stagePlan.list[stage - 1]?.baselineCutoffOnHold ?? 0n
     const rankOf = reporterRanks(draw, stage)
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
@@ -103,8 +103,8 @@ export class WakePlanner {
 
   /** When a node switches, or enrols as control, in a stage that started at `startMs`. */
   turnMs(index: number, stage: number, startMs: number): number {
-    const { draw, bands, policy } = this.#rollout
-    const windowMs = ((bands.list[stage - 1]?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
+    const { draw, stagePlan, policy } = this.#rollout
+    const windowMs = ((stagePlan.list[stage - 1]?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
     return startMs + jitterMs({ draw, stage, nodeKey: this.#fleet.key(index) }, windowMs)
   }
 
@@ -118,7 +118,7 @@ export class WakePlanner {
   /** Starts a census interval and returns the nodes drawn for it, possibly with a few extra. */
   startCensus(interval: number): readonly number[] {
     const salt = censusSalt(this.#network, this.#rollout.id, interval)
-    const isDrawn = ticketsBelow(salt, censusCutoff(censusMax, this.#rollout.bands.nodes))
+    const isDrawn = ticketsBelow(salt, censusCutoff(censusMax, this.#rollout.stagePlan.nodes))
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
       const isCounted = isDrawn(this.#fleet.key(i))

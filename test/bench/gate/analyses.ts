@@ -1,5 +1,5 @@
 /** The canary analyses that the gate benchmark compares. */
-import type { Band } from '../../../lib/core/evidence/stage-bands.ts'
+import type { PlannedStage } from '../../../lib/core/evidence/stage-plan.ts'
 import { log2q, meanq, thresholdq, type Lg } from '../../../lib/core/evidence/fixed-point.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import {
@@ -59,7 +59,7 @@ export class Upswell implements CanaryAnalysis {
     this.#budgetOf = budgetOf ?? ((x, n) => liarBudget(x, n, gate.liarBudgetPpm))
   }
 
-  begin(_: Band, again: boolean): void {
+  begin(_: PlannedStage, again: boolean): void {
     this.#isAgain = again
   }
 
@@ -146,7 +146,7 @@ export class FixedThreshold implements CanaryAnalysis {
     this.#nodes = nodes
   }
 
-  begin({ widthPpm, maxCanaries }: Band): void {
+  begin({ widthPpm, maxCanaries }: PlannedStage): void {
     this.#x = 0
     this.#size = Math.min(maxCanaries, Math.round((this.#nodes * widthPpm) / 1_000_000))
   }

@@ -1,4 +1,4 @@
-import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import { planStages } from '../../../lib/core/evidence/stage-plan.ts'
 import { thresholdq } from '../../../lib/core/evidence/fixed-point.ts'
 import { operatorCaps } from '../../../lib/core/evidence/reports/aggregator.ts'
 import { combine, minEvidence, crashWeight } from '../../../lib/core/rollout/gate/evaluate.ts'
@@ -61,14 +61,14 @@ function exposureAtHalt(
     label: `operator ${String(i).padStart(2, '0')}`,
     canaries: 0,
     canariesFailed: 0,
-    controls: 0,
-    controlsFailed: 0
+    baseline: 0,
+    baselineFailed: 0
   }))
-  const failures: Record<'canaries' | 'controls', Failure[]> = { canaries: [], controls: [] }
-  const bands = computeBands(policy).list
-  for (const [block, band] of bands.entries()) {
-    for (const arm of ['canaries', 'controls'] as const) {
-      for (let i = 0; i < (arm === 'canaries' ? band.maxCanaries : band.maxControls); i++) {
+  const failures: Record<'canaries' | 'baseline', Failure[]> = { canaries: [], baseline: [] }
+  const stagePlan = planStages(policy).list
+  for (const [block, planned] of stagePlan.entries()) {
+    for (const arm of ['canaries', 'baseline'] as const) {
+      for (let i = 0; i < (arm === 'canaries' ? planned.maxCanaries : planned.maxBaseline); i++) {
         const operator = draw()
         const count = counts[operator]
         if (count === undefined) continue
@@ -80,9 +80,9 @@ function exposureAtHalt(
       }
     }
     const caps = operatorCaps(counts, gate.operatorCapPpm)
-    const capped = (arm: 'canaries' | 'controls'): readonly number[] => {
+    const capped = (arm: 'canaries' | 'baseline'): readonly number[] => {
       const left = counts.map(({ label }) => caps.get(label)?.[arm] ?? 0)
-      const at = bands.map(() => 0)
+      const at = stagePlan.map(() => 0)
       for (const item of failures[arm]) {
         if ((left[item.operator] = (left[item.operator] ?? 0) - 1) >= 0) {
           at[item.block] = (at[item.block] ?? 0) + 1
@@ -90,12 +90,12 @@ function exposureAtHalt(
       }
       return at
     }
-    const [x, y] = [capped('canaries'), capped('controls')]
-    const blocks = bands.slice(0, block + 1).map(({ maxCanaries, maxControls }, i) => ({
+    const [x, y] = [capped('canaries'), capped('baseline')]
+    const blocks = stagePlan.slice(0, block + 1).map(({ maxCanaries, maxBaseline }, i) => ({
       x: x[i] ?? 0,
       y: y[i] ?? 0,
       nT: maxCanaries,
-      nC: maxControls
+      nC: maxBaseline
     }))
     const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
     const lies = liarBudget(failed, n, gate.liarBudgetPpm)
@@ -104,7 +104,7 @@ function exposureAtHalt(
       absolute(failed - lies, n, share(gate.epsilonPpm, 1_000_000))
     )
     const isHalt = combine([{ weight: crashWeight, lg }]) >= thresholdq(1_000_000, gate.alphaPpm)
-    if (isHalt) return band.reachPpm
+    if (isHalt) return planned.reachPpm
   }
   return null
 }

@@ -1,5 +1,5 @@
 /** A statistical model of a staged rollout. */
-import { computeBands, type Band } from '../../../lib/core/evidence/stage-bands.ts'
+import { planStages, type PlannedStage } from '../../../lib/core/evidence/stage-plan.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
@@ -26,7 +26,7 @@ export interface Verdict {
 /** Consumes a rollout's report batches and returns a verdict after each. */
 export interface CanaryAnalysis {
   /** Starts a stage; `again` repeats the bake with the same nodes. */
-  begin(band: Band, again: boolean): void
+  begin(planned: PlannedStage, again: boolean): void
   hear(batch: ReportBatch): Verdict['word']
   /** Whether the next step may be taken, once the reports of the stage are in. */
   isSafe(stepPpm: number): boolean
@@ -54,22 +54,22 @@ export function simulateRollout(
   analysis: CanaryAnalysis,
   random: SeededRandom
 ): RolloutResult {
-  const { list, nodes } = computeBands(policy)
+  const { list, nodes } = planStages(policy)
   let failed = 0
   const counting: CanaryAnalysis = {
-    begin: (band, again) => analysis.begin(band, again),
+    begin: (planned, again) => analysis.begin(planned, again),
     hear: (batch) => {
       failed += batch.x
       return analysis.hear(batch)
     },
     isSafe: (stepPpm) => analysis.isSafe(stepPpm)
   }
-  for (const band of list) {
-    const context = { nodes, rates, judge: counting, random, next: list[band.stage] }
-    const verdict = runStage(band, context)
+  for (const planned of list) {
+    const context = { nodes, rates, judge: counting, random, next: list[planned.stage] }
+    const verdict = runStage(planned, context)
     const isQuiet = failed === 0 && nodes < smallSampleNodes
     const ended = verdict === 'stalled' && isQuiet ? 'go' : verdict
-    const at = { stage: band.stage, exposedPpm: band.reachPpm }
+    const at = { stage: planned.stage, exposedPpm: planned.reachPpm }
     if (ended !== 'go') return { ending: ended, ...at }
   }
   return { ending: 'completed', stage: list.length, exposedPpm: 1_000_000 }
@@ -80,22 +80,22 @@ interface StageContext {
   readonly rates: Rates
   readonly judge: CanaryAnalysis
   readonly random: SeededRandom
-  readonly next: Band | undefined
+  readonly next: PlannedStage | undefined
 }
 
-function runStage(band: Band, context: StageContext): 'go' | 'halted' | 'stalled' {
+function runStage(planned: PlannedStage, context: StageContext): 'go' | 'halted' | 'stalled' {
   const { nodes, judge, next } = context
   const count = (ppm: number) => Math.round((nodes * ppm) / 1_000_000)
-  const canaries = Math.min(band.maxCanaries, count(band.widthPpm))
-  const controls = Math.min(band.maxControls, nodes - count(band.reachPpm))
+  const canaries = Math.min(planned.maxCanaries, count(planned.widthPpm))
+  const controls = Math.min(planned.maxBaseline, nodes - count(planned.reachPpm))
   for (let time = 0; time <= repeatsMax; time++) {
-    judge.begin(band, time > 0)
+    judge.begin(planned, time > 0)
     let verdict: Verdict['word'] = 'go'
     for (let i = 0; i < batches; i++) {
       verdict = judge.hear(drawBatch(context, part(canaries, i), part(controls, i)))
       if (verdict === 'halt') return 'halted'
     }
-    const stepPpm = (next?.reachPpm ?? 1_000_000) - band.reachPpm
+    const stepPpm = (next?.reachPpm ?? 1_000_000) - planned.reachPpm
     if (verdict === 'go' && judge.isSafe(stepPpm)) return 'go'
   }
   return 'stalled'

@@ -3,7 +3,7 @@
  * takes its turn as the plan says, but without the decisions, gossip and crashes of `rehearse`.
  */
 import { DAY, MINUTE, PPM, SECOND } from '../../../lib/core/base/units.ts'
-import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import { planStages } from '../../../lib/core/evidence/stage-plan.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Precedent } from '../../../lib/core/rollout/analysis/analysis.ts'
 import { analysisSettings } from '../../../lib/core/rollout/analysis/settings.ts'
@@ -77,7 +77,7 @@ export function modelRollout(
 
 function stepSizes(policy: Policy, random: SeededRandom): readonly number[] {
   if (policy.plan.small) return smallSteps(policy, { isMeasured: true })
-  const { nodes, list } = computeBands(policy)
+  const { nodes, list } = planStages(policy)
   const positions = Array.from({ length: nodes }, () => random.next() * PPM)
   const reached = list.map(({ stage, reachPpm }) =>
     stage === list.length ? nodes : positions.filter((position) => position < reachPpm).length

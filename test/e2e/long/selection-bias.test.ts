@@ -101,8 +101,8 @@ test('aggregation is independent of order and duplicates', longTimeout, (t) => {
   t.pass('forty orders')
 })
 
-function bits({ blocks, x, n, failed, done, strata, controlsEnrolled, ...rest }: Aggregate) {
-  return [blocks, x, n, failed, done, strata, controlsEnrolled, rest.distinctControls()]
+function bits({ blocks, x, n, failed, done, strata, baselineEnrolled, ...rest }: Aggregate) {
+  return [blocks, x, n, failed, done, strata, baselineEnrolled, rest.distinctBaseline()]
 }
 
 test('excluding flaky nodes from only the control arm causes false halts', (t) => {

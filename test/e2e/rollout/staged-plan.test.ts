@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
-import { armOf } from '../../../lib/core/evidence/stage-bands.ts'
+import { armOf } from '../../../lib/core/evidence/stage-plan.ts'
 import { drawPosition } from '../../../lib/core/evidence/draws.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
@@ -188,9 +188,9 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const seed = rollout.draw.seed
   const late = fleet.nodes.find(
     ({ key }) =>
-      armOf(rollout.bands, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) === 'control'
+      armOf(rollout.stagePlan, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) === 'baseline'
   )!
-  const enrol = (arm: 'canary' | 'control'): EvidenceDraft => ({
+  const enrol = (arm: 'canary' | 'baseline'): EvidenceDraft => ({
     subject: release.slice(0, 16),
     stage: 1,
     interval: 0,
@@ -204,7 +204,7 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   }
   t.is(offer(enrol('canary')), 'ignored')
   t.is(fleet.pool.aggregate(toHex(release)).n, 0)
-  t.is(offer(enrol('control')), 'accepted', 'the assigned arm is accepted')
+  t.is(offer(enrol('baseline')), 'accepted', 'the assigned arm is accepted')
 })
 
 test('S49 another platform or channel is not eligible, with the reason', (t) => {

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex } from '../../../lib/core/base/bytes.ts'
 import { DAY, MINUTE } from '../../../lib/core/base/units.ts'
-import { armShares, computeBands, noTiers } from '../../../lib/core/evidence/stage-bands.ts'
+import { armShares, planStages, noTiers } from '../../../lib/core/evidence/stage-plan.ts'
 import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { SimulatedFleet } from '../../support/core/rollout/simulated-fleet.ts'
@@ -27,12 +27,12 @@ function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
 }
 
 test('arm sizes depend on the tier distribution', (t) => {
-  const bands = computeBands(compilePlan('short', { nodes: 1_000 }))
-  const [one, two] = bands.list
-  t.alike(armShares(bands, one!, noTiers), { canariesPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armShares(bands, one!, [0, 7, 0]), { canariesPpm: 0, controlsPpm: 1_000_000 })
-  t.alike(armShares(bands, two!, [0, 7, 0]), { canariesPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armShares(bands, two!, [50, 50, 0]), { canariesPpm: 50_000, controlsPpm: 925_000 })
+  const stagePlan = planStages(compilePlan('short', { nodes: 1_000 }))
+  const [one, two] = stagePlan.list
+  t.alike(armShares(stagePlan, one!, noTiers), { canariesPpm: 50_000, baselinePpm: 950_000 })
+  t.alike(armShares(stagePlan, one!, [0, 7, 0]), { canariesPpm: 0, baselinePpm: 1_000_000 })
+  t.alike(armShares(stagePlan, two!, [0, 7, 0]), { canariesPpm: 50_000, baselinePpm: 950_000 })
+  t.alike(armShares(stagePlan, two!, [50, 50, 0]), { canariesPpm: 50_000, baselinePpm: 925_000 })
 })
 
 test('a fleet of normal nodes only begins one stage later, and completes', (t) => {

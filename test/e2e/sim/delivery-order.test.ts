@@ -35,13 +35,13 @@ function serialize({
   n,
   failed,
   done,
-  controlsEnrolled,
+  baselineEnrolled,
   stages,
   ...rest
 }: Aggregate): string {
-  const controls = rest.distinctControls()
+  const controls = rest.distinctBaseline()
   const sorted = stages.filter(Boolean).toSorted((a, b) => a.stage - b.stage)
-  return JSON.stringify([blocks, x, n, failed, done, controlsEnrolled, sorted, controls])
+  return JSON.stringify([blocks, x, n, failed, done, baselineEnrolled, sorted, controls])
 }
 
 test('observers aggregate shuffled evidence to identical results', longTimeout, (t) => {

@@ -115,8 +115,8 @@ function policy(): Policy {
   const plan = compilePlan('standard', { nodes: 3_000 })
   const stages = plan.plan.stages.map((stage) => ({
     ...stage,
-    maxControls: 25,
-    minControls: 5,
+    maxBaseline: 25,
+    minBaseline: 5,
     maxCanaries: 25,
     minCanaries: 5
   }))
@@ -140,7 +140,7 @@ function trustState(): TrustState {
 /** Enrolments of `count` keys as controls of the first stage. */
 function reports(count: number): readonly Bytes[] {
   const subject = idOfStatement(release()).slice(0, 16)
-  const enrol = { arm: 'control', stratum: 1, dataMask: 0 } as const
+  const enrol = { arm: 'baseline', stratum: 1, dataMask: 0 } as const
   const draft = { subject, stage: 1, interval: 0, seq: 0, ttlS: 0 }
   return Array.from({ length: count }, (_, number) => {
     const key = hash([Uint8Array.of(7, number & 255, (number >> 8) & 255, number >> 16)])

@@ -1,7 +1,7 @@
 import sodium from 'sodium-native'
 import { alloc, concat, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../lib/core/base/units.ts'
-import { armOf } from '../../../lib/core/evidence/stage-bands.ts'
+import { armOf } from '../../../lib/core/evidence/stage-plan.ts'
 import { drawPosition } from '../../../lib/core/evidence/draws.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { rolloutsOf } from '../../../lib/core/evidence/rollouts.ts'
@@ -46,13 +46,13 @@ const releaseId = idOfStatement(release)
 const rollout = rolloutsOf(scene.trustState).get(toHex(releaseId))!
 
 /** Enrolled nodes: one canary, one control and one other. */
-const nodes: readonly number[] = [reporter('canary'), reporter('control'), 3_999]
+const nodes: readonly number[] = [reporter('canary'), reporter('baseline'), 3_999]
 const memberships = nodes.map((node, slot) => makeMembership({ network: network.id, slot, node }))
 
-function reporter(arm: 'canary' | 'control'): number {
+function reporter(arm: 'canary' | 'baseline'): number {
   for (let node = 3_000; node < 3_900; node++) {
     const u = drawPosition(rollout.draw.seed, nodePair(node).key)
-    if (armOf(rollout.bands, 1, { u, population: 0, lag: 0 }) === arm) return node
+    if (armOf(rollout.stagePlan, 1, { u, population: 0, lag: 0 }) === arm) return node
   }
   throw new Error(`invalid fuzz setup: no node is drawn as ${arm}`)
 }
@@ -93,7 +93,7 @@ const corpus: readonly EvidenceSample[] = [
   { pair: nodePair(nodes[0]!), draft: draft({ tag: 'outcome', outcome }, { seq: 1 }) },
   {
     pair: nodePair(nodes[1]!),
-    draft: draft({ tag: 'enrol', enrol: { ...enrol, arm: 'control' } })
+    draft: draft({ tag: 'enrol', enrol: { ...enrol, arm: 'baseline' } })
   },
   {
     pair: nodePair(nodes[2]!),

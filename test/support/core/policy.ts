@@ -7,9 +7,9 @@ const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map((
   sharePpm,
   bakeMs: 10 * MINUTE,
   maxCanaries: 200,
-  maxControls: 600,
+  maxBaseline: 600,
   minCanaries: 10,
-  minControls: 10,
+  minBaseline: 10,
   approve: 0
 }))
 

@@ -48,9 +48,9 @@ export const immediatePolicy = testPolicy({
         sharePpm: 1_000_000,
         bakeMs: 1_000,
         maxCanaries: 25,
-        maxControls: 25,
+        maxBaseline: 25,
         minCanaries: 0,
-        minControls: 0,
+        minBaseline: 0,
         approve: 0
       }
     ],

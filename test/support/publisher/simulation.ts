@@ -34,9 +34,9 @@ export function quickStandard(nodes: number): Policy {
   const stages = policy.plan.stages.map((stage) => ({
     ...stage,
     maxCanaries: 100,
-    maxControls: 200,
+    maxBaseline: 200,
     minCanaries: Math.min(stage.minCanaries, 50),
-    minControls: Math.min(stage.minControls, 100)
+    minBaseline: Math.min(stage.minBaseline, 100)
   }))
   return { ...policy, plan: { ...policy.plan, stages } }
 }

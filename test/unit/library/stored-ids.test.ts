@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isOtaError, orNull } from '../../../lib/core/base/errors.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { treatmentFormat } from '../../../lib/core/rollout/decide/memory-format.ts'
+import { ownUpgradeFormat } from '../../../lib/core/rollout/decide/memory-format.ts'
 import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { MetricMonitor } from '../../../lib/library/updater/metric-monitor.ts'
@@ -32,7 +32,7 @@ const release = newRelease
 const info = { channel: 'stable', epoch: 0, seq: 1, label: '1', notes: '', bytes: null }
 const formats = {
   analysis: written(daemonFormat, new AnalysedNode().upgrade().canary),
-  trial: written(treatmentFormat, {
+  trial: written(ownUpgradeFormat, {
     release,
     resume: 0,
     startedMs: 0,

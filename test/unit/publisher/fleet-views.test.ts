@@ -11,7 +11,7 @@ import {
   summarizeRollout,
   type ObservedRollout
 } from '../../../lib/publisher/fleet/rollout-state.ts'
-import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import { planStages } from '../../../lib/core/evidence/stage-plan.ts'
 import { stageProgress } from '../../../lib/publisher/fleet/stage-progress.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { emptyView } from '../../../lib/core/rollout/decide/rollout-view.ts'
@@ -105,7 +105,7 @@ test('a rollout that is failing or blocked is not said to be rolling out', (t) =
 test('before any node has measured traffic, the time left is what the review said', (t) => {
   for (const nodes of [1, 3, 10, 200]) {
     const { policy } = readPolicyFile({ plan: 'auto' }, { nodes })
-    const rollout = { policy, bands: computeBands(policy) }
+    const rollout = { policy, stagePlan: planStages(policy) }
     const view = { stage: 1, good: 0 }
     const input = {
       rollout,
@@ -149,7 +149,7 @@ test('time left counts down through the stages, and is absent during a hold', (t
     ['standard', 5_000]
   ] as const) {
     const { policy } = readPolicyFile({ plan }, { nodes })
-    const rollout = { policy, bands: computeBands(policy) }
+    const rollout = { policy, stagePlan: planStages(policy) }
     const input = {
       rollout,
       nodes,

@@ -1,7 +1,7 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { PPM } from '../../../core/base/units.ts'
-import type { Tiers } from '../../../core/evidence/stage-bands.ts'
+import type { Tiers } from '../../../core/evidence/stage-plan.ts'
 import type { Effect, ShadowFaults } from '../../../publisher/sim/failure-model.ts'
 import type { Misreporting } from '../../../publisher/sim/false-reports.ts'
 import type { Partition } from '../../../publisher/sim/options.ts'

@@ -282,9 +282,9 @@ const releasedNames: readonly (readonly [RegExp, string])[] = [
   [/^approvals\./, 'others.'],
   [/\.population$/, '.who'],
   [/\.maxCanaries$/, '.kT'],
-  [/\.maxControls$/, '.kC'],
+  [/\.maxBaseline$/, '.kC'],
   [/\.minCanaries$/, '.qT'],
-  [/\.minControls$/, '.qC']
+  [/\.minBaseline$/, '.qC']
 ]
 
 /** A release review for `--json`. */

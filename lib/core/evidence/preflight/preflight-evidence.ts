@@ -8,7 +8,7 @@ import type { SetView, SetRef } from '../gossip-interface.ts'
 import { positionOf, type Rollout } from '../rollouts.ts'
 import type { Evictable } from '../evidence-budget.ts'
 import type { PoolMember } from '../membership/pool-member.ts'
-import { armOf } from '../stage-bands.ts'
+import { armOf } from '../stage-plan.ts'
 import { verdictRank, type U64 } from '../draws.ts'
 import {
   lacksShadow,
@@ -102,7 +102,7 @@ export class PreflightEvidence {
     if (body.tag !== 'outcome') return null
     const { result, cause, stratum } = body.outcome
     const place = positionOf(this.#rollout, signer, member, stratum)
-    if (armOf(this.#rollout.bands, 1, place) !== 'canary') return null
+    if (armOf(this.#rollout.stagePlan, 1, place) !== 'canary') return null
     const payload = { result, cause, operator: member.operator }
     return toCandidate(this.#shadows, evidence, { ref: this.#refs.shadow, rank: place.u, payload })
   }

@@ -11,14 +11,14 @@ interface OperatorCount {
   readonly label: string
   readonly canaries: number
   readonly canariesFailed: number
-  readonly controls: number
-  readonly controlsFailed: number
+  readonly baseline: number
+  readonly baselineFailed: number
 }
 
 /** Maximum failures counted for one operator, per arm. */
 interface OperatorCap {
   readonly canaries: number
-  readonly controls: number
+  readonly baseline: number
 }
 
 /** Caps apply only when there are at least this many operators to compare. */
@@ -36,16 +36,16 @@ export function operatorCaps(
   const sum = (pick: (operator: OperatorCount) => number) =>
     operators.reduce((total, operator) => total + pick(operator), 0)
   const n = sum((operator) => operator.canaries)
-  const nC = sum((operator) => operator.controls)
+  const nC = sum((operator) => operator.baseline)
   const floor = Math.max(1, Math.floor((n * capPpm) / 1_000_000))
   const median = medianRate(operators)
   const caps = new Map<string, OperatorCap>()
-  for (const { label, canaries, controls } of operators) {
+  for (const { label, canaries, baseline } of operators) {
     const typical = (size: number) =>
       median === null ? 0 : Math.ceil((median.canariesFailed * size) / median.canaries)
     caps.set(label, {
       canaries: Math.max(floor, typical(canaries)),
-      controls: Math.max(n === 0 ? 0 : Math.ceil((floor * nC) / n), typical(controls))
+      baseline: Math.max(n === 0 ? 0 : Math.ceil((floor * nC) / n), typical(baseline))
     })
   }
   return caps
@@ -63,7 +63,7 @@ function medianRate(operators: readonly OperatorCount[]): OperatorCount | null {
   return rated[Math.floor((rated.length - 1) / 2)] ?? null
 }
 
-/** Integer counts of one block: failed and enrolled, canary (x, nT) and control (y, nC). */
+/** Integer counts of one block: failed and enrolled, canary (x, nT) and baseline (y, nC). */
 export interface AggregateBlock {
   readonly stage: number
   readonly checkpoint: number
@@ -78,7 +78,7 @@ export interface AggregateBlock {
 export interface StageCount {
   readonly stage: number
   readonly canaries: number
-  readonly controls: number
+  readonly baseline: number
   readonly canariesFailed: number
   /** Canaries that failed, or passed the last checkpoint of the bake. */
   readonly canariesDone: number
@@ -97,7 +97,7 @@ export interface StratumCount {
 /** Number of nodes with overdue reports, per arm. */
 export interface OverdueCounts {
   readonly canaries: number
-  readonly controls: number
+  readonly baseline: number
 }
 
 /**
@@ -120,14 +120,14 @@ export interface Aggregate {
   /** Canaries that passed on real traffic, and those that report a rise in resource use. */
   readonly measured: number
   readonly held: number
-  readonly controlsEnrolled: number
+  readonly baselineEnrolled: number
   /** Canaries by previous version and platform. */
   readonly strata: readonly StratumCount[]
   readonly stages: readonly StageCount[]
   /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
   readings(metric: number): readonly MetricReadings[]
   /** Control counts, with each node counted once across all stages. */
-  distinctControls(): { readonly failed: number; readonly enrolled: number }
+  distinctBaseline(): { readonly failed: number; readonly enrolled: number }
   silence(nowMs: number): OverdueCounts
 }
 
@@ -188,11 +188,11 @@ export class Aggregator {
   #lastOpenStage(sets: readonly StageSet[]): number {
     const canaries = new Map<number, number>()
     for (const { options, reporters } of sets) {
-      if (options.arm === 'control') continue
+      if (options.arm === 'baseline') continue
       canaries.set(options.stage, (canaries.get(options.stage) ?? 0) + reporters.size)
     }
     let opened = 0
-    for (const { stage, minCanaries } of this.#rollout.bands.list) {
+    for (const { stage, minCanaries } of this.#rollout.stagePlan.list) {
       if ((canaries.get(stage) ?? 0) >= Math.max(1, Math.floor(minCanaries / 4))) opened = stage
     }
     return opened
@@ -215,9 +215,9 @@ export class Aggregator {
     for (const count of counts) {
       const cap = caps.get(count.label)
       if (cap === undefined) continue
-      for (const arm of ['canary', 'control'] as const) {
-        const max = arm === 'canary' ? cap.canaries : cap.controls
-        const have = arm === 'canary' ? count.canariesFailed : count.controlsFailed
+      for (const arm of ['canary', 'baseline'] as const) {
+        const max = arm === 'canary' ? cap.canaries : cap.baseline
+        const have = arm === 'canary' ? count.canariesFailed : count.baselineFailed
         if (have <= max) continue
         const failed = failedReporters([...tallies.keys()], arm, count.label)
         for (const reporter of failed.filter(({ hex }) => !this.#conflicts.has(hex)).slice(max)) {
@@ -245,7 +245,7 @@ function inMultipleStrata(sets: readonly StageSet[]): readonly string[] {
 
 function failedReporters(
   sets: readonly StageSet[],
-  arm: 'canary' | 'control',
+  arm: 'canary' | 'baseline',
   operator: string
 ): readonly Reporter[] {
   return sets
@@ -258,22 +258,22 @@ function failedReporters(
 function countOperators(tallies: ReadonlyMap<StageSet, StageTally>): readonly OperatorCount[] {
   const counts = new Map<
     string,
-    Record<'canaries' | 'canariesFailed' | 'controls' | 'controlsFailed', number>
+    Record<'canaries' | 'canariesFailed' | 'baseline' | 'baselineFailed', number>
   >()
   for (const [{ options }, { operators }] of tallies) {
     for (const [label, { n, failed }] of operators) {
       const count = counts.get(label) ?? {
         canaries: 0,
         canariesFailed: 0,
-        controls: 0,
-        controlsFailed: 0
+        baseline: 0,
+        baselineFailed: 0
       }
       if (options.arm === 'canary') {
         count.canaries += n
         count.canariesFailed += failed
       } else {
-        count.controls += n
-        count.controlsFailed += failed
+        count.baseline += n
+        count.baselineFailed += failed
       }
       counts.set(label, count)
     }
@@ -286,12 +286,12 @@ function buildAggregate(
   uncapped: ReadonlyMap<StageSet, StageTally>,
   conflicts: ReadonlySet<string>
 ): Aggregate {
-  const sum = (arm: 'canary' | 'control', pick: (tally: StageTally) => number, from = tallies) => {
+  const sum = (arm: 'canary' | 'baseline', pick: (tally: StageTally) => number, from = tallies) => {
     let total = 0
     for (const [{ options }, tally] of from) if (options.arm === arm) total += pick(tally)
     return total
   }
-  let controls: ReturnType<typeof countDistinctControls> | null = null
+  let baseline: ReturnType<typeof countDistinctBaseline> | null = null
   const readings = new Map<number, readonly MetricReadings[]>()
   return {
     blocks: buildBlocks(tallies),
@@ -302,7 +302,7 @@ function buildAggregate(
     confirmed: sum('canary', (tally) => tally.confirmed),
     measured: sum('canary', (tally) => tally.measured),
     held: sum('canary', (tally) => tally.held),
-    controlsEnrolled: sum('control', (tally) => tally.enrolled),
+    baselineEnrolled: sum('baseline', (tally) => tally.enrolled),
     strata: countStrata(tallies),
     stages: countStages(uncapped),
     readings: (metric) => {
@@ -310,17 +310,17 @@ function buildAggregate(
       readings.set(metric, cached)
       return cached
     },
-    distinctControls: () => (controls ??= countDistinctControls([...tallies.keys()], conflicts)),
+    distinctBaseline: () => (baseline ??= countDistinctBaseline([...tallies.keys()], conflicts)),
     silence: (nowMs) => ({
       canaries: sum('canary', ({ silentFrom }) => countBelow(silentFrom, nowMs)),
-      controls: sum('control', ({ silentFrom }) => countBelow(silentFrom, nowMs))
+      baseline: sum('baseline', ({ silentFrom }) => countBelow(silentFrom, nowMs))
     })
   }
 }
 
 /** Pairs the arms of each (stage, stratum) into blocks, one per checkpoint with a failure. */
 function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly AggregateBlock[] {
-  const pairs = new Map<string, { set: StageSet; canary?: StageTally; control?: StageTally }>()
+  const pairs = new Map<string, { set: StageSet; canary?: StageTally; baseline?: StageTally }>()
   for (const [set, tally] of tallies) {
     const key = `${set.options.stage} ${set.options.stratum}`
     const pair = pairs.get(key) ?? { set }
@@ -328,17 +328,17 @@ function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly Aggre
     pairs.set(key, pair)
   }
   const blocks: AggregateBlock[] = []
-  for (const { set, canary, control } of pairs.values()) {
+  for (const { set, canary, baseline } of pairs.values()) {
     const { stage, stratum, inBake, isPaced } = set.options
     for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
       const x = canary?.failedAt[checkpoint] ?? 0
-      const y = control?.failedAt[checkpoint] ?? 0
+      const y = baseline?.failedAt[checkpoint] ?? 0
       if (x + y === 0) continue
-      // During the bake every enrolled node is observed. Afterwards, a control that may have
+      // During the bake every enrolled node is observed. Afterwards, a baseline node that may have
       // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
       const count = checkpoint < inBake && !isPaced ? survivorCount : atRiskCount
       const nT = survivorCount(canary, checkpoint)
-      blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(control, checkpoint) })
+      blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(baseline, checkpoint) })
     }
   }
   return blocks.toSorted(
@@ -359,7 +359,7 @@ function atRiskCount(tally: StageTally | undefined, checkpoint: number): number 
 function countStrata(tallies: ReadonlyMap<StageSet, StageTally>): readonly StratumCount[] {
   const out = new Map<number, { stratum: number; x: number; n: number }>()
   for (const [{ options }, tally] of tallies) {
-    if (options.arm === 'control') continue
+    if (options.arm === 'baseline') continue
     const { stratum } = options
     const count = out.get(stratum) ?? { stratum, x: 0, n: 0 }
     count.x += tally.failed
@@ -376,14 +376,14 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
     const count = (out[stage] ??= {
       stage,
       canaries: 0,
-      controls: 0,
+      baseline: 0,
       canariesFailed: 0,
       canariesDone: 0,
       measured: 0,
       pending: 0
     })
-    if (options.arm === 'control') {
-      count.controls += tally.enrolled
+    if (options.arm === 'baseline') {
+      count.baseline += tally.enrolled
       continue
     }
     count.canaries += tally.enrolled
@@ -395,14 +395,14 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
   return out
 }
 
-function countDistinctControls(
+function countDistinctBaseline(
   sets: readonly StageSet[],
   conflicts: ReadonlySet<string>
 ): { readonly failed: number; readonly enrolled: number } {
   const enrolled = new Set<string>()
   const failed = new Set<string>()
   for (const set of sets) {
-    if (set.options.arm !== 'control') continue
+    if (set.options.arm !== 'baseline') continue
     for (const { hex, live } of set.counted()) {
       if (conflicts.has(hex)) continue
       enrolled.add(hex)

@@ -3,7 +3,7 @@ import type { StageSet } from './stage-set.ts'
 /** One metric in one stage and stratum: a bucket per node with a baseline. Larger is worse. */
 export interface MetricReadings {
   readonly canaries: readonly number[]
-  readonly controls: readonly number[]
+  readonly baseline: readonly number[]
 }
 
 /** The bucket of a node that had a baseline but failed without a reading. */
@@ -18,22 +18,22 @@ export function collectReadings(
   metric: number,
   excluded: ReadonlySet<string>
 ): readonly MetricReadings[] {
-  const blocks = new Map<number, { canaries: ArmReadings; controls: ArmReadings }>()
+  const blocks = new Map<number, { canaries: ArmReadings; baseline: ArmReadings }>()
   for (const set of sets) {
     const { stage, stratum, arm } = set.options
     const key = stage * 256 + stratum
-    const block = blocks.get(key) ?? { canaries: emptyArm, controls: emptyArm }
+    const block = blocks.get(key) ?? { canaries: emptyArm, baseline: emptyArm }
     const readings = readArm(set, metric, excluded)
     blocks.set(
       key,
-      arm === 'canary' ? { ...block, canaries: readings } : { ...block, controls: readings }
+      arm === 'canary' ? { ...block, canaries: readings } : { ...block, baseline: readings }
     )
   }
   return [...blocks]
     .toSorted(([a], [b]) => a - b)
     .map(([, block]) => block)
-    .filter(({ canaries, controls }) => hasEnoughReadings(canaries) && hasEnoughReadings(controls))
-    .map(({ canaries, controls }) => ({ canaries: canaries.buckets, controls: controls.buckets }))
+    .filter(({ canaries, baseline }) => hasEnoughReadings(canaries) && hasEnoughReadings(baseline))
+    .map(({ canaries, baseline }) => ({ canaries: canaries.buckets, baseline: baseline.buckets }))
 }
 
 interface ArmReadings {

@@ -1,7 +1,7 @@
 /** Tracks one node's reports in a stage and detects contradictions among them. */
 import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Cause, Evidence, Metric } from '../../records/evidence/types.ts'
-import type { Arm } from '../stage-bands.ts'
+import type { Arm } from '../stage-plan.ts'
 import type { U64 } from '../draws.ts'
 import type { SetView } from '../gossip-interface.ts'
 import { viewMember } from '../set-view-index.ts'
@@ -30,7 +30,7 @@ export interface Reporter {
   readonly arm: Arm
   readonly stage: number
   readonly rank: U64
-  /** For a control, the stage in which it upgrades; Infinity if only on completion. */
+  /** For a baseline node, the stage in which it upgrades; Infinity if only on completion. */
   readonly ownStage: number
   /** Operator whose failures are capped together. */
   readonly operator: string

@@ -1,7 +1,7 @@
 import { VersionCache } from '../../base/memoize.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
-import { armOf, stageOf, type Arm } from '../stage-bands.ts'
+import { armOf, stageOf, type Arm } from '../stage-plan.ts'
 import { reporterRank, verdictRank, verdictCutoff } from '../draws.ts'
 import { Aggregator, type Aggregate } from './aggregator.ts'
 import type { Evictable } from '../evidence-budget.ts'
@@ -62,10 +62,10 @@ export class RolloutEvidence {
     const { body, stage, signer: key } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return null
     const { arm, stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const { bands, draw } = this.rollout
+    const { stagePlan, draw } = this.rollout
     const place = positionOf(this.rollout, key, member, stratum)
     // Recompute the arm, so that a node cannot report out of turn.
-    const set = armOf(bands, stage, place) === arm ? this.#setFor(stage, arm, stratum) : null
+    const set = armOf(stagePlan, stage, place) === arm ? this.#setFor(stage, arm, stratum) : null
     if (set === null) return null
     const rank = reporterRank(draw, stage, key)
     if (!set.canStore(rank, hex)) return null
@@ -76,7 +76,7 @@ export class RolloutEvidence {
       arm,
       stage,
       rank,
-      ownStage: arm === 'canary' ? 0 : (stageOf(bands, place) ?? Infinity),
+      ownStage: arm === 'canary' ? 0 : (stageOf(stagePlan, place) ?? Infinity),
       operator: member.operator,
       receivedMs: nowMs,
       reports: [report],
@@ -104,7 +104,7 @@ export class RolloutEvidence {
     const { rollout, verdicts } = this
     const rank = verdictRank(rollout.draw, evidence.signer)
     // The cutoff uses the signed fleet size, so nodes that join late compute the same one.
-    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex))
+    if (rank >= verdictCutoff(rollout.stagePlan.nodes) || !verdicts.canStore(word, rank, hex))
       return null
     return {
       ref: this.#ref(35, verdictKindIndex(word), 0),
@@ -175,9 +175,9 @@ export class RolloutEvidence {
   /** The majority verdict of the drawn voters, cached until it changes. */
   reading(): MajorityVerdict {
     return this.#verdictCache.get(this.verdicts.version, () => {
-      const { bands, policy, votersBeforeMs } = this.rollout
+      const { stagePlan, policy, votersBeforeMs } = this.rollout
       return this.verdicts.read(
-        { nodes: bands.nodes, isPaced: isPaced(policy) },
+        { nodes: stagePlan.nodes, isPaced: isPaced(policy) },
         (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
       )
     })
@@ -205,18 +205,18 @@ export class RolloutEvidence {
     const key = setKey(stage, arm, stratum)
     const existing = this.#sets.get(key)
     if (existing !== undefined) return existing
-    const band = this.rollout.bands.list[stage - 1]
+    const planned = this.rollout.stagePlan.list[stage - 1]
     // Do not create sets for stages or strata that cannot exist.
-    if (band === undefined || !isValidStratum(this.rollout, stratum)) return null
+    if (planned === undefined || !isValidStratum(this.rollout, stratum)) return null
     const set = new StageSet({
       ref: this.#ref(32, 2 * stage + (arm === 'canary' ? 1 : 0), stratum),
       stage,
       arm,
       stratum,
-      k: arm === 'canary' ? band.maxCanaries : band.maxControls,
-      more: arm === 'canary' ? band.maxCanariesOnHold : band.maxControlsOnHold,
-      line: arm === 'canary' ? band.canaryCutoff : band.controlCutoff,
-      inBake: checkpointsInBake(this.rollout, band.bakeMs),
+      k: arm === 'canary' ? planned.maxCanaries : planned.maxBaseline,
+      more: arm === 'canary' ? planned.maxCanariesOnHold : planned.maxBaselineOnHold,
+      line: arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff,
+      inBake: checkpointsInBake(this.rollout, planned.bakeMs),
       isPaced: isPaced(this.rollout.policy)
     })
     this.#sets.set(key, set)

@@ -1,7 +1,7 @@
 import { VersionCache } from '../../base/memoize.ts'
 import { setView } from '../set-view-index.ts'
 import { insertSorted } from '../../base/sorted-list.ts'
-import type { Arm } from '../stage-bands.ts'
+import type { Arm } from '../stage-plan.ts'
 import { type U64, byRank, type Ranked } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
@@ -21,7 +21,7 @@ export interface StageSetOptions {
   readonly line: U64
   /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number
-  /** A measured pass ends the bake, so controls may upgrade before its checkpoints. */
+  /** A measured pass ends the bake, so baseline nodes may upgrade before its checkpoints. */
   readonly isPaced: boolean
 }
 
@@ -196,7 +196,7 @@ export class StageSet {
 }
 
 /**
- * Whether a node passed checkpoint `c`, failed at it, or may still report on it. A control whose
+ * Whether a node passed checkpoint `c`, failed at it, or may still report on it. A baseline node whose
  * own stage has opened may have upgraded, so it counts only for what it has reported.
  */
 function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number): boolean {

@@ -38,10 +38,10 @@ const stage = struct({
   bakeMs: ms,
   /** How many nodes of each arm report. */
   maxCanaries: uint,
-  maxControls: uint,
+  maxBaseline: uint,
   /** The quotas: how many must have enrolled before the bake starts. */
   minCanaries: uint,
-  minControls: uint,
+  minBaseline: uint,
   /** 0 none, 1 a quorum `widen`, 2 each operator's `apply`. */
   approve: upTo(2)
 })

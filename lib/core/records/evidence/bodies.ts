@@ -22,7 +22,7 @@ import {
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: 'UNSUPPORTED' })
 
 const enrolFields = {
-  arm: oneOf(['control', 'canary']),
+  arm: oneOf(['baseline', 'canary']),
   stratum: u8,
   dataMask: u16
 }

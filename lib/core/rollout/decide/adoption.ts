@@ -143,11 +143,11 @@ function acceptsVerdict(
   { isPast }: Place
 ): boolean {
   const { input, facts } = context
-  const { bands } = facts.rollout
-  if (verdict === 'halted' && bands.small) return true
+  const { stagePlan } = facts.rollout
+  if (verdict === 'halted' && stagePlan.small) return true
   const voters = input.pool.finalVerdicts(facts.hex)[verdict]
-  const nodes = Math.min(bands.nodes, input.pool.census(input.nowMs).nodes)
-  if (!bands.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4))) return false
+  const nodes = Math.min(stagePlan.nodes, input.pool.census(input.nowMs).nodes)
+  if (!stagePlan.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4))) return false
   if (isPast || run?.phase === 'ended') return true
   // Until it has synced, the node does not know who else still follows the rollout.
   if (run === null || rolloutStatus(input, facts) !== 'open' || !isSettled(context, run.seenMs))

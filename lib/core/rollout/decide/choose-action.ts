@@ -9,12 +9,12 @@ import {
   type RolloutPosition,
   turnMs,
   isActive,
-  bandAt
+  stageAt
 } from '../stages/context.ts'
 import { evaluateTurn, type Turn, uncountedTurn } from '../stages/upgrade-turn.ts'
 import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
-import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
+import { isExcludedFromArms, mayRestartNow } from '../stages/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from './authority-checks.ts'
@@ -204,7 +204,7 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
 function lateTurn(context: RolloutContext, run: Run | null): Turn {
-  const atMs = turnMs(context, context.facts.rollout.bands.list.length, run?.learnedMs ?? 0)
+  const atMs = turnMs(context, context.facts.rollout.stagePlan.list.length, run?.learnedMs ?? 0)
   return uncountedTurn('late joiner', context.wakeup.reached(atMs))
 }
 
@@ -226,7 +226,7 @@ function waitOnNewest(state: DecisionState): ChosenAction {
   return { act, about: facts.id, conditions }
 }
 
-/** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
+/** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a baseline node. */
 function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
   const { builder, wakeup } = state
   const context = { input: builder.input, facts, wakeup }
@@ -254,15 +254,15 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     builder.update(facts.hex, enrolled)
     return chosen
   }
-  // A node that is ineligible for treatment must not be a control either.
+  // A node that is ineligible for the upgrade must not be a baseline node either.
   const isEligible = () => {
     const results = chosen.results()
     return eligibilityConditions.every((id) => results[id]?.ok === true)
   }
-  const isDue = isControlDue(context, run, position.stage)
+  const isDue = isBaselineDue(context, run, position.stage)
   let updated = run
   if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
-    const request = { arm: 'control', stage: run.stage, position } as const
+    const request = { arm: 'baseline', stage: run.stage, position } as const
     updated = builder.update(facts.hex, enrol(context, run, request))
   }
   // The host runs one operation at a time, and a pending download goes first.
@@ -277,11 +277,11 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
 function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
   const { input, facts } = context
   if (!turn.isCounted || isCanary(run)) return false
-  const mayEnrol = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
+  const mayEnrol = facts.rollout.stagePlan.small ? run.phase === 'filling' : turn.isAdmitted
   if (!mayEnrol) return false
-  const { treatment } = input.node
-  if (treatment === null || !equal(treatment.release, facts.id)) return mustWithdraw(context)
-  const hasFailed = treatment.state === 'failed' && treatment.resume === run.resume
+  const { upgrade } = input.node
+  if (upgrade === null || !equal(upgrade.release, facts.id)) return mustWithdraw(context)
+  const hasFailed = upgrade.state === 'failed' && upgrade.resume === run.resume
   return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
 }
 
@@ -290,7 +290,7 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
  * the fleet awaits its report, so it continues from its own reports in the pool.
  */
 function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
-  if (!facts.rollout.bands.small || run.stage < 1 || isCanary(run)) return run
+  if (!facts.rollout.stagePlan.small || run.stage < 1 || isCanary(run)) return run
   const own = input.pool
     .reporters(facts.hex)
     .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
@@ -311,13 +311,13 @@ function enrolRunning(
   position: RolloutPosition
 ): void {
   const { facts, input } = context
-  const { treatment } = input.node
-  const isResumed = treatment !== null && treatment.resume < run.resume
-  if (!isResumed || !equal(treatment.release, facts.id) || isCanary(run)) return
+  const { upgrade } = input.node
+  const isResumed = upgrade !== null && upgrade.resume < run.resume
+  if (!isResumed || !equal(upgrade.release, facts.id) || isCanary(run)) return
   // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
-  if (treatment.state !== 'running' || isExcludedFromArms(context)) return
+  if (upgrade.state !== 'running' || isExcludedFromArms(context)) return
   if (run.phase !== 'filling' || run.stage < 1) return
-  const stage = facts.rollout.bands.small ? 1 : position.stage
+  const stage = facts.rollout.stagePlan.small ? 1 : position.stage
   if (stage === null || isInQuietPeriod(context, run)) return
   builder.update(facts.hex, enrol(context, run, { arm: 'canary', stage, position }))
 }
@@ -340,15 +340,15 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
   return { ...run, enrolments: [...run.enrolments, enrolment] }
 }
 
-/** Controls enrol after the same kind of jitter delay as canaries. */
-function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
+/** Baseline nodes enrol after the same kind of jitter delay as canaries. */
+function isBaselineDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, wakeup } = context
-  if (facts.rollout.bands.small || run.isCatchingUp || run.staged.solo || isExcludedFromArms(context))
+  if (facts.rollout.stagePlan.small || run.isCatchingUp || run.staged.solo || isExcludedFromArms(context))
     return false
   if (!isActive(run)) return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
   if (run.enrolments.some((enrolment) => enrolment.stage === run.stage)) return false
-  if (bandAt(context, run.stage) === undefined) return false
+  if (stageAt(context, run.stage) === undefined) return false
   return wakeup.reached(turnMs(context, run.stage, effectiveStartMs(context, run)))
 }
 

@@ -11,7 +11,7 @@ export type RolloutAction =
   | { readonly tag: 'fetch'; readonly release: Bytes }
   /** Run the release in a shadow and report the result, without a cutover. */
   | { readonly tag: 'shadow'; readonly release: Bytes }
-  /** Restart the running version, as a control for the release. */
+  /** Restart the running version, as a baseline node for the release. */
   | { readonly tag: 'restart'; readonly release: Bytes }
   /** `first` marks a first install, which uses local checks only and joins no arm. */
   | { readonly tag: 'upgrade'; readonly release: Bytes; readonly first: boolean }
@@ -88,6 +88,7 @@ export interface RolloutView {
   readonly widthPpm: number
   readonly small: boolean
   readonly canaries: number
+  /** Baseline nodes. Programs read this name and `controlsFailed` in JSON output. */
   readonly controls: number
   /** Number of failed canaries. */
   readonly failures: number

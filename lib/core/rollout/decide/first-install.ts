@@ -2,7 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { expectedDuration } from '../plan/duration.ts'
 import { authorityCheckInput } from '../stages/context.ts'
-import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
+import { presenceIntervalMs, missedPresenceMax } from '../stages/liveness.ts'
 import { passesReleaseChecks } from './authority-checks.ts'
 import { wasInService } from './in-service.ts'
 import { includesId, type DecideInput } from './input.ts'
@@ -99,7 +99,7 @@ function isServed({ network, pool, nowMs }: DecideInput, { hex }: ReleaseFacts):
       ({ running, state, heardMs }) =>
         state !== 'left' &&
         hex.startsWith(running) &&
-        nowMs < heardMs + missedHeartbeats * heartbeatMs
+        nowMs < heardMs + missedPresenceMax * presenceIntervalMs
     )
   )
 }

@@ -57,7 +57,7 @@ export interface SelfFacts {
   readonly applied: readonly Bytes[]
   /** Releases given to `apply --now`. They skip stage, jitter and bake, and are not reported. */
   readonly appliedNow?: readonly Bytes[]
-  /** The node opts out of control restarts, even if the plan asks for them. */
+  /** The node opts out of baseline restarts, even if the plan asks for them. */
   readonly refusesRestart?: boolean
   /** Whether it can install an older release that is not its previous one. Default: false. */
   readonly canRestore?: boolean
@@ -104,11 +104,11 @@ export interface NodeFacts {
   readonly staged: Bytes | null
   /** The release being installed, once the operation is past `waiting`. */
   readonly busy: Bytes | null
-  readonly treatment: Treatment | null
+  readonly upgrade: OwnUpgrade | null
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null
-  /** The last control restart, if any. */
-  readonly restarted?: ControlRestart | null
+  /** The last baseline restart, if any. */
+  readonly restarted?: BaselineRestart | null
   /** Health of the running version. Null during a handover, whose result applies. */
   readonly health?: Health | null
   /** Local values of the policy's metrics, in policy order. */
@@ -134,8 +134,8 @@ export interface ReleaseSources {
   readonly hasStartFailed?: boolean
 }
 
-/** A restart of the running version, which gives a control the same disruption as an upgrade. */
-export interface ControlRestart {
+/** A restart of the running version, which gives a baseline node the same disruption as an upgrade. */
+export interface BaselineRestart {
   /** When the restart succeeded, failed or was abandoned, in unix ms. */
   readonly atMs: number
   /** `kept`: the old process kept running, for a reason unrelated to the release. */
@@ -188,7 +188,7 @@ export interface Quarantined {
 }
 
 /** An upgrade as recorded in the node's journal. */
-export interface Treatment {
+export interface OwnUpgrade {
   readonly release: Bytes
   readonly resume: number
   /** When the new version became active, or failed before that, in unix ms. */

@@ -2,7 +2,7 @@
 import { analysisMarks } from '../../evidence/reports/analysis-mark.ts'
 import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
-import type { Treatment } from './input.ts'
+import type { OwnUpgrade } from './input.ts'
 import {
   type CensusMemory,
   type EraSignalMemory,
@@ -27,8 +27,8 @@ export const causeFormat = json.oneOf(
 )
 
 /** The node's `treatment` note and the library's `trial`. The release is stored as z32. */
-export const treatmentFormat = json.object<
-  Omit<Treatment, 'release'> & { readonly release: string }
+export const ownUpgradeFormat = json.object<
+  Omit<OwnUpgrade, 'release'> & { readonly release: string }
 >({
   release: ['release', json.id],
   resume: ['resume', json.number],
@@ -50,7 +50,7 @@ const failure = json.object<NonNullable<OwnEnrolment['failed']>>({
 })
 
 const enrolment = json.object<OwnEnrolment>({
-  arm: ['arm', json.renamed({ canary: 'treated', control: 'control' })],
+  arm: ['arm', json.renamed({ canary: 'treated', baseline: 'control' })],
   stage: ['stage', json.number],
   stratum: ['stratum', json.number],
   enrolMs: ['enrolMs', json.number],

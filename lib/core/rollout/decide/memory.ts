@@ -1,6 +1,6 @@
 /** The rollout state that a node persists between decisions. */
 import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
-import type { Arm } from '../../evidence/stage-bands.ts'
+import type { Arm } from '../../evidence/stage-plan.ts'
 import type { Cause, Metric } from '../../records/evidence/types.ts'
 
 /** Census intervals recorded after an absence. */
@@ -43,7 +43,7 @@ export interface OwnEnrolment {
   readonly mark?: AnalysisMark | undefined
   /** No further outcomes follow, for example after a failure or after leaving the arm. */
   readonly isFinished: boolean
-  /** The node is a control that restarts first. Its age then counts from `sinceMs`. */
+  /** The node is a baseline node that restarts first. Its age then counts from `sinceMs`. */
   readonly restarts?: true
   readonly sinceMs?: number
   /** A reserve reporter records outcomes but publishes them only if a hold calls it up. */

@@ -72,7 +72,7 @@ export function evaluateOperatorConditions(
 /** Whether the current stage, or the node's own earlier stage, needs operator approval. */
 function isManual(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { list } = facts.rollout.bands
+  const { list } = facts.rollout.stagePlan
   if (list.every(({ approve }) => approve !== 2)) return false
   const run = input.memory.runs[facts.hex]
   const now = run?.phase === 'completed' ? list.length : (run?.stage ?? 0)
@@ -112,7 +112,7 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
   const { self, node } = input
   const releases = channelReleases(input.trustState, self.channel)
   const isRestart = node.running !== null && equal(node.running, release)
-  // A control restart follows the rules of the rollout that requested it.
+  // A baseline restart follows the rules of the rollout that requested it.
   const facts = isRestart
     ? findLiveRelease(input, releases)
     : releases.find(({ id }) => equal(id, release))
@@ -166,8 +166,8 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
   const { jitterMs: maxMs } = operator
   if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow)) return true
   if (isExpedited(facts, operator)) return true
-  const { draw, bands } = facts.rollout
-  const fromMs = run.learnedMs ?? (bands.small ? run.seenMs : run.startMs)
+  const { draw, stagePlan } = facts.rollout
+  const fromMs = run.learnedMs ?? (stagePlan.small ? run.seenMs : run.startMs)
   const jitter = { draw, stage: run.stage, nodeKey: self.nodeKey }
   return wakeup.reached(fromMs + jitterMs(jitter, maxMs))
 }

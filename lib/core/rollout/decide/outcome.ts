@@ -190,7 +190,7 @@ function countVerdicts(
     voters.filter((voter) => counts(voter, hasOlderFollower)).length
   const [completed, halted] = [count(finals.completed), count(finals.halted)]
   const outcome = halted >= completed ? 'halted' : 'completed'
-  const isOneEnough = outcome === 'halted' && facts.rollout.bands.small
+  const isOneEnough = outcome === 'halted' && facts.rollout.stagePlan.small
   const needed = isOneEnough ? 1 : Math.max(1, followers.length)
   return Math.max(completed, halted) >= needed ? outcome : null
 }

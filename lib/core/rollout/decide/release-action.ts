@@ -82,11 +82,11 @@ export function actionForRelease(
     return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
   }
   if (!isTurn || !areConditionsMet(results(), [])) return wait
-  const { treatment } = input.node
+  const { upgrade } = input.node
   const hasFailed =
-    treatment?.state === 'failed' &&
-    treatment.resume === facts.rollout.resume &&
-    equal(treatment.release, facts.id)
+    upgrade?.state === 'failed' &&
+    upgrade.resume === facts.rollout.resume &&
+    equal(upgrade.release, facts.id)
   // A local failure is final, except for the single retry a plan may grant.
   if (hasFailed && mode === 'live' && (run === null || !awaitsRetry(run))) return wait
   return { ...wait, act: { tag: 'upgrade', release: facts.id, first: mode === 'first' } }

@@ -80,7 +80,7 @@ function buildFacts(
     ...authorization,
     rollout,
     // Ignore a widen beyond the signed stages.
-    widenTo: widened <= rollout.bands.list.length ? widened : 0,
+    widenTo: widened <= rollout.stagePlan.list.length ? widened : 0,
     superseded: all.some(
       ({ body }) =>
         compareOrder(body, known.body) > 0 &&
@@ -140,6 +140,6 @@ function findPolicyError({ policy, known }: Rollout): string | null {
 }
 
 /** Share of the fleet that a stage has exposed, in ppm. */
-export function exposedPpm({ bands }: Rollout, stage: number): number {
-  return bands.list[stage - 1]?.reachPpm ?? (stage > bands.list.length ? PPM : 0)
+export function exposedPpm({ stagePlan }: Rollout, stage: number): number {
+  return stagePlan.list[stage - 1]?.reachPpm ?? (stage > stagePlan.list.length ? PPM : 0)
 }

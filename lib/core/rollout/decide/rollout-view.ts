@@ -30,7 +30,7 @@ export function buildRolloutView(
     (live.aborted || live.superseded) && !isOver ? { ...stored, phase: 'ended' } : stored
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
-  const small = rollout.bands.small
+  const small = rollout.stagePlan.small
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = stallReason(context, run)
   const reasons = blockingReasons(context, run)
@@ -42,13 +42,13 @@ export function buildRolloutView(
     resume: run.resume,
     phase: stall === null ? run.phase : 'stalled',
     stage: run.stage,
-    stages: rollout.bands.list.length,
+    stages: rollout.stagePlan.list.length,
     widthPpm: small
       ? Math.min(PPM, Math.floor((aggregate.n * PPM) / Math.max(1, rollout.policy.plan.members)))
-      : (rollout.bands.list[run.stage - 1]?.reachPpm ?? 0),
+      : (rollout.stagePlan.list[run.stage - 1]?.reachPpm ?? 0),
     small,
     canaries: aggregate.n,
-    controls: aggregate.controlsEnrolled,
+    controls: aggregate.baselineEnrolled,
     failures: aggregate.failed,
     controlsFailed: aggregate.blocks.reduce((sum, { y }) => sum + y, 0),
     good,
@@ -63,7 +63,7 @@ export function buildRolloutView(
 }
 
 function blockingReasons(context: RolloutContext, run: Run): readonly string[] {
-  if (context.facts.rollout.bands.small) return smallReasons(context, run)
+  if (context.facts.rollout.stagePlan.small) return smallReasons(context, run)
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard

@@ -1,7 +1,7 @@
 /** E-processes (sequential tests) for failure counts, in deterministic fixed-point logarithms. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../evidence/fixed-point.ts'
 
-/** Counts of one block: `x` of `nT` canaries and `y` of `nC` controls failed. */
+/** Counts of one block: `x` of `nT` canaries and `y` of `nC` baseline nodes failed. */
 export interface Block {
   readonly x: number
   readonly y: number

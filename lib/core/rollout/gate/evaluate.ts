@@ -17,7 +17,7 @@ export interface GateEvaluation {
   readonly crashLg: Lg
   /** Crashes and the metrics of the policy, with their weights. */
   readonly parts: readonly Weighted[]
-  /** Absolute evidence against the hard ceiling. Guards against controls that fake failures. */
+  /** Absolute evidence against the hard ceiling. Guards against baseline nodes that fake failures. */
   readonly ceilingLg: Lg
 }
 
@@ -97,13 +97,13 @@ export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): L
   const silent = aggregate.silence(nowMs)
   if (silent.canaries === 0) return haltLg
   const known = silenceCache.get(aggregate)
-  if (known?.canaries === silent.canaries && known.controls === silent.controls) return known.lg
+  if (known?.canaries === silent.canaries && known.baseline === silent.baseline) return known.lg
   const { gate } = rollout.policy
   const block = {
     x: silent.canaries,
-    y: silent.controls,
+    y: silent.baseline,
     nT: aggregate.n,
-    nC: aggregate.controlsEnrolled
+    nC: aggregate.baselineEnrolled
   }
   // Deliberate silence is discounted in the same way as false failure reports.
   const discounted = liarBudget(block.x, block.nT, gate.liarBudgetPpm)
@@ -126,20 +126,20 @@ export function isNextStepSafe(
 ): boolean {
   if (step.stepPpm <= 0) return true
   const { gate, plan } = rollout.policy
-  const controls = aggregate.distinctControls()
+  const baseline = aggregate.distinctBaseline()
   const silent = aggregate.silence(step.nowMs)
-  // Silence beyond the controls' rate counts as failure: widening is pessimistic, halting is not.
+  // Silence beyond the baseline nodes' rate counts as failure: widening is pessimistic, halting is not.
   const expected =
-    aggregate.controlsEnrolled === 0
+    aggregate.baselineEnrolled === 0
       ? 0
-      : Math.ceil((silent.controls * aggregate.n) / aggregate.controlsEnrolled)
+      : Math.ceil((silent.baseline * aggregate.n) / aggregate.baselineEnrolled)
   const missing = Math.max(0, silent.canaries - expected)
   return isSafe(
     {
       x: aggregate.failed + missing,
       n: aggregate.done + missing,
-      y: controls.failed,
-      nC: controls.enrolled,
+      y: baseline.failed,
+      nC: baseline.enrolled,
       stepPpm: step.stepPpm,
       riskPpb: riskPpb(gate.riskPerStagePpm, plan.nodes),
       epsilonPpm: gate.epsilonPpm,
@@ -194,7 +194,7 @@ interface SafeInput {
   /** Failed canaries, and canaries whose in-bake checkpoints are complete. */
   readonly x: number
   readonly n: number
-  /** Failed controls, out of `nC`. */
+  /** Failed baseline nodes, out of `nC`. */
   readonly y: number
   readonly nC: number
   /** Width of the next step. `riskPpb` is the share of the fleet it may break. */
@@ -222,13 +222,13 @@ function safeBound(input: SafeInput): bigint | null {
   const delta = (BigInt(input.riskPpb) * 1_000_000n) / BigInt(Math.max(1, input.stepPpm))
   if (delta >= billion) return null
   const epsilon = BigInt(input.epsilonPpm) * 1_000n
-  // ρ₀ · (Y + ½) / (n_C + 1), 0 without controls: a prior of ½ would make "no controls" easy
-  const control =
+  // ρ₀ · (Y + ½) / (n_C + 1), 0 without baseline nodes: a prior of ½ would make "no baseline nodes" easy
+  const baselineRate =
     input.nC === 0
       ? 0n
       : (BigInt(input.rho0) * BigInt(2 * input.y + 1) * billion) /
         (1_000n * 2n * BigInt(input.nC + 1))
-  const u = (control > epsilon ? control : epsilon) + delta
+  const u = (baselineRate > epsilon ? baselineRate : epsilon) + delta
   const max = 999_000_000n
   return u > max ? max : u
 }

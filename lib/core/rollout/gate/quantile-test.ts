@@ -1,4 +1,4 @@
-/** Tests a metric for regression by comparing canary and control nodes at several quantiles. */
+/** Tests a metric for regression by comparing canary and baseline nodes at several quantiles. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../evidence/fixed-point.ts'
 import type { MetricReadings } from '../../evidence/reports/metric-readings.ts'
 
@@ -17,7 +17,7 @@ const gains = rhos.map(({ p, q }) => log2q(p, q))
 /** Quantiles of both arms together, in thousandths. */
 const quantiles = [500, 750, 900, 975] as const
 
-/** The number of canary (`x`) and control (`y`) nodes at or above a pooled quantile. */
+/** The number of canary (`x`) and baseline (`y`) nodes at or above a pooled quantile. */
 export interface QuantileCounts {
   readonly threshold: number
   readonly x: number
@@ -48,11 +48,11 @@ export function lnBuckets(lg: Lg): number {
  * come from the pooled arms, so x and y depend only on the arm assignment.
  */
 export function countAtQuantiles(
-  { canaries, controls }: MetricReadings,
+  { canaries, baseline }: MetricReadings,
   margin: number
 ): readonly QuantileCounts[] {
   const shifted = canaries.map((bucket) => bucket - margin)
-  const pooled = [...shifted, ...controls].toSorted((a, b) => a - b)
+  const pooled = [...shifted, ...baseline].toSorted((a, b) => a - b)
   if (pooled.length === 0) return []
   return quantiles.map((quantile) => {
     const threshold =
@@ -61,9 +61,9 @@ export function countAtQuantiles(
     return {
       threshold,
       x: above(shifted),
-      y: above(controls),
+      y: above(baseline),
       nT: shifted.length,
-      nC: controls.length
+      nC: baseline.length
     }
   })
 }

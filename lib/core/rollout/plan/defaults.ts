@@ -29,9 +29,9 @@ export const defaultPolicy: Policy = {
         sharePpm: 1_000_000,
         bakeMs: 15 * MINUTE,
         maxCanaries: 1,
-        maxControls: 0,
+        maxBaseline: 0,
         minCanaries: 0,
-        minControls: 0,
+        minBaseline: 0,
         approve: 0
       }
     ],

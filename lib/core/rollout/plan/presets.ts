@@ -13,7 +13,7 @@ export interface PlanCensus {
 }
 
 /** A stage before its quotas are computed. */
-export type StageDraft = Omit<Stage, 'minCanaries' | 'minControls'>
+export type StageDraft = Omit<Stage, 'minCanaries' | 'minBaseline'>
 
 /** Fleets up to this size upgrade in rank order instead of in stages. */
 const smallNodesMax = 50
@@ -118,7 +118,7 @@ function fastPolicy(nodes: number): Policy {
 
 /**
  * Adds quotas to the stages: half of the reporters each can have. The last stage excludes the
- * hold-back, which provides its controls.
+ * hold-back, which provides its baseline nodes.
  */
 export function withQuotas(
   drafts: readonly StageDraft[],
@@ -127,7 +127,7 @@ export function withQuotas(
 ): readonly Stage[] {
   return drafts.map((draft, i) => {
     // The number of nodes on the broken release is unknown at signing, so these have no quota.
-    if (draft.population === 1) return { ...draft, minCanaries: 0, minControls: 0 }
+    if (draft.population === 1) return { ...draft, minCanaries: 0, minBaseline: 0 }
     const previous = drafts[i - 1]
     const low =
       previous === undefined || previous.population !== draft.population ? 0 : previous.sharePpm
@@ -135,7 +135,7 @@ export function withQuotas(
     const drawn = (ppm: number) => Math.floor((nodes * Math.max(0, ppm)) / PPM)
     const canaries = drawn(high - low)
     const minCanaries = Math.min(canaries, canaryQuota(draft.maxCanaries, canaries))
-    return { ...draft, minCanaries, minControls: quota(draft.maxControls, drawn(PPM - high), 3) }
+    return { ...draft, minCanaries, minBaseline: quota(draft.maxBaseline, drawn(PPM - high), 3) }
   })
 }
 
@@ -146,7 +146,7 @@ export function canaryQuota(reporters: number, drawn: number): number {
 
 /**
  * Arm sizes are random, so allow a few standard deviations. Otherwise one in twenty fleets of 200
- * would wait a week for three of its six expected controls.
+ * would wait a week for three of its six expected baseline nodes.
  */
 function quota(reporters: number, drawn: number, deviations: number): number {
   const lowerBound = Math.max(0, Math.floor(drawn - deviations * Math.sqrt(drawn)))
@@ -180,16 +180,16 @@ export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraf
     approve: 0
   }))
   const all = [...fixStages, ...drafts.map((draft) => ({ ...draft, population: 0 }))]
-  // Stay within the reporter limit by taking controls from the last stages, which need them least.
+  // Stay within the reporter limit by taking baseline nodes from the last stages, which need them least.
   let excess =
-    all.reduce((sum, { maxCanaries, maxControls }) => sum + maxCanaries + maxControls, 0) -
+    all.reduce((sum, { maxCanaries, maxBaseline }) => sum + maxCanaries + maxBaseline, 0) -
     reportersPerRolloutMax
   return all
     .toReversed()
     .map((draft) => {
-      const reduction = Math.max(0, Math.min(excess, Math.floor(draft.maxControls / 3)))
+      const reduction = Math.max(0, Math.min(excess, Math.floor(draft.maxBaseline / 3)))
       excess -= reduction
-      return { ...draft, maxControls: draft.maxControls - reduction }
+      return { ...draft, maxBaseline: draft.maxBaseline - reduction }
     })
     .toReversed()
 }
@@ -214,14 +214,14 @@ export function standardShares(): readonly number[] {
 }
 
 function standardStages(nodes: number): readonly StageDraft[] {
-  // Below 3,000 nodes, more controls compensate for fewer canaries.
+  // Below 3,000 nodes, more baseline nodes compensate for fewer canaries.
   const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
   return standardShares().map((sharePpm, i) => ({
     population: 0,
     sharePpm,
     bakeMs: i === 0 ? 6 * HOUR : HOUR,
     maxCanaries: 200,
-    maxControls: controls(i),
+    maxBaseline: controls(i),
     approve: 0
   }))
 }
@@ -261,7 +261,7 @@ function shortPolicy(
     sharePpm: (share * PPM) / 100,
     bakeMs: i === 0 ? bakes.firstMs : bakes.laterMs,
     maxCanaries: isFullSample ? fullSampleNodes : 600,
-    maxControls: isFullSample ? fullSampleNodes : 1_800,
+    maxBaseline: isFullSample ? fullSampleNodes : 1_800,
     approve: 0
   }))
   return stagedPolicy(base, nodes, drafts, riskPerStagePpm)
@@ -299,9 +299,9 @@ export function smallPolicy(nodes: number, base: Policy): Policy {
     sharePpm: PPM,
     bakeMs,
     maxCanaries: nodes,
-    maxControls: 0,
+    maxBaseline: 0,
     minCanaries: 0,
-    minControls: 0,
+    minBaseline: 0,
     approve: 0
   }
   return {

@@ -309,7 +309,7 @@ function readPlan(
   }
   const reporters = new Section(file.take('gate') ?? {}, 'gate')
   const maxCanaries = reporters.get('treated', null, readCount)
-  const maxControls = reporters.get('controls', null, readCount)
+  const maxBaseline = reporters.get('controls', null, readCount)
   const drafts: readonly StageDraft[] = custom
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
     : base.plan.stages
@@ -322,7 +322,7 @@ function readPlan(
   const counted = drafts.map((draft, i) => ({
     ...draft,
     maxCanaries: maxCanaries ?? draft.maxCanaries,
-    maxControls: maxControls ?? draft.maxControls,
+    maxBaseline: maxBaseline ?? draft.maxBaseline,
     bakeMs: (custom ? null : bakes?.[Math.min(i, bakes.length - 1)]) ?? draft.bakeMs
   }))
   const nodes = Math.max(1, options.nodes)
@@ -346,7 +346,7 @@ function readStage(entry: Section, nodes: number): StageDraft {
     sharePpm: share ?? Math.ceil(((count ?? 0) * PPM) / nodes),
     bakeMs: entry.get('bake', 60 * MINUTE, readDuration),
     maxCanaries: 200,
-    maxControls: 600,
+    maxBaseline: 600,
     approve: entry.get('approve', 0, readApprove)
   }
   rejectKeys(entry, {

@@ -108,7 +108,7 @@ function checkPlan(plan: Policy['plan']): void {
   plan.stages.forEach((stage, i) => {
     checkStage(stage, i, plan.small)
     checkStageOrder(stage, previous, i)
-    total += stage.maxCanaries + stage.maxControls
+    total += stage.maxCanaries + stage.maxBaseline
     previous = stage
   })
   if (total > reportersPerRolloutMax) {
@@ -127,19 +127,19 @@ function checkStage(stage: Stage, i: number, small: boolean): void {
   checkRange(`${path}.approve`, stage.approve, 0, 2)
   if (small) {
     checkRange(`${path}.treated`, stage.maxCanaries, 1, 1_000)
-    checkRange(`${path}.controls`, stage.maxControls, 0, 0)
+    checkRange(`${path}.controls`, stage.maxBaseline, 0, 0)
     return
   }
   checkRange(`${path}.treated`, stage.maxCanaries, 25, 2_400)
-  checkRange(`${path}.controls`, stage.maxControls, 25, 2_400)
+  checkRange(`${path}.controls`, stage.maxBaseline, 25, 2_400)
   checkRange(
     `${path}.treated + controls`,
-    stage.maxCanaries + stage.maxControls,
+    stage.maxCanaries + stage.maxBaseline,
     50,
     reportersPerStageMax
   )
   checkRange(`${path}.minTreated`, stage.minCanaries, 0, stage.maxCanaries)
-  checkRange(`${path}.minControls`, stage.minControls, 0, stage.maxControls)
+  checkRange(`${path}.minBaseline`, stage.minBaseline, 0, stage.maxBaseline)
 }
 
 /** Shares must rise within a cohort. The fixed release's cohort comes first and ends at 100 %. */

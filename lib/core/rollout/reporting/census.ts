@@ -157,7 +157,7 @@ function delayByTicket(
 
 /** The larger of the last census count and the newest plan's size; 0 if unknown. */
 function fleetSize({ pool, nowMs }: DecideInput, newest: ReleaseFacts | null): number {
-  return Math.max(pool.census(nowMs).nodes, newest?.rollout.bands.nodes ?? 0)
+  return Math.max(pool.census(nowMs).nodes, newest?.rollout.stagePlan.nodes ?? 0)
 }
 
 /** Up to 1,250 nodes, all are sampled. Above that, only those with the smallest tickets. */

@@ -2,7 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import type { Treatment } from '../decide/input.ts'
+import type { OwnUpgrade } from '../decide/input.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
 import {
   checkpointMs,
@@ -22,8 +22,8 @@ export function hasHostFault({ input, facts }: RolloutContext): boolean {
 
 /**
  * Whether to report neither success nor failure for now. Where two failures halt, a canary
- * first rules out a shared outage. Elsewhere the controls do that, so both arms report at once,
- * until a paced rollout has completed and has no controls left.
+ * first rules out a shared outage. Elsewhere the baseline nodes do that, so both arms report at once,
+ * until a paced rollout has completed and has no baseline nodes left.
  */
 export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment): boolean {
   const { isHostFault, isUndecided, isBad, loopedMs = null } = context.input.node.health ?? {}
@@ -46,17 +46,17 @@ function mayCrashAgain(context: RolloutContext): boolean {
 
 /** Whether a canary retries its first failure before it counts. */
 export function allowsRetry({ facts }: RolloutContext): boolean {
-  const { bands, policy } = facts.rollout
-  return bands.small || (policy.gate.failFast !== 'off' && isFailFastStage(bands, 1))
+  const { stagePlan, policy } = facts.rollout
+  return stagePlan.small || (policy.gate.failFast !== 'off' && isFailFastStage(stagePlan, 1))
 }
 
 /**
  * A release command that fails on the first node is not retried: it counts as confirmed at once.
  */
-export function reportedTries(context: RolloutContext, treatment: Treatment): number {
+export function reportedTries(context: RolloutContext, upgrade: OwnUpgrade): number {
   const isFirst =
-    treatment.cause === 'migration' &&
+    upgrade.cause === 'migration' &&
     runsReleaseCommand(context.facts.rollout.policy) &&
     !canariesOf(context).some(({ live }) => live.result === 'ok' && live.seq >= reportSeq.success)
-  return Math.max(isFirst ? 2 : 1, treatment.tries)
+  return Math.max(isFirst ? 2 : 1, upgrade.tries)
 }

@@ -1,6 +1,6 @@
 /** Builds the evidence this node publishes about a rollout: enrolments and outcomes. */
 import { toHex } from '../../base/bytes.ts'
-import { armOf, populationOf, type Arm } from '../../evidence/stage-bands.ts'
+import { armOf, populationOf, type Arm } from '../../evidence/stage-plan.ts'
 import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
@@ -10,10 +10,10 @@ import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
-import { restartsControls } from '../stages/control-restart.ts'
+import { restartsBaseline } from '../stages/baseline-restart.ts'
 import { checkpointMs, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
 import { runsNewerRelease } from '../decide/release-queue.ts'
-import type { Treatment } from '../decide/input.ts'
+import type { OwnUpgrade } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import { isFirstNodeDone } from '../stages/pace.ts'
@@ -50,7 +50,7 @@ export function enrol(
   const role = reporterRole(context, { arm, stage, position })
   const publishes = role === 'reporter'
   const dataMask = baselineMask(context)
-  const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
+  const isRestarted = arm === 'baseline' && role !== 'none' && restartsBaseline(context)
   const base: OwnEnrolment = {
     ...(dataMask === 0 ? {} : { dataMask }),
     arm,
@@ -85,7 +85,7 @@ function captureMetrics(
   if (dataMask === 0) return {}
   if (enrolled.metrics !== undefined) return { metrics: enrolled.metrics }
   const { rollout } = context.facts
-  const last = checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)
+  const last = checkpointsInBake(rollout, rollout.stagePlan.list[stage - 1]?.bakeMs ?? 0)
   if (seq < last) return {}
   const buckets = context.input.node.metrics?.buckets ?? []
   const metrics = Array.from({ length: 5 }, (_, metric) => metric)
@@ -118,18 +118,18 @@ function reporterRole(
 ): 'reporter' | 'reserve' | 'none' {
   const { arm, stage, position } = options
   const { facts, input } = context
-  const band = facts.rollout.bands.list[stage - 1]
-  if (band === undefined || !mayReport(context, options)) return 'none'
+  const planned = facts.rollout.stagePlan.list[stage - 1]
+  if (planned === undefined || !mayReport(context, options)) return 'none'
   const rank = reporterRank(facts.rollout.draw, stage, input.self.nodeKey)
   const place = { stage, arm, stratum: position.stratum, rank }
-  const isBelow = rank < (arm === 'canary' ? band.canaryCutoff : band.controlCutoff)
+  const isBelow = rank < (arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff)
   if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
   const [k, more] =
     arm === 'canary'
-      ? [band.maxCanaries, band.maxCanariesOnHold]
-      : [band.maxControls, band.maxControlsOnHold]
+      ? [planned.maxCanaries, planned.maxCanariesOnHold]
+      : [planned.maxBaseline, planned.maxBaselineOnHold]
   const isReserve =
-    more > k && rank < (arm === 'canary' ? band.canaryCutoffOnHold : band.controlCutoffOnHold)
+    more > k && rank < (arm === 'canary' ? planned.canaryCutoffOnHold : planned.baselineCutoffOnHold)
   return isReserve ? 'reserve' : 'none'
 }
 
@@ -142,7 +142,7 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
   if (rollout.excluded.has(toHex(nodeKey))) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
   const place = { u, population: populationOf(stratum), lag: stageLag(rollout, membership) }
-  return armOf(rollout.bands, stage, place) === arm
+  return armOf(rollout.stagePlan, stage, place) === arm
 }
 
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
@@ -153,7 +153,7 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
   let next = run
   const evidence: EvidenceDraft[] = []
   run.enrolments.forEach((enrolled, i) => {
-    const outcomeOf = enrolled.arm === 'canary' ? canaryOutcome : controlOutcome
+    const outcomeOf = enrolled.arm === 'canary' ? canaryOutcome : baselineOutcome
     const update = enrolled.isFinished ? null : outcomeOf(context, next, enrolled)
     if (update !== null) next = applyUpdate(next, i, update)
     const current = next.enrolments[i] ?? enrolled
@@ -197,22 +197,22 @@ function canaryOutcome(
   run: Run,
   enrolled: OwnEnrolment
 ): OutcomeUpdate | null {
-  const { treatment } = context.input.node
+  const { upgrade } = context.input.node
   const { facts } = context
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
-  if (treatment === null || toHex(treatment.release) !== facts.hex) {
+  if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }
-  const isOwn = treatment.resume === run.resume
-  if (treatment.state === 'failed') {
-    return isOwn ? failedUpgradeOutcome(context, run, enrolled, treatment) : null
+  const isOwn = upgrade.resume === run.resume
+  if (upgrade.state === 'failed') {
+    return isOwn ? failedUpgradeOutcome(context, run, enrolled, upgrade) : null
   }
   // After a resume, age counts from the new enrolment and earlier attempts are ignored.
-  const sinceMs = isOwn ? treatment.startedMs : enrolled.enrolMs
-  return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
+  const sinceMs = isOwn ? upgrade.startedMs : enrolled.enrolMs
+  return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? upgrade.tries : 0 })
 }
 
 /** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
@@ -220,11 +220,11 @@ function failedUpgradeOutcome(
   context: RolloutContext,
   run: Run,
   enrolled: OwnEnrolment,
-  treatment: Treatment
+  upgrade: OwnUpgrade
 ): OutcomeUpdate | null {
   const { input, facts } = context
-  const { cause } = treatment
-  const tries = reportedTries(context, treatment)
+  const { cause } = upgrade
+  const tries = reportedTries(context, upgrade)
   if (run.failedTries >= tries) return null
   const ownKey = toHex(input.self.nodeKey)
   const others = input.pool
@@ -239,12 +239,12 @@ function failedUpgradeOutcome(
     const evidence = [draftOutcome(context, enrolled, { seq: reportSeq.first, result: 'ok', cause, tries })]
     return { enrolment: { ...enrolled, seq: reportSeq.first }, evidence, run: memory }
   }
-  const age = input.nowMs - treatment.startedMs
+  const age = input.nowMs - upgrade.startedMs
   const seq = Math.min(reportSeq.last, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
   return { ...recordFailure(context, enrolled, { seq, cause, tries }), run: memory }
 }
 
-function controlOutcome(
+function baselineOutcome(
   context: RolloutContext,
   _: Run,
   enrolled: OwnEnrolment
@@ -257,7 +257,7 @@ function controlOutcome(
   return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
 }
 
-/** A restarted control's age counts from the restart, and a failed restart is a failure. */
+/** A restarted baseline node's age counts from the restart, and a failed restart is a failure. */
 function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
   const { restarted = null } = context.input.node
   const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
@@ -295,7 +295,7 @@ function checkpointOutcome(
   const isCanary = enrolled.arm === 'canary'
   const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
   // Small plans reserve the first checkpoint for announcing a retry.
-  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < reportSeq.success)
+  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.stagePlan.small && seq < reportSeq.success)
   const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
@@ -405,8 +405,8 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
  * waits as long as the first while over a tenth of the upgraded nodes have failed.
  */
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
-  const { policy, bands } = context.facts.rollout
-  if (!bands.small || !isFirstNodeDone(context)) return false
+  const { policy, stagePlan } = context.facts.rollout
+  if (!stagePlan.small || !isFirstNodeDone(context)) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
   if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
   return context.wakeup.reached(sinceMs + analysisSettings(policy).followMs)
@@ -414,21 +414,21 @@ function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
 
 /** The number that the node has earned, or 0. A paced plan takes an early result at once. */
 function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
-  const { policy, bands } = facts.rollout
+  const { policy, stagePlan } = facts.rollout
   const isEarly = hasResult && isPaced(policy)
-  if (!bands.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
+  if (!stagePlan.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
   if (!isEarly && passed < reportSeq.success) return 0
   return Math.max(passed, isPaced(policy) ? reportSeq.closing : reportSeq.success)
 }
 
 /**
- * Whether a control's next report, which implies this one, follows long before its first is
- * overdue. Controls send most of a rollout's evidence, and plan `fast` has checkpoints seconds
+ * Whether a baseline node's next report, which implies this one, follows long before its first is
+ * overdue. Baseline nodes send most of a rollout's evidence, and plan `fast` has checkpoints seconds
  * apart.
  */
 function isSoonReplaced(context: RolloutContext, { stage }: OwnEnrolment, seq: number): boolean {
   const { rollout } = context.facts
-  if (seq >= checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)) return false
+  if (seq >= checkpointsInBake(rollout, rollout.stagePlan.list[stage - 1]?.bakeMs ?? 0)) return false
   const next = checkpoints[seq]
   return next !== undefined && checkpointMs(context, next) <= rollout.policy.time.reportMs / 2
 }
@@ -438,8 +438,8 @@ function dueDelayReport(
   context: RolloutContext,
   { seq, enrolMs }: OwnEnrolment
 ): SuccessReport | null {
-  const { policy, bands } = context.facts.rollout
-  if (!bands.small || seq > reportSeq.enrolment || !isAnalysing(context)) return null
+  const { policy, stagePlan } = context.facts.rollout
+  if (!stagePlan.small || seq > reportSeq.enrolment || !isAnalysing(context)) return null
   const { migrateMs, startMs, shadowMs } = policy.time
   const dueMs = enrolMs + checkpointMs(context, checkpoint.success) + migrateMs + startMs + shadowMs
   return context.wakeup.reached(dueMs) ? { seq: reportSeq.first, mark: 'analysing' } : null

@@ -24,7 +24,7 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
     !input.pool.isOpen &&
     membership !== null &&
     !rollout.excluded.has(toHex(nodeKey)) &&
-    verdictRank(rollout.draw, nodeKey) < verdictCutoff(rollout.bands.nodes)
+    verdictRank(rollout.draw, nodeKey) < verdictCutoff(rollout.stagePlan.nodes)
   const updated: Run = { ...run, verdictStage: due.stage, verdictKind: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
     return { run: updated, evidence: [] }
@@ -39,7 +39,7 @@ function dueVerdict(
   run: Run,
   { facts }: RolloutContext
 ): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
-  const last = facts.rollout.bands.list.length
+  const last = facts.rollout.stagePlan.list.length
   if (run.verdictKind === 'halted') return null
   if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
   if (run.verdictKind === 'completed') return null

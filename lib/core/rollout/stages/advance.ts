@@ -9,7 +9,7 @@ const stepsMax = 256
 
 /** Steps the run until it stops changing. */
 export function advanceRun(context: RolloutContext, run: Run): Run {
-  const step = context.facts.rollout.bands.small ? stepSmall : stepStaged
+  const step = context.facts.rollout.stagePlan.small ? stepSmall : stepStaged
   let current = run
   for (let i = 0; i < stepsMax; i++) {
     const next = step(context, current)

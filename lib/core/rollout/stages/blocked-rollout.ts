@@ -41,8 +41,8 @@ export function yieldsTo(
   if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
   if (run.phase === 'waiting')
     return isLastNode(context, run, queued) || isOvertaken(context, run, queued)
-  const { bands } = facts.rollout
-  const isFailureRare = bands.small || bands.nodes <= singleFailureNodesMax
+  const { stagePlan } = facts.rollout
+  const isFailureRare = stagePlan.small || stagePlan.nodes <= singleFailureNodesMax
   const { ok, failed } = input.pool.shadows(facts.hex)
   const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
   if (run.phase === 'shadow')
@@ -56,7 +56,7 @@ export function yieldsTo(
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
-  if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
+  if (stagePlan.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
@@ -136,7 +136,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
     return describe(others.filter(isHere), 'connect')
   }
 
-  if (!facts.rollout.bands.small && (isActive(run) || run.phase === 'stalled')) {
+  if (!facts.rollout.stagePlan.small && (isActive(run) || run.phase === 'stalled')) {
     const isFilling = run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
     return (

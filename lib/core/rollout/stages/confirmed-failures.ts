@@ -1,5 +1,5 @@
 /**
- * The halt rules of paced plans, which widen before all evidence is in. They need no controls, so
+ * The halt rules of paced plans, which widen before all evidence is in. They need no baseline nodes, so
  * they also apply after the rollout has completed.
  */
 import { analysisSettings } from '../analysis/settings.ts'
@@ -14,10 +14,10 @@ import { followsPace } from './modes.ts'
  */
 export function hasConfirmedFailures(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { bands } = facts.rollout
+  const { stagePlan } = facts.rollout
   if (!followsPace(context)) return false
   const { confirmed, n } = input.pool.aggregate(facts.hex)
-  return confirmed > (bands.small ? 0 : Math.max(1, Math.floor(n / 100)))
+  return confirmed > (stagePlan.small ? 0 : Math.max(1, Math.floor(n / 100)))
 }
 
 /**
@@ -35,10 +35,10 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
  */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const { bands } = facts.rollout
+  const { stagePlan } = facts.rollout
   if (run.phase !== 'completed' || !followsPace(context)) return run
   const { nowMs } = input
-  const halted: Run = { ...run, phase: 'halted', haltStage: bands.list.length, learnedMs: nowMs }
+  const halted: Run = { ...run, phase: 'halted', haltStage: stagePlan.list.length, learnedMs: nowMs }
   if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
   // A node that learned of the completion from verdicts cannot date the failures, unless one that
   // saw it has halted.

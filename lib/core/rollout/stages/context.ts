@@ -6,9 +6,9 @@ import {
   noTiers,
   stageOf,
   populationOf,
-  type Band,
-  type Bands
-} from '../../evidence/stage-bands.ts'
+  type PlannedStage,
+  type StagePlan
+} from '../../evidence/stage-plan.ts'
 import { drawPosition, type U64, jitterMs } from '../../evidence/draws.ts'
 import type { PoolMember } from '../../evidence/membership/pool-member.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
@@ -105,9 +105,9 @@ function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
 }
 
 /** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
-export function armsAt({ input, facts }: RolloutContext, band: Band): ReturnType<typeof armShares> {
-  const { bands, policy } = facts.rollout
-  return armShares(bands, band, policy.mode.order === 'random' ? noTiers : input.pool.tiers())
+export function armsAt({ input, facts }: RolloutContext, planned: PlannedStage): ReturnType<typeof armShares> {
+  const { stagePlan, policy } = facts.rollout
+  return armShares(stagePlan, planned, policy.mode.order === 'random' ? noTiers : input.pool.tiers())
 }
 
 /** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
@@ -117,24 +117,24 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
-  if (rollout.bands.small) return true
+  if (rollout.stagePlan.small) return true
   // Where nodes come and go, the signed size says nothing about how many should have reported.
   if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
-  const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
-  return rollout.bands.list.every((band) => {
+  const nodes = Math.min(rollout.stagePlan.nodes, input.pool.census(input.nowMs).nodes || Infinity)
+  return rollout.stagePlan.list.every((planned) => {
     // A partitioned node sees only part of the reports of finished stages.
-    if (band.stage >= run.stage) return true
-    const have = aggregate.stages[band.stage]
-    const { canariesPpm, controlsPpm } = armsAt(context, band)
+    if (planned.stage >= run.stage) return true
+    const have = aggregate.stages[planned.stage]
+    const { canariesPpm, baselinePpm } = armsAt(context, planned)
     const isTiny = nodes * canariesPpm <= tinyNodes * PPM
-    // An empty stage may have been skipped before its controls enrolled.
+    // An empty stage may have been skipped before its baseline nodes enrolled.
     if (have === undefined || (isTiny && have.canaries === 0)) return isTiny
-    const expected = Math.min(band.maxCanaries, (nodes * canariesPpm) / PPM)
-    const assigned = () => countAssignedNodes(input, rollout, band.stage) ?? expected
+    const expected = Math.min(planned.maxCanaries, (nodes * canariesPpm) / PPM)
+    const assigned = () => countAssignedNodes(input, rollout, planned.stage) ?? expected
     return (
       (isFilled(have.canaries, need, expected) || isFilled(have.canaries, need, assigned())) &&
-      isFilled(have.controls, need, Math.min(band.maxControls, (nodes * controlsPpm) / PPM))
+      isFilled(have.baseline, need, Math.min(planned.maxBaseline, (nodes * baselinePpm) / PPM))
     )
   })
 }
@@ -221,7 +221,7 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
   const random = facts.rollout.policy.mode.order === 'random'
   // A local tier above the certified one only delays the node, whose reports then do not count.
   const lag = random ? 0 : Math.max(member?.lag ?? 0, input.self.tier)
-  const stage = stageOf(facts.rollout.bands, { u, population: populationOf(stratum), lag })
+  const stage = stageOf(facts.rollout.stagePlan, { u, population: populationOf(stratum), lag })
   return { u, member, stratum, stage }
 }
 
@@ -231,7 +231,7 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
  */
 export function stageByWeight(context: RolloutContext): number {
   const { input, facts } = context
-  if (facts.rollout.bands.small) return 0
+  if (facts.rollout.stagePlan.small) return 0
   const delayedNodes = input.pool.heldByWeight(facts.hex)
   if (delayedNodes.size === 0) return 0
   const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
@@ -260,7 +260,7 @@ function versionBefore({ input, facts }: RolloutContext): number {
   if (running === null) return 0
   const { fixes, supersedes } = facts.known.body
   // A small plan has no stage for the nodes on a fixed release, so they could not report as such.
-  if (fixes !== null && equal(running, fixes)) return facts.rollout.bands.small ? 3 : 2
+  if (fixes !== null && equal(running, fixes)) return facts.rollout.stagePlan.small ? 3 : 2
   if (supersedes !== null && equal(running, supersedes)) return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
@@ -270,19 +270,19 @@ function versionBefore({ input, facts }: RolloutContext): number {
   return last !== undefined && equal(running, last.id) ? 1 : 0
 }
 
-/** The band of a stage, numbered from 1. */
-export function bandAt({ facts }: RolloutContext, stage: number): Band | undefined {
-  return facts.rollout.bands.list[stage - 1]
+/** The stage of a stage, numbered from 1. */
+export function stageAt({ facts }: RolloutContext, stage: number): PlannedStage | undefined {
+  return facts.rollout.stagePlan.list[stage - 1]
 }
 
 /** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
 export function haltStageOf({ input, facts }: RolloutContext): number {
-  if (facts.rollout.bands.small) return 1
+  if (facts.rollout.stagePlan.small) return 1
   const { stages } = input.pool.aggregate(facts.hex)
   let highest = 1
-  for (const band of facts.rollout.bands.list) {
-    const need = Math.max(1, Math.floor(band.minCanaries / 4))
-    if ((stages[band.stage]?.canaries ?? 0) >= need) highest = band.stage
+  for (const planned of facts.rollout.stagePlan.list) {
+    const need = Math.max(1, Math.floor(planned.minCanaries / 4))
+    if ((stages[planned.stage]?.canaries ?? 0) >= need) highest = planned.stage
   }
   return highest
 }
@@ -293,11 +293,11 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
  * so there only a lowered limit applies.
  */
 export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
-  const { policy, bands } = facts.rollout
+  const { policy, stagePlan } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
-  if (!isLowered && (bands.small || isPaced(policy))) return true
-  if (bands.small) {
+  if (!isLowered && (stagePlan.small || isPaced(policy))) return true
+  if (stagePlan.small) {
     const canaries = input.pool.reporters(facts.hex).length
     return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }
@@ -317,7 +317,7 @@ export function isActive({ phase }: Run): boolean {
 /** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
 export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
   const { draw, policy } = context.facts.rollout
-  const bakeMs = bandAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
+  const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
   return startMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
 }
@@ -331,10 +331,10 @@ export function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: nu
 /** Stages with at most this many canaries halt at the second failure. */
 const failFastMax = 4
 
-export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
-  const band = list[stage - 1]
+export function isFailFastStage({ list, nodes }: StagePlan, stage: number): boolean {
+  const planned = list[stage - 1]
   return (
-    band !== undefined &&
-    Math.min(band.maxCanaries * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+    planned !== undefined &&
+    Math.min(planned.maxCanaries * PPM, nodes * planned.widthPpm) <= failFastMax * PPM
   )
 }

@@ -5,7 +5,7 @@ import type { Run } from '../decide/memory.ts'
 import { isSafeByMeasurement, mayEndBakeEarly } from './pace.ts'
 import { resourceReasons } from './resource-hold.ts'
 import { soloStallReason } from './solo-canary.ts'
-import { armsAt, bandAt, suspensionReason, type RolloutContext, canariesOf } from './context.ts'
+import { armsAt, stageAt, suspensionReason, type RolloutContext, canariesOf } from './context.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from './presence.ts'
 import { hasMajority, isOffline } from './liveness.ts'
@@ -19,14 +19,14 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const { input, facts } = context
   const { rollout } = facts
   const aggregate = input.pool.aggregate(facts.hex)
-  const band = bandAt(context, run.stage)
-  const next = bandAt(context, run.stage + 1)
+  const planned = stageAt(context, run.stage)
+  const next = stageAt(context, run.stage + 1)
   const soloReason = soloStallReason(context, run)
   if (soloReason !== null) return [soloReason]
-  if (run.staged.bakeMs === null && band !== undefined) {
-    const { canaries = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
+  if (run.staged.bakeMs === null && planned !== undefined) {
+    const { canaries = 0, baseline = 0 } = aggregate.stages[run.stage] ?? {}
     return [
-      `${canaries} of ${band.minCanaries} treated nodes and ${controls} of ${band.minControls} controls report`
+      `${canaries} of ${planned.minCanaries} treated nodes and ${baseline} of ${planned.minBaseline} controls report`
     ]
   }
   const reasons: string[] = []
@@ -39,7 +39,7 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const expected = Math.min(run.staged.enrolledAtBake - withdrawn, present)
   const need = Math.ceil((expected * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
-  const needsProof = band?.population !== 1 && !isHoldExpired
+  const needsProof = planned?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
   if (needsSuccess && aggregate.done === aggregate.failed)
     reasons.push('no node has reported success')
@@ -85,10 +85,10 @@ function hasPassed(node: Reporter): boolean {
 
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
 function nextStepPpm(context: RolloutContext, { stage }: Run): number {
-  const next = bandAt(context, stage + 1)
+  const next = stageAt(context, stage + 1)
   if (next !== undefined) return Math.round(armsAt(context, next).canariesPpm)
-  const band = bandAt(context, stage)
-  return band === undefined ? 0 : Math.round(armsAt(context, band).controlsPpm)
+  const planned = stageAt(context, stage)
+  return planned === undefined ? 0 : Math.round(armsAt(context, planned).baselinePpm)
 }
 
 /** Hard reasons: time, trust, clock, pause, the evidence and resource use. */
@@ -101,7 +101,7 @@ export function reasonsToHold(context: RolloutContext, run: Run): readonly strin
   ]
 }
 
-/** Reasons from reports: worse than the controls, above the ceiling, or above a fixed threshold. */
+/** Reasons from reports: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
 export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []

@@ -11,10 +11,10 @@ import { type NextWakeup } from '../decide/wakeup.ts'
 import { type Voter } from '../../evidence/reports/verdict-set.ts'
 
 /** A node repeats its presence this often during a rollout, and is gone after three are missing. */
-export const heartbeatMs = 45 * SECOND
-export const missedHeartbeats = 3
-/** Every node receives every heartbeat, so larger fleets send none and rely on their quotas. */
-const heartbeatNodesMax = 250
+export const presenceIntervalMs = 45 * SECOND
+export const missedPresenceMax = 3
+/** Every node receives every presence record, so larger fleets send none and rely on their quotas. */
+const presenceNodesMax = 250
 /** A daemon that only restarts is back within this time. */
 const restartMs = 20 * SECOND
 /** A running node joins the census of a new rollout within one settle period. */
@@ -33,8 +33,8 @@ interface Context {
  */
 export type Liveness = 'online' | 'left' | 'vanished' | 'unknown'
 
-export function hasHeartbeats({ bands }: Rollout): boolean {
-  return bands.nodes <= heartbeatNodesMax
+export function repeatsPresence({ stagePlan }: Rollout): boolean {
+  return stagePlan.nodes <= presenceNodesMax
 }
 
 export function livenessOf(
@@ -46,13 +46,13 @@ export function livenessOf(
   if (record === undefined) return 'unknown'
   if (equal(node.key, input.self.nodeKey)) return 'online'
   if (record.state === 'left') return wakeup.reached(record.heardMs + restartMs) ? 'left' : 'online'
-  if (!hasHeartbeats(rollout)) return 'unknown'
+  if (!repeatsPresence(rollout)) return 'unknown'
   const isFollowing = record.subject === rollout.subject
-  const everyMs = isFollowing ? Math.max(heartbeatMs, record.everyMs) : heartbeatMs
+  const everyMs = isFollowing ? Math.max(presenceIntervalMs, record.everyMs) : presenceIntervalMs
   const sinceMs = isFollowing ? record.heardMs : expectedSinceMs(input, record, seenMs)
-  if (!wakeup.reached(sinceMs + missedHeartbeats * everyMs)) return 'online'
+  if (!wakeup.reached(sinceMs + missedPresenceMax * everyMs)) return 'online'
   // Silence means nothing to a node that has not heard from any peer itself.
-  if (wakeup.synced(input.network, sinceMs + (missedHeartbeats - 1) * everyMs, { anyPeer: true }))
+  if (wakeup.synced(input.network, sinceMs + (missedPresenceMax - 1) * everyMs, { anyPeer: true }))
     return isFollowing ? 'vanished' : 'left'
   wakeup.reached(input.nowMs + recheckMs)
   return 'online'
@@ -62,7 +62,7 @@ export function livenessOf(
 function expectedSinceMs({ memory }: DecideInput, record: NodePresence, seenMs: number): number {
   // One that is busy with another rollout keeps sending, and may never join this one.
   if (record.everyMs > 0)
-    return record.everyMs > heartbeatMs ? seenMs : Math.min(seenMs, record.heardMs)
+    return record.everyMs > presenceIntervalMs ? seenMs : Math.min(seenMs, record.heardMs)
   const missed = Object.values(memory.runs).filter(
     (run) => run.stage > 0 && run.seenMs > record.heardMs
   )
@@ -89,7 +89,7 @@ export function isOffline(context: Context, run: Run, member: CensusMember): boo
 export function isCensusOver({ facts, wakeup }: Context, { startMs }: Run): boolean {
   const { rollout } = facts
   const waitMs = censusSettles * rollout.policy.gate.settleMs
-  const longestMs = hasHeartbeats(rollout) ? missedHeartbeats * heartbeatMs : Infinity
+  const longestMs = repeatsPresence(rollout) ? missedPresenceMax * presenceIntervalMs : Infinity
   return wakeup.reached(startMs + Math.min(waitMs, longestMs))
 }
 
@@ -111,18 +111,18 @@ export function aloneness(context: Context, run: Run): 'certain' | 'apparent' | 
 }
 
 /**
- * Whether the heartbeats show more than half of the plan's nodes, not counting those that left in
+ * Whether the presence records show more than half of the plan's nodes, not counting those that left in
  * order. A minority may be the side that is cut off, and waits an hour before it relies on itself.
  */
 export function hasMajority(context: Context, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { rollout } = facts
-  if (input.pool.presence.size === 0 || !hasHeartbeats(rollout)) return false
+  if (input.pool.presence.size === 0 || !repeatsPresence(rollout)) return false
   const members = channelMembers(input, rollout)
   const online = members.filter((member) => livenessOf(context, run, member) === 'online').length
   const left = members.filter(({ hex }) => input.pool.presence.get(hex)?.state === 'left').length
   if (online === 0 || !isCensusOver(context, { ...run, startMs: run.seenMs })) return false
-  return 2 * online > rollout.bands.nodes - left || wakeup.reached(run.seenMs + HOUR)
+  return 2 * online > rollout.stagePlan.nodes - left || wakeup.reached(run.seenMs + HOUR)
 }
 
 /** The members whose latest record says that the release's rollout is still open. */
@@ -131,11 +131,11 @@ export function followersOf(input: MembersInput, { rollout }: Context['facts']):
   const present = [...pool.presence.values()].filter(
     ({ subject, heardMs, everyMs }) =>
       subject === rollout.subject &&
-      nowMs < heardMs + missedHeartbeats * Math.max(heartbeatMs, everyMs)
+      nowMs < heardMs + missedPresenceMax * Math.max(presenceIntervalMs, everyMs)
   )
   const counted = channelMembers(input, rollout).filter(
     ({ hex, about }) =>
-      rollout.hex.startsWith(about) && !(hasHeartbeats(rollout) && pool.presence.has(hex))
+      rollout.hex.startsWith(about) && !(repeatsPresence(rollout) && pool.presence.has(hex))
   )
   return [...present, ...counted]
 }

@@ -4,8 +4,8 @@ import type { Rollout } from '../../evidence/rollouts.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 
 /** A small plan that lets several nodes upgrade at once, and makes up for it by halting sooner. */
-export function isPacedSmall({ bands, policy }: Rollout): boolean {
-  return bands.small && isPaced(policy)
+export function isPacedSmall({ stagePlan, policy }: Rollout): boolean {
+  return stagePlan.small && isPaced(policy)
 }
 
 /**

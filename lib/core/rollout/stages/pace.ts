@@ -3,7 +3,7 @@ import type { Precedent } from '../analysis/analysis.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
 import { isBriefBake } from '../plan/duration.ts'
-import { bandAt, type RolloutContext } from './context.ts'
+import { stageAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { stageCounts } from './presence.ts'
 import { followsPace } from './modes.ts'
@@ -37,8 +37,8 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
 /** Whether a later stage has reported the only checkpoint that its short bake could bring. */
 function isStageReported(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const { policy, bands } = facts.rollout
-  if (!isBriefBake(policy, bands.list[run.stage - 1]?.bakeMs ?? 0))
+  const { policy, stagePlan } = facts.rollout
+  if (!isBriefBake(policy, stagePlan.list[run.stage - 1]?.bakeMs ?? 0))
     return false
   const { done, failed } = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
@@ -53,7 +53,7 @@ export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   // After a brake or pause the stage bakes in full, so that people can act.
   if (!followsPace(context) || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
-  const turnsMs = ((bandAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
+  const turnsMs = ((stageAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)
 }
 

@@ -3,7 +3,7 @@ import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { channelMembers } from './channel-members.ts'
-import { bandAt, type RolloutContext, canariesOf } from './context.ts'
+import { stageAt, type RolloutContext, canariesOf } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from './liveness.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
@@ -57,7 +57,7 @@ export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): read
 
 /** The canaries of the current stage that have yet to report the last checkpoint of its bake. */
 export function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
-  const lastSeq = checkpointsInBake(context.facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
+  const lastSeq = checkpointsInBake(context.facts.rollout, stageAt(context, run.stage)?.bakeMs ?? 0)
   return canariesOf(context)
     .filter(
       ({ stage, live }) => stage === run.stage && live.result !== 'fail' && live.seq < lastSeq
@@ -89,7 +89,7 @@ export function stageCounts(context: RolloutContext, run: Run): StageCount | und
 /** Whether all nodes that enrolled in the current stage withdrew or departed. A fix needs none. */
 export function isStageAbandoned(context: RolloutContext, run: Run): boolean {
   const canaries = stageCounts(context, run)?.canaries ?? 0
-  if (canaries > 0 || bandAt(context, run.stage)?.population === 1) return false
+  if (canaries > 0 || stageAt(context, run.stage)?.population === 1) return false
   return withdrawnNodes(context, run).length + departedNodes(context, run).length > 0
 }
 
@@ -103,7 +103,7 @@ export function isStageExhausted(context: RolloutContext, run: Run): boolean {
 /** Whether a stage has had time to fill, or to be skipped because it is empty. */
 export function haveTurnsPassed(context: RolloutContext, run: Run, graceMs = 0): boolean {
   const { plan, time } = context.facts.rollout.policy
-  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const bakeMs = stageAt(context, run.stage)?.bakeMs ?? 0
   const turnsMs = bakeMs * Math.max(0.5, plan.jitter / 1_000)
   return context.wakeup.reached(run.startMs + turnsMs + time.reportMs + graceMs)
 }

@@ -7,9 +7,9 @@ import { nodeNames } from './node-names.ts'
 
 /** A `widen` that only approves a stage does not accept what that stage has yet to show. */
 export function isResourceHoldOverridden({ facts }: RolloutContext, stage: number): boolean {
-  const target = facts.rollout.bands.list[facts.widenTo - 1]
+  const target = facts.rollout.stagePlan.list[facts.widenTo - 1]
   if (target === undefined) return false
-  const isLast = target.stage === facts.rollout.bands.list.length
+  const isLast = target.stage === facts.rollout.stagePlan.list.length
   return target.approve !== 1 || stage < target.stage || isLast
 }
 
@@ -32,7 +32,7 @@ export function resourceReasons(context: RolloutContext): readonly string[] {
   if (holders.length === 0) return []
   const figures = holders.map(({ key }) => input.network.holdOf?.(key) ?? null)
   const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
-  const { small, list } = facts.rollout.bands
+  const { small, list } = facts.rollout.stagePlan
   const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
   const command = `ota-publish widen ${toShortZ32(facts.id)}${small ? '' : ` --to ${next}`}`
   return [`${figure} on ${nodeNames(input, holders)}; to accept that, run: ${command}`]

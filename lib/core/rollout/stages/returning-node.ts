@@ -4,7 +4,7 @@ import { formatTimeSpan } from '../decide/authority-checks.ts'
 import type { Run } from '../decide/memory.ts'
 import { quietMs, reportsFromMs } from '../reporting/absence.ts'
 import { isReporter } from '../reporting/own-evidence.ts'
-import { armsAt, bandAt, tinyNodes, type RolloutContext, type RolloutPosition } from './context.ts'
+import { armsAt, stageAt, tinyNodes, type RolloutContext, type RolloutPosition } from './context.ts'
 
 /**
  * When the node may report on the current stage, in either arm, or null for no delay. There is none
@@ -13,12 +13,12 @@ import { armsAt, bandAt, tinyNodes, type RolloutContext, type RolloutPosition } 
  */
 function quietEndMs(context: RolloutContext, run: Run): number | null {
   const fromMs = reportsFromMs(context.input)
-  const band = fromMs === null ? undefined : bandAt(context, run.stage)
-  if (band === undefined) return null
-  const { bands, policy } = context.facts.rollout
-  const isTiny = bands.nodes * armsAt(context, band).canariesPpm <= tinyNodes * PPM
+  const planned = fromMs === null ? undefined : stageAt(context, run.stage)
+  if (planned === undefined) return null
+  const { stagePlan, policy } = context.facts.rollout
+  const isTiny = stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
   const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
-  return bands.small || isTiny || isBrief ? null : fromMs
+  return stagePlan.small || isTiny || isBrief ? null : fromMs
 }
 
 /** Whether the node is still in its quiet period and so belongs to no arm. */
@@ -43,7 +43,7 @@ export function isReportNeeded(
   position: RolloutPosition
 ): boolean {
   if (run.staged.solo) return true
-  const quota = bandAt(context, run.stage)?.minCanaries ?? 0
+  const quota = stageAt(context, run.stage)?.minCanaries ?? 0
   return quota > 0 && isReporter(context, { arm: 'canary', stage: run.stage, position })
 }
 

@@ -8,7 +8,7 @@ import { countOnlineNodes, isStageEmpty } from './presence.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { applySuspension } from './suspension.ts'
 import {
-  bandAt,
+  stageAt,
   rolloutPosition,
   suspensionReason,
   type RolloutContext,
@@ -108,8 +108,8 @@ export function isShadowTurn(
 }
 
 /** The number of settle periods until position `u` becomes eligible. */
-export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>, u: bigint) {
-  let bound = (BigInt(policy.approvals.minShadows) << 64n) / BigInt(bands.nodes)
+export function shadowTicks({ stagePlan, policy }: Pick<Rollout, 'stagePlan' | 'policy'>, u: bigint) {
+  let bound = (BigInt(policy.approvals.minShadows) << 64n) / BigInt(stagePlan.nodes)
   let ticks = 0
   for (; bound <= u; bound *= 2n) ticks++
   return ticks
@@ -158,8 +158,8 @@ function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
 
 /** The number of shadows the policy requires, capped at the size of stage 1. */
 function requiredShadows(context: RolloutContext, run: Run): number {
-  const { bands, policy } = context.facts.rollout
-  const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
+  const { stagePlan, policy } = context.facts.rollout
+  const expected = Math.round((stagePlan.nodes * (stageAt(context, 1)?.widthPpm ?? PPM)) / PPM)
   const online = countOnlineNodes(context, run, 1) ?? expected
   return Math.max(1, Math.min(policy.approvals.minShadows, expected, online))
 }

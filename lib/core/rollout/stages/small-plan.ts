@@ -1,4 +1,4 @@
-/** The state machine of plan `small`, in which nodes upgrade in rank order without controls. */
+/** The state machine of plan `small`, in which nodes upgrade in rank order without baseline nodes. */
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'

@@ -87,7 +87,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
   wakeup.reached(nextMs + (ticks + 1) * settleMs)
-  return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.bands.nodes)
+  return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.stagePlan.nodes)
 }
 
 /**

@@ -1,4 +1,4 @@
-import { armOf } from '../../evidence/stage-bands.ts'
+import { armOf } from '../../evidence/stage-plan.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
@@ -20,8 +20,8 @@ export function countAssignedNodes(
 }
 
 /** Whether a census of this many members lists nearly all nodes of the plan. */
-export function isCensusExact(members: number, { bands }: Rollout): boolean {
-  return members < censusMax && members * 10 >= bands.nodes * 9
+export function isCensusExact(members: number, { stagePlan }: Rollout): boolean {
+  return members < censusMax && members * 10 >= stagePlan.nodes * 9
 }
 
 /** The census members in a stage's canary arm. Null for a sampled census or a stage of a fix. */
@@ -32,7 +32,7 @@ export function assignedNodes(
 ): readonly CensusMember[] | null {
   const { pool, nowMs } = input
   const members = channelMembers(input, rollout)
-  if (pool.members(nowMs).length >= censusMax || rollout.bands.list[stage - 1]?.population === 1)
+  if (pool.members(nowMs).length >= censusMax || rollout.stagePlan.list[stage - 1]?.population === 1)
     return null
   const byStage = cached(cache, members, () => new Map())
   return cached(byStage, `${rollout.hex} ${stage}`, () =>
@@ -40,7 +40,7 @@ export function assignedNodes(
       const membership = pool.memberOf(member.key)
       const lag = membership === null ? 0 : stageLag(rollout, membership)
       const u = drawPosition(rollout.draw.seed, member.key)
-      return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'canary'
+      return armOf(rollout.stagePlan, stage, { u, population: 0, lag }) === 'canary'
     })
   )
 }

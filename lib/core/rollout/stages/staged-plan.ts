@@ -1,7 +1,7 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
-import type { Band } from '../../evidence/stage-bands.ts'
+import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
@@ -24,7 +24,7 @@ import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
-import { armsAt, bandAt, checkpointMs, isCovered, suspensionReason, tinyNodes, mayStart, type RolloutContext, isHaltConfirmed, canariesOf, isFailFastStage } from './context.ts'
+import { armsAt, stageAt, checkpointMs, isCovered, suspensionReason, tinyNodes, mayStart, type RolloutContext, isHaltConfirmed, canariesOf, isFailFastStage } from './context.ts'
 import { NextWakeup } from '../decide/wakeup.ts'
 import { hasMajority } from './liveness.ts'
 import { hasConfirmedFailures } from './confirmed-failures.ts'
@@ -69,7 +69,7 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { policy } = facts.rollout
   if (suspensionReason(context) !== null || !mayStart(context, run)) return run
-  if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
+  if (stageAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'stage' && verdict.stage > 1) {
     return { ...startStage(run, verdict.stage, input.nowMs), isCatchingUp: true }
@@ -117,7 +117,7 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
   if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
   if (hasHaltEvidence(context, run)) return null
-  const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
+  const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked = run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
   if (baked || mayEndBakeEarly(context, run)) return startStage(run, facts.widenTo, input.nowMs)
   return null
@@ -125,32 +125,32 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
 
 function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
-  const band = bandAt(context, run.stage)
-  if (band === undefined) return followMajority(context, run)
+  const planned = stageAt(context, run.stage)
+  if (planned === undefined) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
   const canaries = counts?.canaries ?? 0
-  const controls = counts?.controls ?? 0
+  const baseline = counts?.baseline ?? 0
   const { nowMs } = input
-  const { nodes } = facts.rollout.bands
-  const { canariesPpm } = armsAt(context, band)
+  const { nodes } = facts.rollout.stagePlan
+  const { canariesPpm } = armsAt(context, planned)
   // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
-  const isReduced = canariesPpm < band.widthPpm
+  const isReduced = canariesPpm < planned.widthPpm
   const minCanaries = isReduced
-    ? Math.min(band.minCanaries, canaryQuota(band.maxCanaries, (nodes * canariesPpm) / PPM))
-    : band.minCanaries
+    ? Math.min(planned.minCanaries, canaryQuota(planned.maxCanaries, (nodes * canariesPpm) / PPM))
+    : planned.minCanaries
   const mayBake = !run.staged.solo && !isStageAbandoned(context, run)
   const isFilled =
     mayBake &&
     canaries >= effectiveQuota(context, run, minCanaries, canaries) &&
-    controls >= controlsQuota(context, run, band)
+    baseline >= baselineQuota(context, run, planned)
   if (isFilled) return startBake(run, nowMs, canaries)
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
-  if (canaries === 0 && maySkip(context, run, band)) {
+  if (canaries === 0 && maySkip(context, run, planned)) {
     // A single node of the next stage replaces canaries that departed.
     const solo = run.staged.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
-    if (bandAt(context, run.stage + 1) !== undefined)
+    if (stageAt(context, run.stage + 1) !== undefined)
       return startStage(withStaged(run, { solo }), run.stage + 1, nowMs)
     return mayFinishEmpty(context, run)
       ? startBake(run, nowMs, 0)
@@ -162,7 +162,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const isHalfFilled =
     mayBake &&
     canaries * 2 >= minCanaries &&
-    controls * 2 >= band.minControls &&
+    baseline * 2 >= planned.minBaseline &&
     aggregate.failed === 0
   if (isHalfFilled)
     return withStaged(startBake(run, nowMs, canaries), { bakeTimes: 2 })
@@ -174,7 +174,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
 /** Whether this is the last stage, and the release has succeeded in an earlier one. */
 function mayFinishEmpty(context: RolloutContext, run: Run): boolean {
   const { done, failed } = context.input.pool.aggregate(context.facts.hex)
-  return bandAt(context, run.stage + 1) === undefined && done > failed
+  return stageAt(context, run.stage + 1) === undefined && done > failed
 }
 
 /**
@@ -182,27 +182,27 @@ function mayFinishEmpty(context: RolloutContext, run: Run): boolean {
  * a larger one silence is not chance, so the census must confirm it. A few withdrawals say more
  * about those hosts than about the next stage's.
  */
-function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
+function maySkip(context: RolloutContext, run: Run, planned: PlannedStage): boolean {
   const { facts, wakeup } = context
-  const isTiny = facts.rollout.bands.nodes * armsAt(context, band).canariesPpm <= tinyNodes * PPM
+  const isTiny = facts.rollout.stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
   const isEmpty = isStageEmpty(context, run, run.stage)
   if (isEmpty && (isTiny || hasMajority(context, run))) return true
   const withdrawn = withdrawnNodes(context, run).length + departedNodes(context, run).length
   const isGivenUp = withdrawn > 0 && withdrawn <= tinyNodes && isStageExhausted(context, run)
-  if (isGivenUp && bandAt(context, run.stage + 1)?.approve !== 1) return true
-  if (!(isTiny || isEmpty) || !wakeup.reached(run.startMs + band.bakeMs / 2)) return false
+  if (isGivenUp && stageAt(context, run.stage + 1)?.approve !== 1) return true
+  if (!(isTiny || isEmpty) || !wakeup.reached(run.startMs + planned.bakeMs / 2)) return false
   return !isFirstNodeExpected(context, run) || wakeup.reached(run.startMs + downloadWaitMs)
 }
 
-/** Caps the quota at half the online nodes of later stages, if heartbeats show who they are. */
-function controlsQuota(context: RolloutContext, run: Run, { minControls }: Band): number {
-  if (minControls === 0 || !hasMajority(context, run)) return minControls
-  const later = context.facts.rollout.bands.list.slice(run.stage)
+/** Caps the quota at half the online nodes of later stages, if presence records show who they are. */
+function baselineQuota(context: RolloutContext, run: Run, { minBaseline }: PlannedStage): number {
+  if (minBaseline === 0 || !hasMajority(context, run)) return minBaseline
+  const later = context.facts.rollout.stagePlan.list.slice(run.stage)
   const online = later.reduce(
     (sum, { stage }) => sum + (countOnlineNodes(context, run, stage) ?? 0),
     0
   )
-  return Math.min(minControls, Math.floor(online / 2))
+  return Math.min(minBaseline, Math.floor(online / 2))
 }
 
 /** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
@@ -221,8 +221,8 @@ function effectiveQuota(
 
 function leaveBaking(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
-  const band = bandAt(context, run.stage)
-  if (band === undefined || run.staged.bakeMs === null) return run
+  const planned = stageAt(context, run.stage)
+  if (planned === undefined || run.staged.bakeMs === null) return run
   if (run.suspension)
     return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
   // An empty last stage still bakes, but any other needs a node to observe.
@@ -234,17 +234,17 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const hard = evidenceToHold(context, run)
   const isBaked =
     mayEndBakeEarly(context, run) ||
-    wakeup.reached(run.staged.bakeMs + effectiveBakeMs(context, run, band.bakeMs) * run.staged.bakeTimes)
+    wakeup.reached(run.staged.bakeMs + effectiveBakeMs(context, run, planned.bakeMs) * run.staged.bakeTimes)
   const soft = isBaked ? reasonsToWait(context, run) : []
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking
-    if (bandAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
+    if (stageAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
     return startStage(baking, run.stage + 1, input.nowMs)
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.
-  const reservesActive = run.staged.reservesActive === true || wakeup.reached(since + band.bakeMs)
+  const reservesActive = run.staged.reservesActive === true || wakeup.reached(since + planned.bakeMs)
   const isSame =
     run.phase === 'hold' && run.heldSinceMs === since && run.staged.reservesActive === reservesActive
   const open = input.pool.isOpen ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
@@ -252,12 +252,12 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     ? run
     : withStaged({ ...run, phase: 'hold', heldSinceMs: since }, { ...open, reservesActive })
   if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
-  if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
+  if (!wakeup.reached(since + stallBakes * planned.bakeMs)) return onHold
   if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold
   const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
-  const next = bandAt(context, run.stage + 1)
+  const next = stageAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
-  const isSmallSample = facts.rollout.bands.nodes < smallSampleNodes
+  const isSmallSample = facts.rollout.stagePlan.nodes < smallSampleNodes
   if (hasNoFailures && next?.approve === 0 && isSmallSample && !awaitsOlderNode(context, run))
     return withStaged(startStage(run, run.stage + 1, input.nowMs), { bakeTimes: 2 })
   return { ...onHold, phase: 'stalled' }
@@ -267,7 +267,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
 function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, bakeMs: number): number {
   const { stages } = input.pool.aggregate(facts.hex)
   const isFirst = stages.slice(0, stage).every((counts) => counts.canaries === 0)
-  return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
+  return isFirst ? Math.max(bakeMs, facts.rollout.stagePlan.list[0]?.bakeMs ?? 0) : bakeMs
 }
 
 /** A node that was offline jumps to the stage reported by the majority of voters. */
@@ -302,7 +302,7 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   }
   const { settleMs } = facts.rollout.policy.gate
   if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
-  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const bakeMs = stageAt(context, run.stage)?.bakeMs ?? 0
   const timeoutMs = Math.max(bakeMs, 4 * settleMs)
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
@@ -336,12 +336,12 @@ function failedAttempts(context: RolloutContext, isCounted: (stage: number) => b
 }
 
 /**
- * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
+ * In tiny first stages, a second failed attempt is enough to halt. Baseline nodes are ignored because
  * they run the old version. In larger stages the rule would let the first reporters decide alone.
  */
 function failFast(context: RolloutContext): boolean {
-  const { policy, bands } = context.facts.rollout
+  const { policy, stagePlan } = context.facts.rollout
   if (policy.gate.failFast === 'off') return false
-  const isTiny = (stage: number) => isFailFastStage(bands, stage)
+  const isTiny = (stage: number) => isFailFastStage(stagePlan, stage)
   return isTiny(1) && failedAttempts(context, isTiny) >= 2
 }

@@ -13,7 +13,7 @@ import type { Run } from '../decide/memory.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import {
   authorityCheckInput,
-  bandAt,
+  stageAt,
   checkpointMs,
   suspensionCause,
   type RolloutContext
@@ -46,7 +46,7 @@ const openPhases: ReadonlySet<Run['phase']> = new Set([
 /** Why the rollout has stalled, or null. A pause, a brake and a start time are not stalls. */
 export function stallReason(context: RolloutContext, run: Run): string | null {
   const { facts, wakeup } = context
-  const { bands, policy } = facts.rollout
+  const { stagePlan, policy } = facts.rollout
   if (!openPhases.has(run.phase) || facts.aborted || facts.superseded) return null
   if (policy.mode.level === 'notify') return null
   const refusal = refusalReason(context)
@@ -62,7 +62,7 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)
     return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success)) ? rise : null
-  const reason = bands.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
+  const reason = stagePlan.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
 
@@ -73,7 +73,7 @@ export function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>
   if (startAtMs > input.nowMs && !wakeup.reached(startAtMs)) return null
   const cause = suspensionCause(context)
   if (cause !== null) return cause.isManual ? null : cause.text
-  const needsWiden = bandAt(context, 1)?.approve === 1 && facts.widenTo < 1
+  const needsWiden = stageAt(context, 1)?.approve === 1 && facts.widenTo < 1
   return run.phase === 'waiting' && needsWiden ? 'stage 1 needs a widen by the signers' : null
 }
 
@@ -155,7 +155,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): string | null {
   }
   if (run.heldSinceMs === null || input.pool.isOpen) return null
   // Only a plan that requires measurements holds for this long.
-  const holdMs = stallBakes * (bandAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
+  const holdMs = stallBakes * (stageAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
   return wakeup.reached(run.heldSinceMs + holdMs) ? 'required measurements are overdue' : null
 }
 

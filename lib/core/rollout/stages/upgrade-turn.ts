@@ -19,7 +19,7 @@ import {
   isInQuietPeriod,
   effectiveStartMs
 } from './returning-node.ts'
-import { armText } from './control-restart.ts'
+import { armText } from './baseline-restart.ts'
 import { describeAwaited } from './blocked-rollout.ts'
 import { haveTurnsPassed } from './presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
@@ -65,7 +65,7 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
-  return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, position)
+  return facts.rollout.stagePlan.small ? smallTurn(context, run) : stagedTurn(context, run, position)
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
@@ -163,7 +163,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
 
 function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
   const share = Number((u * 1_000n) >> 64n) / 10
-  const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
+  const reach = (context.facts.rollout.stagePlan.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
     stage === null
       ? `position ${share.toFixed(1)} %, kept as control until the last bake ends`
@@ -181,12 +181,12 @@ function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPo
 function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { rollout } = facts
-  const band = rollout.bands.list[run.stage - 1]
+  const planned = rollout.stagePlan.list[run.stage - 1]
   const aggregate = input.pool.aggregate(facts.hex)
-  if (band === undefined || evidenceToHold(context, run).length === 0) return false
+  if (planned === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxCanaries = run.staged.reservesActive === true ? band.maxCanariesOnHold : band.maxCanaries
+  const maxCanaries = run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
   if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
   if (run.enrolments.some(({ arm, stage }) => arm === 'canary' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
@@ -195,7 +195,7 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (!wakeup.reached(openMs)) return false
   const { settleMs } = rollout.policy.gate
   // The eligible range doubles every `settle`, because the next nodes may be offline.
-  const arm = Math.max(1, Math.floor((rollout.bands.nodes * band.widthPpm) / PPM))
+  const arm = Math.max(1, Math.floor((rollout.stagePlan.nodes * planned.widthPpm) / PPM))
   const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
   let ticks = 0
   while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++

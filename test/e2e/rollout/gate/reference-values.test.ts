@@ -74,7 +74,7 @@ test('under the null hypothesis the expected e-value of a block is at most 1', (
 test('metric thresholds and evidence match the reference values exactly', (t) => {
   const canaries = Array.from({ length: 20 }, (_, i) => ((7 * i) % 11) + 2)
   const controls = Array.from({ length: 20 }, (_, i) => ((7 * i) % 11) - 3)
-  const rungs = countAtQuantiles({ canaries, controls }, 0)
+  const rungs = countAtQuantiles({ canaries, baseline: controls }, 0)
   t.alike(
     rungs.map(({ threshold }) => threshold),
     [4, 7, 11, 12]
@@ -87,8 +87,8 @@ test('metric thresholds and evidence match the reference values exactly', (t) =>
     rungs.map(({ y }) => y),
     [7, 2, 0, 0]
   )
-  t.is(metricEvidenceLg([{ canaries, controls }], 0), 11518769603n)
-  t.is(metricEvidenceLg([{ canaries: [], controls: [] }], 100), 0n, 'no data gives no evidence')
+  t.is(metricEvidenceLg([{ canaries, baseline: controls }], 0), 11518769603n)
+  t.is(metricEvidenceLg([{ canaries: [], baseline: [] }], 100), 0n, 'no data gives no evidence')
   t.is(marginBuckets(100), 5)
   t.is(lnBuckets(log2q(1n, 2n)), -35, 'half as much is 35 buckets better')
   const lgs = [8n, 2n, -1n].map((lg) => lg << 32n)

@@ -27,7 +27,7 @@ export const evidence: Readonly<
 > = {
   enrol: { draft: draft({ tag: 'enrol', enrol: enrolled }), bytes: 136 },
   'enrol, control': {
-    draft: draft({ tag: 'enrol', enrol: { arm: 'control', stratum: 0, dataMask: 0x8001 } }),
+    draft: draft({ tag: 'enrol', enrol: { arm: 'baseline', stratum: 0, dataMask: 0x8001 } }),
     bytes: 136
   },
   outcome: {

@@ -101,9 +101,9 @@ export const policy: Policy = {
         sharePpm: 50_000,
         bakeMs: 21_600_000,
         maxCanaries: 200,
-        maxControls: 600,
+        maxBaseline: 600,
         minCanaries: 100,
-        minControls: 300,
+        minBaseline: 300,
         approve: 0
       },
       {
@@ -111,9 +111,9 @@ export const policy: Policy = {
         sharePpm: 1_000_000,
         bakeMs: 3_600_000,
         maxCanaries: 200,
-        maxControls: 600,
+        maxBaseline: 600,
         minCanaries: 100,
-        minControls: 300,
+        minBaseline: 300,
         approve: 2
       }
     ],
@@ -225,9 +225,9 @@ export const plainRelease: Release = {
           sharePpm: 1_000_000,
           bakeMs: 1,
           maxCanaries: 20,
-          maxControls: 0,
+          maxBaseline: 0,
           minCanaries: 0,
-          minControls: 0,
+          minBaseline: 0,
           approve: 0
         }
       ]

@@ -16,9 +16,9 @@ import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import type {
   DecideInput,
   Health,
-  ControlRestart,
+  BaselineRestart,
   SelfFacts,
-  Treatment
+  OwnUpgrade
 } from '../../../../lib/core/rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../../../lib/core/rollout/decide/memory.ts'
 import { absentFor } from '../../../../lib/core/rollout/reporting/absence.ts'
@@ -59,14 +59,14 @@ export interface SimulatedNode {
   busyUntilMs: number
   goingTo: Bytes | null
   failsAtMs: number
-  treatment: Treatment | null
+  treatment: OwnUpgrade | null
   /** The shadow run in progress and its end time; `shadowed` is the last result. */
   shadowing: { readonly release: Bytes; readonly atMs: number } | null
   shadowed: DecideInput['node']['shadowed']
   quarantine: DecideInput['node']['quarantine']
   /** When the current restart ends; `restarted` is the last result. */
   restartMs: number
-  restarted: ControlRestart | null
+  restarted: BaselineRestart | null
   health: Health | null
   nextMs: number
   /** The node is offline: it makes no decisions and sends no evidence. */
@@ -313,7 +313,7 @@ export class SimulatedFleet {
         busy: node.restartMs < Infinity ? node.running : (node.shadowing?.release ?? node.goingTo),
         restarted: node.restarted,
         health: node.health,
-        treatment,
+        upgrade: treatment,
         shadowed: node.shadowed ?? null
       },
       network: {

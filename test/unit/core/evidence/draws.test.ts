@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { deriveSeed, draw64 } from '../../../../lib/core/trust/draw.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { armOf, computeBands } from '../../../../lib/core/evidence/stage-bands.ts'
+import { armOf, planStages } from '../../../../lib/core/evidence/stage-plan.ts'
 import {
   censusSalt,
   censusTicket,
@@ -21,7 +21,7 @@ import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 const nodes = 200_000
 const release = alloc(32).fill(2)
 const none = deriveSeed(release, [])
-const bands = computeBands(compilePlan('standard', { nodes }))
+const stagePlan = planStages(compilePlan('standard', { nodes }))
 
 /** nodeKey(i) = BLAKE2b-256(u32le(i)) */
 function nodeKey(i: number): Bytes {
@@ -37,20 +37,20 @@ const smallest = <T extends { readonly r: bigint }>(list: readonly T[]) =>
 /** Failures counted per arm after capping five equally sized operators. */
 const cappedFailures = (
   canaries: readonly number[],
-  controls: readonly number[],
+  baseline: readonly number[],
   sizes: readonly number[]
 ) => {
   const operators = canaries.map((canariesFailed, i) => ({
     label: `operator-${i}`,
     canaries: (sizes[0] ?? 0) / 5,
     canariesFailed,
-    controls: (sizes[1] ?? 0) / 5,
-    controlsFailed: controls[i] ?? 0
+    baseline: (sizes[1] ?? 0) / 5,
+    baselineFailed: baseline[i] ?? 0
   }))
   const caps = operatorCaps(operators, 10_000)
-  const sum = (arm: 'canaries' | 'controls', failed: readonly number[]) =>
+  const sum = (arm: 'canaries' | 'baseline', failed: readonly number[]) =>
     failed.reduce((all, f, i) => all + Math.min(f, caps.get(`operator-${i}`)?.[arm] ?? 0), 0)
-  return [sum('canaries', canaries), sum('controls', controls)]
+  return [sum('canaries', canaries), sum('baseline', baseline)]
 }
 
 test('the draws of node 0 match the published vectors', (t) => {
@@ -77,46 +77,46 @@ test('the draws of node 0 match the published vectors', (t) => {
 
 test('200 000 nodes fall into the published stages, reporters and verdict line', (t) => {
   const draw = { seed: none, resume: 0 }
-  const [first] = bands.list
-  const ends = bands.ends[0] ?? []
+  const [first] = stagePlan.list
+  const ends = stagePlan.ends[0] ?? []
   t.is(hex(ends[1] ?? 0n), '0ccccccccccccccc')
   t.is(hex(ends[10] ?? 0n), '8000000000000000')
   t.is(hex(ends[12] ?? 0n), 'c147ae147ae147ae')
   t.is(hex(ends[17] ?? 0n), 'f5755bccaf709b73')
   const below = new Map<number, number>([1, 2, 3, 10, 11].map((s) => [s, 0]))
-  const arms: Record<'canary' | 'control', { i: number; r: bigint }[]> = {
+  const arms: Record<'canary' | 'baseline', { i: number; r: bigint }[]> = {
     canary: [],
-    control: []
+    baseline: []
   }
   const voters: { i: number; r: bigint }[] = []
   for (let i = 0; i < nodes; i++) {
     const key = nodeKey(i)
     const u = drawPosition(none, key)
     for (const [s, n] of below) if (u < (ends[s] ?? 0n)) below.set(s, n + 1)
-    const arm = armOf(bands, 1, { u, population: 0, lag: 0 })
+    const arm = armOf(stagePlan, 1, { u, population: 0, lag: 0 })
     if (arm !== null) arms[arm].push({ i, r: reporterRank(draw, 1, key) })
     voters.push({ i, r: verdictRank(draw, key) })
   }
   t.alike([...below.values()], [10077, 20060, 29956, 99526, 129631])
   const canaries = smallest(arms.canary).slice(0, first?.maxCanaries)
-  const controls = smallest(arms.control).slice(0, first?.maxControls)
+  const baseline = smallest(arms.baseline).slice(0, first?.maxBaseline)
   t.alike(
     canaries.slice(0, 3).map(({ i }) => i),
     [13418, 62614, 99821]
   )
   t.alike([canaries[199]?.i, hex(canaries[199]?.r ?? 0n)], [147495, '04c0f4484530e80f'])
   t.alike(
-    controls.slice(0, 3).map(({ i }) => i),
+    baseline.slice(0, 3).map(({ i }) => i),
     [194713, 52014, 56696]
   )
-  t.alike([controls[599]?.i, hex(controls[599]?.r ?? 0n)], [150798, '00cd84cc5cacb772'])
-  const xor = [...canaries, ...controls].reduce((all, { r }) => all ^ r, 0n)
+  t.alike([baseline[599]?.i, hex(baseline[599]?.r ?? 0n)], [150798, '00cd84cc5cacb772'])
+  const xor = [...canaries, ...baseline].reduce((all, { r }) => all ^ r, 0n)
   t.is(hex(xor), '003efee49659c9e7')
-  const countSenders = (arm: 'canary' | 'control', k: number) => {
+  const countSenders = (arm: 'canary' | 'baseline', k: number) => {
     const line = reporterCutoff(k, arms[arm].length, 1_000_000)
     return arms[arm].filter(({ r }) => r < line).length
   }
-  t.alike([countSenders('canary', 200), countSenders('control', 600)], [256, 756])
+  t.alike([countSenders('canary', 200), countSenders('baseline', 600)], [256, 756])
   const drawn = smallest(voters)
   t.alike(
     drawn.slice(0, 3).map(({ i }) => i),

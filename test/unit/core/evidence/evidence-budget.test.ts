@@ -48,7 +48,7 @@ function trustState(): TrustState {
 /** A control node's enrolment (seq 0) or outcome (seq 1). */
 function report(release: Bytes, node: number, seq: 0 | 1): Evidence {
   const key = hash([Uint8Array.of(7, node & 255, node >> 8)])
-  const enrol = { arm: 'control', stratum: 1, dataMask: 0 } as const
+  const enrol = { arm: 'baseline', stratum: 1, dataMask: 0 } as const
   const rest = { result: 'ok', cause: 'none', tries: 0, metrics: [] } as const
   const outcome = { ...enrol, ...rest }
   const body =
@@ -65,7 +65,7 @@ function flood(pool: Pool, release: Bytes, count: number, seq: 0 | 1 = 0): reado
 }
 
 const enrolled = (pool: Pool, release: Bytes): number =>
-  pool.aggregate(toHex(release)).controlsEnrolled
+  pool.aggregate(toHex(release)).baselineEnrolled
 
 /** Some two thousand reports fit. */
 const options = { verify: () => true, memberOf: () => member, channel: 'stable', bytesMax: 2 * MIB }

@@ -3,7 +3,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
-import { armOf } from '../../../../lib/core/evidence/stage-bands.ts'
+import { armOf } from '../../../../lib/core/evidence/stage-plan.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { rolloutsOf } from '../../../../lib/core/evidence/rollouts.ts'
@@ -51,7 +51,7 @@ const hex = toHex(release)
 const rollout = rolloutsOf(trustState).get(hex)!
 const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 255, i >> 8)]))
 const armIn = (key: Bytes, stage: number) =>
-  armOf(rollout.bands, stage, { u: drawPosition(rollout.draw.seed, key), population: 0, lag: 0 })
+  armOf(rollout.stagePlan, stage, { u: drawPosition(rollout.draw.seed, key), population: 0, lag: 0 })
 
 interface ReportSpec {
   readonly key: Bytes
@@ -62,11 +62,11 @@ interface ReportSpec {
   readonly mask?: number
   readonly stratum?: number
   readonly tsS?: number
-  readonly arm?: 'canary' | 'control'
+  readonly arm?: 'canary' | 'baseline'
 }
 
 function makeReport(spec: ReportSpec): Evidence {
-  const arm = spec.arm ?? armIn(spec.key, spec.stage) ?? 'control'
+  const arm = spec.arm ?? armIn(spec.key, spec.stage) ?? 'baseline'
   const base = { arm, stratum: spec.stratum ?? 1, dataMask: spec.mask ?? 0 }
   const seq = spec.checkpoint + 1
   const outcome = {
@@ -96,7 +96,7 @@ const open = () => new Pool(trustState, { verify: () => true, memberOf: () => me
 /** Serializes the aggregate and its gate statistic. */
 function summarize(pool: Pool): string {
   const aggregate = pool.aggregate(hex)
-  const { blocks, x, n, failed, done, controlsEnrolled, stages } = aggregate
+  const { blocks, x, n, failed, done, baselineEnrolled, stages } = aggregate
   const { crashLg } = evaluateGate(aggregate, rollout)
   return JSON.stringify({
     blocks,
@@ -104,7 +104,7 @@ function summarize(pool: Pool): string {
     n,
     failed,
     done,
-    controlsEnrolled,
+    baselineEnrolled,
     stages,
     lg: String(crashLg)
   })
@@ -193,7 +193,7 @@ test('an ok after a failure is a contradiction, in either order of arrival', (t)
 
 test('equivocation in one stage excludes the node from other stages', (t) => {
   const pool = open()
-  const key = keys.find((item) => armIn(item, 1) === 'control' && armIn(item, 2) === 'canary')!
+  const key = keys.find((item) => armIn(item, 1) === 'baseline' && armIn(item, 2) === 'canary')!
   pool.add(makeReport({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
   t.is(pool.aggregate(hex).n, 1)
   pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs)
@@ -203,11 +203,11 @@ test('equivocation in one stage excludes the node from other stages', (t) => {
 
 test('a set keeps the k smallest ranks and ignores the rest before verifying', (t) => {
   const tight = compilePlan('standard', { nodes: 3_000 })
-  const stages = tight.plan.stages.map((stage) => ({ ...stage, maxControls: 25, minControls: 5 }))
+  const stages = tight.plan.stages.map((stage) => ({ ...stage, maxBaseline: 25, minBaseline: 5 }))
   const setup = believing({ ...tight, plan: { ...tight.plan, stages } })
   let verified = 0
   const pool = new Pool(setup.trustState, { verify: () => ++verified > 0, memberOf: () => member })
-  const controls = keys.filter((key) => armIn(key, 1) === 'control')
+  const controls = keys.filter((key) => armIn(key, 1) === 'baseline')
   const records = controls.map((key) => {
     const draft = makeReport({ key, stage: 1, checkpoint: -1 })
     const bare = encodeEvidence(network.id, key, draft.tsS, {
@@ -219,7 +219,7 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
   const answers = records.map((item) => pool.add(item, nowMs).answer)
   t.ok(answers.includes('ignored'))
   const aggregate = pool.aggregate(toHex(setup.release))
-  t.ok(aggregate.controlsEnrolled <= 50, 'the signed k plus an equal number of reserves')
+  t.ok(aggregate.baselineEnrolled <= 50, 'the signed k plus an equal number of reserves')
   t.is(verified, answers.filter((answer) => answer === 'accepted').length)
   const [view] = pool.sets()
   t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set advertises its last rank')
@@ -300,7 +300,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
       const report = makeReport({ key, stage, checkpoint: 0, fails })
       both.add(report, nowMs)
       // Hiding failed controls makes the canary arm look worse.
-      if (!(arm === 'control' && fails)) planted.add(report, nowMs)
+      if (!(arm === 'baseline' && fails)) planted.add(report, nowMs)
     }
   }
   const honest = evaluateGate(both.aggregate(hex), rollout).crashLg
@@ -308,7 +308,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
   t.ok(hidden > honest, 'the exclusion shows in the bits')
   t.ok(honest < 0n, 'the full set shows no regression')
   t.ok(
-    planted.aggregate(hex).controlsEnrolled < both.aggregate(hex).controlsEnrolled,
+    planted.aggregate(hex).baselineEnrolled < both.aggregate(hex).baselineEnrolled,
     'coverage shows it too'
   )
 })
@@ -332,7 +332,7 @@ const answer = (policy: Policy, issuedMs: number) => {
     body: { tag: 'enrol' as const, enrol }
   }
   const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
-  const arm = armOf(rolloutsOf(setup.trustState).get(toHex(setup.release))!.bands, 1, {
+  const arm = armOf(rolloutsOf(setup.trustState).get(toHex(setup.release))!.stagePlan, 1, {
     u: drawPosition(rolloutsOf(setup.trustState).get(toHex(setup.release))!.draw.seed, key),
     population: 0,
     lag: 0

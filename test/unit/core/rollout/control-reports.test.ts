@@ -12,9 +12,9 @@ function controlReports(preset: Preset, forMs: number) {
   const hex = toHex(fleet.id)
   const numbers = fleet.pool
     .reporters(hex)
-    .filter(({ arm, stage }) => arm === 'control' && stage === 1)
+    .filter(({ arm, stage }) => arm === 'baseline' && stage === 1)
     .flatMap(({ reports }) => reports.map(({ seq }) => seq))
-  const silent = fleet.pool.aggregate(hex).silence(fleet.nowMs).controls
+  const silent = fleet.pool.aggregate(hex).silence(fleet.nowMs).baseline
   return { numbers: [...new Set(numbers)].toSorted((a, b) => a - b), silent }
 }
 

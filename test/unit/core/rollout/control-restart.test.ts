@@ -4,7 +4,7 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { ControlRestart } from '../../../../lib/core/rollout/decide/input.ts'
+import type { BaselineRestart } from '../../../../lib/core/rollout/decide/input.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
   SimulatedFleet,
@@ -34,7 +34,7 @@ function startRollout(prepare: (fleet: SimulatedFleet) => void = () => undefined
 const enrolments = ({ memory }: SimulatedNode, release: Bytes) =>
   memory.runs[toHex(release)]?.enrolments ?? []
 const isControl = (node: SimulatedNode, release: Bytes) =>
-  enrolments(node, release).some(({ arm }) => arm === 'control')
+  enrolments(node, release).some(({ arm }) => arm === 'baseline')
 const reportsBy = (fleet: SimulatedFleet, { index }: SimulatedNode) =>
   fleet.published.flatMap(({ node, atMs, draft: { body, stage } }) =>
     node === index && stage === 1 && (body.tag === 'enrol' || body.tag === 'outcome')
@@ -68,7 +68,7 @@ test('a control enrols, restarts and times its checkpoints from the restart', (t
 test('a control restarts once per stage and the rollout completes', (t) => {
   const { fleet, release } = startRollout()
   let restarts = 0
-  const seen = new Map<SimulatedNode, ControlRestart | null>()
+  const seen = new Map<SimulatedNode, BaselineRestart | null>()
   fleet.run(6 * HOUR, () => {
     for (const node of fleet.nodes) {
       if (seen.get(node) !== node.restarted && node.restarted !== null) restarts++
@@ -84,7 +84,7 @@ test('a control restarts once per stage and the rollout completes', (t) => {
 })
 
 const isRestartingControl = ({ arm, restarts }: ReturnType<typeof enrolments>[number]) =>
-  arm === 'control' && restarts === true
+  arm === 'baseline' && restarts === true
 
 test('a failed restart counts as a control failure; a skipped one does not', (t) => {
   for (const state of ['failed', 'kept'] as const) {
@@ -141,7 +141,7 @@ test('sham-restart is rejected for parameter releases and the small plan', (t) =
   t.is(planError({}), null)
   t.ok(planError({ kind: 'params' })?.includes('gate.control'))
   t.ok(
-    planError({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes('control')
+    planError({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes('baseline')
   )
   t.ok(planError({ gate: { control: 'restart' } })?.includes('gate.control'))
 })

@@ -53,7 +53,7 @@ test('after a resume, an upgraded node re-enrols unless the release failed on it
   fleet.control(next, { action: 'resume', resume: 1 })
   fleet.run(10 * SECOND)
   const input = fleet.inputOf(canary)
-  const { treatment } = input.node
+  const { upgrade } = input.node
   const run = {
     ...input.memory.runs[toHex(next)]!,
     enrolments: [],
@@ -63,9 +63,9 @@ test('after a resume, an upgraded node re-enrols unless the release failed on it
   const memory = { ...input.memory, runs: { ...input.memory.runs, [toHex(next)]: run } }
   const enrols = (state: 'running' | 'failed') =>
     fleet
-      .decide({ ...input, memory, node: { ...input.node, treatment: { ...treatment!, state } } })
+      .decide({ ...input, memory, node: { ...input.node, upgrade: { ...upgrade!, state } } })
       .evidence.filter(({ body }) => body.tag === 'enrol').length
-  t.is(treatment?.resume, 0, 'it switched before the resume')
+  t.is(upgrade?.resume, 0, 'it switched before the resume')
   t.is(enrols('running'), 1)
   t.is(enrols('failed'), 0, 'a node that already failed joins neither arm')
 })

@@ -29,7 +29,7 @@ function setupArms() {
   const release = fleet.release(2, policy)
   fleet.run(20 * MINUTE)
   const of = (arm: string) => fleet.nodes.find((node) => armOf(node, release) === arm)!
-  return { fleet, pair: [of('canary'), of('control')] }
+  return { fleet, pair: [of('canary'), of('baseline')] }
 }
 
 const lastOutcome = (fleet: SimulatedFleet, { index }: SimulatedNode) => {

@@ -55,15 +55,15 @@ test('every preset compiles to a valid policy', (t) => {
 
 test('quotas are half of the reporters, and the last stage keeps its controls', (t) => {
   const ten = compilePlan('standard', { nodes: 10_000 }).plan.stages
-  t.alike([ten[0]?.minCanaries, ten[0]?.minControls], [100, 300])
+  t.alike([ten[0]?.minCanaries, ten[0]?.minBaseline], [100, 300])
   t.alike(
-    [ten[17]?.minCanaries, ten[17]?.minControls],
+    [ten[17]?.minCanaries, ten[17]?.minBaseline],
     [56, 150],
     '97 % while it bakes, 300 controls left'
   )
   const two = compilePlan('standard', { nodes: 2_000 }).plan.stages
   t.alike(
-    [two[0]?.maxControls, two[1]?.maxControls, two[2]?.maxControls],
+    [two[0]?.maxBaseline, two[1]?.maxBaseline, two[2]?.maxBaseline],
     [1_800, 1_800, 400],
     'below 3,000 nodes'
   )
@@ -112,7 +112,7 @@ test('custom stages get quotas for the fleet size', (t) => {
     { nodes: 400 }
   )
   t.alike(
-    policy.plan.stages.map((s) => [s.sharePpm, s.bakeMs, s.minCanaries, s.minControls, s.approve]),
+    policy.plan.stages.map((s) => [s.sharePpm, s.bakeMs, s.minCanaries, s.minBaseline, s.approve]),
     [
       [100_000, 600_000, 13, 25, 0],
       [1_000_000, 300_000, 13, 1, 1]

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { array, assert, constant, integer, oneof, property } from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
-import { stageOf } from '../../../../lib/core/evidence/stage-bands.ts'
+import { stageOf } from '../../../../lib/core/evidence/stage-plan.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import { rolloutsOf, type Rollout } from '../../../../lib/core/evidence/rollouts.ts'
 import {
@@ -42,7 +42,7 @@ const membersOf = (weights: readonly number[]): readonly MemberNode[] =>
 
 test('heavy nodes never push a stage beyond its share of weight', longTimeout, (t) => {
   const rollout = rolloutOf()
-  const { bands, draw } = rollout
+  const { stagePlan, draw } = rollout
   const weights = array(oneof(constant(1), integer({ min: 1, max: 500 })), {
     minLength: 2,
     maxLength: 120
@@ -54,9 +54,9 @@ test('heavy nodes never push a stage beyond its share of weight', longTimeout, (
       const deferred = heldByWeight(rollout, memberList)
       const upgradeStage = (member: MemberNode) =>
         deferred.get(toHex(member.key)) ??
-        stageOf(bands, { u: drawPosition(draw.seed, member.key), population: 0, lag: 0 }) ??
+        stageOf(stagePlan, { u: drawPosition(draw.seed, member.key), population: 0, lag: 0 }) ??
         Infinity
-      for (const { stage, reachPpm } of bands.list) {
+      for (const { stage, reachPpm } of stagePlan.list) {
         const upgraded = memberList.filter((member) => upgradeStage(member) <= stage)
         // Light nodes are placed by the draw alone and may exceed the share by chance.
         const isBig = ({ member }: MemberNode) => isHeavy(member.weight ?? 1, all)
@@ -65,7 +65,7 @@ test('heavy nodes never push a stage beyond its share of weight', longTimeout, (
       }
       const isLater = ([hex, stage]: [string, number]) =>
         memberList.some((member) => {
-          const own = stageOf(bands, {
+          const own = stageOf(stagePlan, {
             u: drawPosition(draw.seed, member.key),
             population: 0,
             lag: 0

@@ -71,7 +71,7 @@ test('a control enrols in its journal before it restarts, and keeps its version'
   const after = await harness.node.status()
   t.alike([after.state, after.attempts.length, after.quarantine.length], ['waiting', 1, 0])
   const [report] = harness.pool.reporters(toHex(idOfStatement(second)))
-  t.alike([report?.arm, report?.live.result, report?.live.seq], ['control', 'ok', 3])
+  t.alike([report?.arm, report?.live.result, report?.live.seq], ['baseline', 'ok', 3])
   t.alike(harness.failures, [])
 })
 

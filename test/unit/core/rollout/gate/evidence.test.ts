@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../../lib/core/base/units.ts'
-import { armOf, stageOf } from '../../../../../lib/core/evidence/stage-bands.ts'
+import { armOf, stageOf } from '../../../../../lib/core/evidence/stage-plan.ts'
 import { drawPosition, reporterRank } from '../../../../../lib/core/evidence/draws.ts'
 import { Pool } from '../../../../../lib/core/evidence/pool.ts'
 import type { Rollout } from '../../../../../lib/core/evidence/rollouts.ts'
@@ -41,10 +41,10 @@ function setup(policy: Policy) {
     const bare = encodeEvidence(network.id, key, Math.floor(simEpochMs / 1_000), draft)
     return pool.add(sealEvidence(bare, alloc(64)), simEpochMs + 9 * HOUR).answer
   }
-  const drawn = (stage: number, arm: 'canary' | 'control', below?: bigint) =>
+  const drawn = (stage: number, arm: 'canary' | 'baseline', below?: bigint) =>
     keys.filter((key) => {
-      const band = rollout.bands.list[stage - 1]!
-      const line = below ?? (arm === 'canary' ? band.canaryCutoff : band.controlCutoff)
+      const planned = rollout.stagePlan.list[stage - 1]!
+      const line = below ?? (arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff)
       return armOn(rollout, stage, key) === arm && reporterRank(rollout.draw, stage, key) < line
     })
   return { pool, hex, rollout, say: addReport, drawn }
@@ -59,13 +59,13 @@ interface ReportOptions {
 
 function armOn(rollout: Rollout, stage: number, key: Bytes) {
   const u = drawPosition(rollout.draw.seed, key)
-  return armOf(rollout.bands, stage, { u, population: 0, lag: 0 })
+  return armOf(rollout.stagePlan, stage, { u, population: 0, lag: 0 })
 }
 
 test('failures after the bake halt the rollout without new control reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const canaries = drawn(1, 'canary')
-  const controls = drawn(1, 'control')
+  const controls = drawn(1, 'baseline')
   for (const key of [...canaries, ...controls]) say(key, { stage: 1, seq: 4 })
   const before = evaluateGate(pool.aggregate(hex), rollout)
   t.ok(before.haltLg < thresholds(rollout).hold, 'healthy for four hours')
@@ -76,16 +76,16 @@ test('failures after the bake halt the rollout without new control reports', (t)
 
 test('a control counts only up to its last report once its own stage opens', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
-  for (const key of [...drawn(1, 'canary'), ...drawn(1, 'control')]) say(key, { stage: 1, seq: 4 })
+  for (const key of [...drawn(1, 'canary'), ...drawn(1, 'baseline')]) say(key, { stage: 1, seq: 4 })
   const [first] = drawn(1, 'canary')
   say(first!, { stage: 1, seq: 5, fails: true })
   const late = () => pool.aggregate(hex).blocks.find(({ checkpoint }) => checkpoint === 4)!
   const all = late().nC
   const second = drawn(2, 'canary')
   for (const key of second) say(key, { stage: 2, seq: 0 })
-  const gone = drawn(1, 'control').filter((key) => {
+  const gone = drawn(1, 'baseline').filter((key) => {
     const u = drawPosition(rollout.draw.seed, key)
-    return stageOf(rollout.bands, { u, population: 0, lag: 0 }) === 2
+    return stageOf(rollout.stagePlan, { u, population: 0, lag: 0 }) === 2
   })
   t.ok(gone.length > 5, `${gone.length} controls of stage 1 move in stage 2`)
   t.ok(all - late().nC > 0 && all - late().nC <= gone.length, 'only those controls are dropped')
@@ -118,16 +118,16 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
 
 test('reserve reporters count only after one of them reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
-  const band = rollout.bands.list[0]!
-  t.is(band.maxCanariesOnHold, 2 * band.maxCanaries)
+  const planned = rollout.stagePlan.list[0]!
+  t.is(planned.maxCanariesOnHold, 2 * planned.maxCanaries)
   const byRank = (key: Bytes) => reporterRank(rollout.draw, 1, key)
-  const all = drawn(1, 'canary', band.canaryCutoffOnHold).toSorted((a, b) =>
+  const all = drawn(1, 'canary', planned.canaryCutoffOnHold).toSorted((a, b) =>
     byRank(a) < byRank(b) ? -1 : 1
   )
-  const first = all.filter((key) => byRank(key) < band.canaryCutoff)
+  const first = all.filter((key) => byRank(key) < planned.canaryCutoff)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.aggregate(hex).n, Math.min(band.maxCanaries, first.length), 'the planned k reporters')
-  const [called] = all.filter((key) => byRank(key) >= band.canaryCutoff)
+  t.is(pool.aggregate(hex).n, Math.min(planned.maxCanaries, first.length), 'the planned k reporters')
+  const [called] = all.filter((key) => byRank(key) >= planned.canaryCutoff)
   t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
   t.is(pool.aggregate(hex).n, first.length + 1, 'all reporters count')
@@ -139,12 +139,12 @@ test('doubling the reporters stays within the evidence limits', (t) => {
     ['standard', 1_000_000],
     ['short', 1_000]
   ] as const) {
-    const { list } = setup(compilePlan(plan, { nodes: size })).rollout.bands
-    for (const { maxCanariesOnHold, maxControlsOnHold } of list)
-      t.ok(maxCanariesOnHold + maxControlsOnHold <= 3_200)
+    const { list } = setup(compilePlan(plan, { nodes: size })).rollout.stagePlan
+    for (const { maxCanariesOnHold, maxBaselineOnHold } of list)
+      t.ok(maxCanariesOnHold + maxBaselineOnHold <= 3_200)
     const all = list.reduce(
-      (sum, { maxCanariesOnHold, maxControlsOnHold }) =>
-        sum + maxCanariesOnHold + maxControlsOnHold,
+      (sum, { maxCanariesOnHold, maxBaselineOnHold }) =>
+        sum + maxCanariesOnHold + maxBaselineOnHold,
       0
     )
     t.ok(all <= 21_600, `${plan} of ${size}: ${all}`)

@@ -7,15 +7,15 @@ import { holdLg, evaluateGate, thresholds } from '../../../../../lib/core/rollou
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { createSimNetwork } from '../../../../../lib/publisher/sim/network.ts'
 
-test('S62 silence is compared with the controls, and 1 % is discounted', (t) => {
+test('S62 silence is compared with the baseline, and 1 % is discounted', (t) => {
   const network = createSimNetwork(new SeededRandom(3), compilePlan('standard', { nodes: 20_000 }))
   const pool = new Pool(network.trustState, { verify: () => true })
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const { hold, halt } = thresholds(rollout)
-  const isHeld = (n: number, canaries: number, controls: number) => {
-    const silence = () => ({ canaries, controls })
-    const aggregate = { ...pool.aggregate(hex), n, controlsEnrolled: 3 * n, silence }
+  const isHeld = (n: number, canaries: number, baseline: number) => {
+    const silence = () => ({ canaries, baseline })
+    const aggregate = { ...pool.aggregate(hex), n, baselineEnrolled: 3 * n, silence }
     t.ok(evaluateGate(aggregate, rollout).haltLg < halt, 'the rollout never halts')
     return holdLg(aggregate, rollout, 0) >= hold
   }
@@ -23,5 +23,5 @@ test('S62 silence is compared with the controls, and 1 % is discounted', (t) => 
   t.absent(isHeld(3_400, 34, 0), 'one in a hundred of a whole rollout')
   t.ok(isHeld(3_400, 136, 0), 'one in twenty-five of it')
   t.ok(isHeld(200, 14, 0), 'fourteen of the first two hundred')
-  t.absent(isHeld(3_400, 340, 1_020), 'controls are equally silent')
+  t.absent(isHeld(3_400, 340, 1_020), 'baseline are equally silent')
 })

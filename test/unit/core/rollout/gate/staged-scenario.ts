@@ -175,7 +175,7 @@ function inputOf({
       quarantine: [],
       staged: null,
       busy: null,
-      treatment: null
+      upgrade: null
     },
     network: {
       peers: 9,
@@ -197,7 +197,7 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
     byStage[stage] = {
       stage,
       canaries,
-      controls,
+      baseline: controls,
       canariesFailed,
       canariesDone,
       measured: 0,
@@ -221,12 +221,12 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
     n: sum(0),
     failed: sum(2),
     done: sum(4),
-    controlsEnrolled: sum(1),
+    baselineEnrolled: sum(1),
     strata: [{ stratum: 0, x: sum(2), n: sum(0) }],
     stages: byStage,
     readings: () => [],
-    distinctControls: () => ({ failed: sum(3), enrolled: sum(1) }),
-    silence: () => ({ canaries: silent, controls: 0 })
+    distinctBaseline: () => ({ failed: sum(3), enrolled: sum(1) }),
+    silence: () => ({ canaries: silent, baseline: 0 })
   }
 }
 
@@ -257,7 +257,7 @@ function fakeReporters({
     tries,
     metrics: []
   }
-  const control = { ...base, arm: 'control' as const, live: { ...live, tries: controlTries } }
+  const control = { ...base, arm: 'baseline' as const, live: { ...live, tries: controlTries } }
   return [
     ...(tries > 0 || soloOk === true ? [{ ...base, live }] : []),
     ...(controlTries > 0 ? [control] : [])

@@ -1,36 +1,36 @@
 /**
- * Maps the stages of a plan to ranges (bands) of the rollout order, and nodes to stages and arms.
+ * Maps the stages of a plan to ranges of the rollout order, and nodes to stages and arms.
  */
 import { PPM } from '../base/units.ts'
 import type { Policy, Stage } from '../records/authority/policy.ts'
 import { reporterCutoff, shareBound, type U64, rankSpace } from './draws.ts'
 
-export type Arm = 'canary' | 'control'
+export type Arm = 'canary' | 'baseline'
 
 /** One stage of the signed plan as a range of positions. Stages count from 1; 0 is the shadow. */
-export interface Band extends Omit<Stage, 'sharePpm'> {
+export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
   readonly stage: number
   /** Index among the stages with the same population, from 1. */
   readonly step: number
   /** Fleet shares in ppm: this stage alone, and all stages up to and including it. */
   readonly widthPpm: number
   readonly reachPpm: number
-  /** Canary and control nodes report if their rank is below these cutoffs. */
+  /** Canary and baseline nodes report if their rank is below these cutoffs. */
   readonly canaryCutoff: U64
-  readonly controlCutoff: U64
+  readonly baselineCutoff: U64
   /** Reporter counts and cutoffs once a hold has doubled the sample. */
   readonly maxCanariesOnHold: number
-  readonly maxControlsOnHold: number
+  readonly maxBaselineOnHold: number
   readonly canaryCutoffOnHold: U64
-  readonly controlCutoffOnHold: U64
+  readonly baselineCutoffOnHold: U64
 }
 
-/** The bands of a release. Every node derives the same ones from the signed plan. */
-export interface Bands {
+/** The stages of a release. Every node derives the same ones from the signed plan. */
+export interface StagePlan {
   readonly small: boolean
   /** Fleet size as signed. */
   readonly nodes: number
-  readonly list: readonly Band[]
+  readonly list: readonly PlannedStage[]
   /** Boundaries T(step), indexed by `population`: T(0) = 0, then the end of each stage. */
   readonly ends: readonly (readonly U64[])[]
 }
@@ -41,26 +41,26 @@ const smallReportersMax = 256
 const stageReportersMax = 3_200
 const extraReportersMax = 7_200
 
-/** Computes the bands of a plan. The last stage excludes the hold-back while it bakes. */
-export function computeBands({ plan }: Policy): Bands {
+/** Computes the stages of a plan. The last stage excludes the hold-back while it bakes. */
+export function planStages({ plan }: Policy): StagePlan {
   const { small, nodes, holdBackPpm } = plan
   const ends: U64[][] = [[0n], [0n]]
   const steps = [0, 0]
   const reachedPpm = [0, 0]
   let extraReporters = 0
-  const list = plan.stages.map((stage, i): Band => {
+  const list = plan.stages.map((stage, i): PlannedStage => {
     const population = stage.population === 1 ? 1 : 0
     const previousPpm = reachedPpm[population] ?? 0
     const limitPpm = PPM - holdBackPpm
     const isLast = stage.sharePpm === PPM
-    // Without the hold-back, the last stage would have no controls to compare with.
+    // Without the hold-back, the last stage would have no baseline nodes to compare with.
     const holdsBack = !small && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
     const reachPpm = holdsBack ? limitPpm : stage.sharePpm
     reachedPpm[population] = stage.sharePpm
     const step = (steps[population] = (steps[population] ?? 0) + 1)
     ends[population]?.push(reachPpm === PPM ? rankSpace : shareBound(reachPpm))
     const widthPpm = reachPpm - previousPpm
-    const reporters = stage.maxCanaries + stage.maxControls
+    const reporters = stage.maxCanaries + stage.maxBaseline
     const canDouble =
       !small &&
       2 * reporters <= stageReportersMax &&
@@ -73,20 +73,20 @@ export function computeBands({ plan }: Policy): Bands {
       step,
       bakeMs: stage.bakeMs,
       maxCanaries: small ? smallReportersMax : stage.maxCanaries,
-      maxControls: stage.maxControls,
+      maxBaseline: stage.maxBaseline,
       minCanaries: stage.minCanaries,
-      minControls: stage.minControls,
+      minBaseline: stage.minBaseline,
       approve: stage.approve,
       widthPpm,
       reachPpm,
       canaryCutoff: small ? rankSpace : reporterCutoff(stage.maxCanaries, nodes, widthPpm),
-      controlCutoff: reporterCutoff(stage.maxControls, nodes, PPM - reachPpm),
+      baselineCutoff: reporterCutoff(stage.maxBaseline, nodes, PPM - reachPpm),
       maxCanariesOnHold: small ? smallReportersMax : factor * stage.maxCanaries,
-      maxControlsOnHold: factor * stage.maxControls,
+      maxBaselineOnHold: factor * stage.maxBaseline,
       canaryCutoffOnHold: small
         ? rankSpace
         : reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm),
-      controlCutoffOnHold: reporterCutoff(factor * stage.maxControls, nodes, PPM - reachPpm)
+      baselineCutoffOnHold: reporterCutoff(factor * stage.maxBaseline, nodes, PPM - reachPpm)
     }
   })
   return { small, nodes, list, ends }
@@ -109,17 +109,17 @@ export interface NodePosition {
  * if u ≥ T(s−L). Null if it was a canary earlier or is in another population.
  */
 export function armOf(
-  bands: Bands,
+  stagePlan: StagePlan,
   stage: number,
   { u, population, lag }: NodePosition
 ): Arm | null {
-  const band = bands.list[stage - 1]
-  if (band === undefined || band.population !== population) return null
-  if (bands.small) return 'canary'
-  const ends = bands.ends[population] ?? []
+  const planned = stagePlan.list[stage - 1]
+  if (planned === undefined || planned.population !== population) return null
+  if (stagePlan.small) return 'canary'
+  const ends = stagePlan.ends[population] ?? []
   const boundary = (step: number) => (step <= 0 ? 0n : (ends[step] ?? rankSpace))
-  if (u >= boundary(band.step - lag)) return 'control'
-  return u >= boundary(band.step - 1 - lag) ? 'canary' : null
+  if (u >= boundary(planned.step - lag)) return 'baseline'
+  return u >= boundary(planned.step - 1 - lag) ? 'canary' : null
 }
 
 /** Relative numbers of leaf, normal and critical nodes. */
@@ -132,25 +132,25 @@ export const noTiers: Tiers = [1, 0, 0]
  * with few canaries, or none.
  */
 export function armShares(
-  { list }: Bands,
-  { population, step }: Band,
+  { list }: StagePlan,
+  { population, step }: PlannedStage,
   tiers: Tiers
-): { readonly canariesPpm: number; readonly controlsPpm: number } {
-  const populationBands = list.filter((band) => band.population === population)
+): { readonly canariesPpm: number; readonly baselinePpm: number } {
+  const populationBands = list.filter((planned) => planned.population === population)
   const reach = (at: number) => (at <= 0 ? 0 : (populationBands[at - 1]?.reachPpm ?? PPM))
   const total = tiers.reduce((sum, count) => sum + count, 0)
   const mean = (share: (lag: number) => number) =>
     tiers.reduce((sum, count, lag) => sum + count * share(lag), 0) / Math.max(1, total)
   return {
     canariesPpm: mean((lag) => reach(step - lag) - reach(step - 1 - lag)),
-    controlsPpm: mean((lag) => PPM - reach(step - lag))
+    baselinePpm: mean((lag) => PPM - reach(step - lag))
   }
 }
 
 /** The stage in which a node is a canary, or null if it upgrades only on completion. */
-export function stageOf(bands: Bands, place: NodePosition): number | null {
-  for (const { stage } of bands.list) {
-    if (armOf(bands, stage, place) === 'canary') return stage
+export function stageOf(stagePlan: StagePlan, place: NodePosition): number | null {
+  for (const { stage } of stagePlan.list) {
+    if (armOf(stagePlan, stage, place) === 'canary') return stage
   }
   return null
 }

@@ -1,5 +1,5 @@
 /**
- * Sham restarts: controls restart their current version, so that failures caused by restarting
+ * Sham restarts: baseline nodes restart their current version, so that failures caused by restarting
  * alone are not blamed on the release.
  */
 import { firstOperatorBlock } from '../decide/operator-conditions.ts'
@@ -11,16 +11,16 @@ import { suspensionReason, type RolloutContext } from './context.ts'
 import { NextWakeup } from '../decide/wakeup.ts'
 import { rolloutStatus } from '../decide/outcome.ts'
 
-export function restartsControls({ facts }: Pick<RolloutContext, 'facts'>): boolean {
+export function restartsBaseline({ facts }: Pick<RolloutContext, 'facts'>): boolean {
   return facts.rollout.policy.mode.control === 'sham-restart'
 }
 
-/** Why this node is excluded from both arms, or null. Decided before any treatment. */
+/** Why this node is excluded from both arms, or null. Decided before any upgrade. */
 function exclusionReason({ input, facts }: RolloutContext): string | null {
   // Small plans have no comparison, and every node reports.
-  if (facts.rollout.bands.small) return null
+  if (facts.rollout.stagePlan.small) return null
   if (input.node.health?.isBad === true) return 'the running version is unhealthy'
-  const refuses = restartsControls({ facts }) && input.self.refusesRestart === true
+  const refuses = restartsBaseline({ facts }) && input.self.refusesRestart === true
   return refuses ? 'control restarts are disabled' : null
 }
 
@@ -28,7 +28,7 @@ export function isExcludedFromArms(context: RolloutContext): boolean {
   return exclusionReason(context) !== null
 }
 
-/** Whether a control has yet to restart its current version. */
+/** Whether a baseline node has yet to restart its current version. */
 export function needsRestart({ restarts, sinceMs, isFinished }: OwnEnrolment): boolean {
   return restarts === true && sinceMs === undefined && !isFinished
 }
