@@ -39,6 +39,11 @@ export class EvidenceBudget {
     this.#max = max
   }
 
+  /** Whether records are being ignored, as of the last check. */
+  get isExhausted(): boolean {
+    return this.#isFull
+  }
+
   /** Counts an incoming record and returns whether the budget is exhausted. */
   isFull(): boolean {
     this.#received += 1

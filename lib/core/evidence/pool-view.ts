@@ -36,6 +36,8 @@ export interface PoolView {
   census(nowMs: number): CensusEstimate
   /** With open membership every key is a member, and evidence never halts a rollout. */
   readonly isOpen: boolean
+  /** The memory limit is reached, so reports and presence records are being ignored. */
+  readonly isFull?: boolean
   memberOf(nodeKey: Bytes): PoolMember | null
   /** Node counts by tier, from the certificates held. */
   tiers(): Tiers

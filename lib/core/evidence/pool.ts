@@ -223,6 +223,10 @@ export class Pool implements EvidencePool, PoolView {
     )
   }
 
+  get isFull(): boolean {
+    return this.#budget.isExhausted
+  }
+
   get isOpen(): boolean {
     return this.#trustState.trust?.body.membership !== 'enrolled'
   }

@@ -95,7 +95,7 @@ function readPidFile(path: string): PidFile | null {
 function isCopyOf(original: string, folder: string): boolean {
   let isCopy = false
   bestEffort(() => {
-    const [a, b] = [statSync(original), statSync(folder)]
+    const [a, b] = [statSync(original, { bigint: true }), statSync(folder, { bigint: true })]
     isCopy = a.ino !== b.ino || a.dev !== b.dev
   })
   return isCopy

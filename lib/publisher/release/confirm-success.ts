@@ -14,7 +14,7 @@ import type { PeerSession } from '../network/peer-session.ts'
 import type { RolloutObserver } from '../network/rollout-observer.ts'
 import type { Operation } from '../operation.ts'
 import type { LackingNode } from './lacking-nodes.ts'
-import { rolloutVerdict, type RolloutVerdict } from './rollout-result.ts'
+import { repeatVerdict, type RolloutVerdict } from './rollout-result.ts'
 import { releaseName } from './select.ts'
 
 const describedMax = 10
@@ -33,7 +33,7 @@ export async function confirmSuccess(
   const { observer, publisher } = home
   const list = await pollNodes(operation, home)
   const status = observer.poll(list).find(({ channel }) => channel === release.body.channel)
-  const verdict = rolloutVerdict(release, status, observer.outcomeOf(release)) ?? first
+  const verdict = repeatVerdict(first, release, status, observer.outcomeOf(release))
   if (verdict.code !== null) return verdict
   const known = await readKnownNodes(publisher)
   const named = verdict.lacking.map((node) => {

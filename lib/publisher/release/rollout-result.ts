@@ -84,6 +84,17 @@ export function rolloutVerdict(
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
 }
 
+/** A success, judged again from newer reports. It stands unless they show another result. */
+export function repeatVerdict(
+  first: RolloutVerdict,
+  release: KnownRelease,
+  status: Status | undefined,
+  outcome: ObservedRollout['outcome']
+): RolloutVerdict {
+  const verdict = rolloutVerdict(release, status, outcome)
+  return verdict ?? { ...first, lacking: status ? findLacking(release, status) : first.lacking }
+}
+
 function findLacking(release: KnownRelease, status: Status): readonly LackingNode[] {
   const { releases = [], nodeRows } = status
   const later = releases.filter(({ body }) => compareOrder(body, release.body) > 0)

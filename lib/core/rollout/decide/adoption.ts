@@ -60,7 +60,12 @@ export function followFleet(
   releases.forEach((facts, index) => {
     const context = { input: builder.input, facts, wakeup }
     const run = builder.getRun(facts.hex)
-    if (run !== null && run.resume !== facts.rollout.resume) return
+    if (run !== null && run.resume !== facts.rollout.resume) {
+      // A resume discards all verdicts, so the nodes that run the release confirm it again.
+      if (run.phase === 'completed')
+        builder.setRun(facts.hex, completedRun(facts, nowMs, run.learnedMs ?? nowMs))
+      return
+    }
     const place = { isPast: index < begun, isRelevant: index >= oldest }
     const outcome = outcomeToAdopt(context, run, place)
     if (outcome !== null) {

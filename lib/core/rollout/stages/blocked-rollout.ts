@@ -38,6 +38,8 @@ export function yieldsTo(
 ): boolean {
   const { input, facts } = context
   if (queued.length === 0) return false
+  // No node installs a release that shares its number.
+  if (facts.equals > 0) return true
   if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
   if (run.phase === 'waiting')
     return isLastNode(context, run, queued) || isOvertaken(context, run, queued)

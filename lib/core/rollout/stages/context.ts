@@ -189,6 +189,8 @@ function unmetPrecondition(
   checkInput: AuthorityCheckInput
 ): string | null {
   if (facts.invalid !== null) return facts.invalid
+  // A node that ignores reports would take itself for the first. Anyone can fill an open network.
+  if (input.pool.isFull === true && !input.pool.isOpen) return 'this node has no room for more reports'
   const trust = checkTrustState(checkInput, false)
   if (!trust.ok) return trust.text
   const attested = checkAttestations(checkInput, facts)

@@ -25,14 +25,16 @@ export interface Retention {
 
 /** How far a batch may exceed the statement limit before eviction runs. */
 const batchSlack = 256
+/** How many releases are retained after the one in service, apart from the newest. */
+const laterReleasesMax = 16
 
 /**
  * Evicts the oldest obsolete statements once there are more than 256, or more than 8 MiB.
  *
  * Never evicted: trusts, unlifted refusals, floors and their releases, resumes, the newest eras,
- * revokes and key records in force, each channel's newest releases and those that they name as in
- * service, and releases in use. Eviction therefore never changes the digest, and a flood cannot displace a refusal. Those statements may
- * exceed the limit, up to a quota per trust (`exceedsQuota`).
+ * revokes and key records in force, each channel's newest releases and its release in service, and
+ * releases in use. Eviction therefore never changes the digest, and a flood cannot displace a
+ * refusal. Those statements may exceed the limit, up to a quota per trust (`exceedsQuota`).
  */
 export function evictStatements(
   ledger: Ledger,
@@ -225,6 +227,20 @@ function newestFrom(releases: readonly KnownRelease[], start: number): readonly 
   return newest
 }
 
+/**
+ * What a new node needs of the channel beginning at `start`: the newest releases, and the one that
+ * they name as in service, however many have failed since. Those in between are needed too, because
+ * one of them may have completed after the newest were signed.
+ */
+function neededFrom(releases: readonly KnownRelease[], start: number): readonly KnownRelease[] {
+  const newest = newestFrom(releases, start)
+  const named = newest.flatMap(({ body }) => inServiceOf(body).completed)
+  const channel = releases.slice(start).filter(({ body }) => body.channel === newest[0]?.body.channel)
+  const index = channel.findIndex(({ id }) => named.some((other) => equal(other, id)))
+  if (index < 0) return newest
+  return [...newest, ...channel.slice(Math.max(0, index - laterReleasesMax), index + 1)]
+}
+
 /** The evictable releases of each channel, oldest last. */
 function evictableByChannel(
   { releases, held }: Ledger,
@@ -239,12 +255,7 @@ function evictableByChannel(
       channel = release.body.channel
       tail = []
       tails.push(tail)
-      for (const newest of newestFrom(releases, i)) {
-        retained.add(newest)
-        // A new node needs the release in service, however many have failed since.
-        for (const id of inServiceOf(newest.body).completed)
-          retained.add(held.get(toHex(id))?.parsed.known)
-      }
+      for (const kept of neededFrom(releases, i)) retained.add(kept)
     }
     if (!retained.has(release)) tail.push(release)
   }
