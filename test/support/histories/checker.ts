@@ -129,6 +129,14 @@ export class Checker {
     }
     if (installed && installed.seq > release.seq) return this.#count('return to an older release')
     if (installed && server.isHeld) this.fail('hold', `${text}, although it is held`)
+    const newer = this.releases.findLast(
+      (other) =>
+        other.seq > release.seq &&
+        !other.isStopped &&
+        !other.isDisputed &&
+        knowledge.knows(server, `${server.name} saw ${other.name} complete`, knownByMs)
+    )
+    if (installed && newer) this.fail('old release', `${text}, but saw ${newer.seq} complete`)
     const hasBaseline =
       installed?.build.quality === 'good' && this.#network.nowMs > this.outageEndMs + 90 * MINUTE
     release.isMasked ||= release.build.quality === 'errors' && !hasBaseline
@@ -245,6 +253,11 @@ export class Checker {
       const text = `${release.seq} failed on ${release.failedOn.size} servers, and is not halted`
       this.failAfter(gate.withinMs, 'gate', release.name, isDue ? text : null)
     }
+  }
+
+  /** A resumed rollout may have to repeat its last stage. */
+  onResume(): void {
+    this.#dividedMs = this.#network.nowMs
   }
 
   onDeparture(server: Server): void {

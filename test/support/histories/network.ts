@@ -29,8 +29,8 @@ const latencyMs = 200
 const tickMs = 1_000
 /** A node that has more peers syncs with this many at a time. */
 const syncPeersMax = 12
-/** A dozen releases exceed the first, and the evidence on a few of them the second. */
-const smallLimits = { statementsMax: 10, evidenceBytesMax: 96 * 1_024 }
+/** A dozen releases exceed the first, and their reports from a dozen servers the second. */
+const smallLimits = { statementsMax: 10, evidenceBytesMax: 640 * 1_024 }
 
 /** Every machine would decode a record in the same way. */
 const decoded = new WeakMap<Bytes, Evidence>()

@@ -7,7 +7,8 @@ export class Published {
   readonly seq: number
   readonly build: Build
   readonly isStaged: boolean
-  readonly publishedMs: number
+  /** When it was published, or last resumed. */
+  publishedMs: number
   /** It returns to the build of an earlier release. */
   isRollback = false
   /** Another release has the same number. */

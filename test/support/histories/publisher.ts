@@ -7,8 +7,8 @@ import type { PublisherPeer } from '../../../lib/publisher/network/publisher-pee
 import { RolloutObserver } from '../../../lib/publisher/network/rollout-observer.ts'
 import {
   rolloutVerdict,
-  type RolloutResult,
-  type RolloutVerdict
+  repeatVerdict,
+  type RolloutResult
 } from '../../../lib/publisher/release/rollout-result.ts'
 import { EvidenceStore } from '../../../lib/net/replica/evidence-store.ts'
 import { trackAuthority } from '../../../lib/net/replica/replication.ts'
@@ -65,15 +65,13 @@ export class Publisher extends Seeder {
     let clashMs: number | null = null
     const later = (delayMs: number): void =>
       void clock.after(delayMs, () => void poll().catch((error: unknown) => waiter.onFatal(error)))
-    const verdictOn = (release: KnownRelease): RolloutVerdict | null => {
-      const status = observer.poll().find(({ channel }) => channel === release.body.channel)
-      return rolloutVerdict(release, status, observer.outcomeOf(release))
-    }
+    const statusOf = ({ body }: KnownRelease) =>
+      observer.poll().find(({ channel }) => channel === body.channel)
     const poll = async (): Promise<void> => {
       const release = findHeldRelease(authority.trustState, id)
       // Small limits have pruned it, so many releases have replaced it.
       if (release === null) return
-      let verdict = verdictOn(release)
+      let verdict = rolloutVerdict(release, statusOf(release), observer.outcomeOf(release))
       const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
       const clash = findClash({ ...fleet, release, outcome: observer.outcomeOf(release) })
       clashMs = clash && (clashMs ?? fleet.nowMs)
@@ -89,7 +87,7 @@ export class Publisher extends Seeder {
       }
       if (verdict?.result === 'completed') {
         statuses = await this.#askServers()
-        verdict = verdictOn(release) ?? verdict
+        verdict = repeatVerdict(verdict, release, statusOf(release), observer.outcomeOf(release))
       }
       if (verdict === null) return later(pollMs)
       return waiter.onResult(release, verdict.result, verdict.lacking.map(({ key }) => key))

@@ -117,6 +117,8 @@ export class Team {
       const fields = { resume: release.resumes + 1, lifts: pause ? [pause] : [] }
       await this.#control(release, { action: 'resume', ...fields })
       Object.assign(release, { resumes: fields.resume, isPaused: false, isHalted: false })
+      release.publishedMs = this.#world.network.nowMs
+      this.#world.checker.onResume()
       this.#world.count(isRetry ? 'resume after a halt' : 'resume after a pause')
     }
   }

@@ -94,6 +94,8 @@ class World implements ServerWorld, Playable<Server> {
 
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
     const release = this.checker.find(facts['release'])
+    if (release !== undefined && event === 'completed')
+      this.checker.knowledge.learn(server, `${server.name} saw ${release.name} complete`)
     if (release === undefined || !['rollout', 'halted', 'report'].includes(event)) return
     const detail = [facts['phase'], facts['stage'], facts['result'], facts['reason']]
     this.log(`${server.name} ${event} ${release.seq} ${detail.filter(Boolean).join(' ')}`)
@@ -253,10 +255,10 @@ class World implements ServerWorld, Playable<Server> {
       if (wrong.length === 0 && hasResult && isOver) break
       if (network.nowMs < endMs) continue
       const runs = wrong.map((server) => `${server.name} runs ${checker.find(server.runs)?.seq}`)
-      const why = await (wrong[0] ?? checker.online[0])!.node!.why(null)
-      this.log(
-        JSON.stringify({ ...why, conditions: why.conditions.filter(({ ok }) => ok === false) })
-      )
+      for (const { name, node } of wrong.length > 0 ? wrong : checker.online) {
+        const [{ rollout }, { sentence }] = [await node!.status(), await node!.why(null)]
+        this.log(`${name} ${sentence} ${JSON.stringify(rollout)}`)
+      }
       const text = wrong.length > 0 ? runs.join(', ') : `the rollout or --wait has not ended`
       checker.fail('convergence', `the last release is ${last.seq}, and ${text}`)
     }

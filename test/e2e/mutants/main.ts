@@ -1,0 +1,53 @@
+/** Plants faults one at a time, and searches the random histories for one that shows each. */
+import { fork } from 'node:child_process'
+import { readFlags } from '../../support/flags.ts'
+import { drawHistory } from '../../support/histories/hardships.ts'
+import { play } from '../../support/histories/world.ts'
+import { mutants, type Mutant } from './mutants.ts'
+
+const { values } = readFlags({
+  options: {
+    only: { type: 'string', default: Object.keys(mutants).join() },
+    runs: { type: 'string', default: '200' }
+  }
+})
+const print = (text: string): void => void process.stdout.write(`${text}\n`)
+
+/** The seeds of `test:histories`, those with the fewest servers first. */
+const histories = Array.from({ length: 2_000 }, (_, index) => drawHistory(index + 1)).toSorted(
+  (a, b) => a.servers - b.servers
+)
+
+/** Describes the first history that fails with the mutant and passes without it, or returns null. */
+async function findKiller(name: string, { suits }: Mutant): Promise<string | null> {
+  const child = fork(new URL('./mutant-main.js', import.meta.url), [name])
+  const exited = new Promise<never>((_, reject) => {
+    child.once('exit', (code) => reject(new Error(`mutant ${name} exited with ${code}`)))
+  })
+  const reply = (): Promise<{ violation: string | null }> =>
+    Promise.race([new Promise<never>((resolve) => child.once('message', resolve)), exited])
+  try {
+    await reply()
+    for (const history of histories.filter(suits).slice(0, Number(values.runs))) {
+      child.send(history.seed)
+      const { violation } = await reply()
+      if (violation !== null && (await play(history)).violation === null)
+        return `seed ${history.seed}, ${violation}`
+    }
+    return null
+  } finally {
+    child.kill()
+  }
+}
+
+const names = values.only.split(',')
+let survivors = 0
+for (const name of names) {
+  const mutant = mutants[name]
+  if (mutant === undefined) throw new Error(`no mutant ${name}; use ${Object.keys(mutants).join()}`)
+  const killer = await findKiller(name, mutant)
+  if (killer === null) survivors++
+  print(`${name} (${mutant.description}): ${killer ?? 'SURVIVED'}`)
+}
+print(`${names.length - survivors} passed, ${survivors} failed`)
+process.exitCode = survivors === 0 ? 0 : 1

@@ -1,0 +1,15 @@
+/** Plants a mutant, and sends its parent the violation, or null, for each seed that it receives. */
+import { register } from 'node:module'
+import { mutants } from './mutants.ts'
+
+register('./hooks.js', import.meta.url, { data: mutants[process.argv[2]!]!.edits })
+const { drawHistory } = await import('../../support/histories/hardships.ts')
+const { play } = await import('../../support/histories/world.ts')
+
+async function answer(seed: number): Promise<void> {
+  const { violation } = await play(drawHistory(seed))
+  process.send!({ violation: violation?.message ?? null })
+}
+
+process.on('message', (seed: number) => void answer(seed))
+process.send!({ violation: null })

@@ -1,0 +1,122 @@
+/** Faults to plant in the compiled product, each of which the history test must find. */
+import type { HardHistory, HardStep } from '../../support/histories/hardships.ts'
+
+export interface Mutant {
+  readonly description: string
+  /** A file below `dist/lib`, text that occurs there once, and what replaces it. */
+  readonly edits: readonly (readonly [file: string, from: string, to: string])[]
+  /** Selects the histories that could show the fault, so that the search is short. */
+  readonly suits: (history: HardHistory) => boolean
+}
+
+type Tags = readonly HardStep['tag'][]
+
+/** Whether the history has a step of each of these kinds, in this order. */
+function inOrder(...kinds: readonly Tags[]): Mutant['suits'] {
+  return ({ steps }) =>
+    steps.reduce((found, { tag }) => found + Number(kinds[found]?.includes(tag) ?? 0), 0) ===
+    kinds.length
+}
+
+const releases: Tags = ['release']
+const newServer: Tags = ['join', 'replace-all', 'lose-site']
+const decide = 'core/rollout/decide'
+const stages = 'core/rollout/stages'
+
+export const mutants: Readonly<Record<string, Mutant>> = {
+  gate: {
+    description: 'the statistical gate never holds or halts',
+    edits: [
+      [`${stages}/staged-plan.js`, 'haltLg >= thresholds(facts.rollout).halt', 'false'],
+      [`${stages}/staged-plan.js`, 'lg >= bounds.holdExit : lg >= bounds.hold', 'false : false']
+    ],
+    suits: ({ reliesOnGate }) => reliesOnGate === true
+  },
+  aborted: {
+    description: 'an aborted release still counts as in service and proven',
+    edits: [
+      [`${decide}/in-service.js`, '!facts.aborted && wasInService', 'wasInService'],
+      [`${decide}/first-install.js`, "facts.aborted || status === 'halted'", "status === 'halted'"]
+    ],
+    suits: inOrder(releases, ['abort'], newServer)
+  },
+  verdicts: {
+    description: 'final verdicts are not stored on disk',
+    edits: [['core/evidence/durable-records.js', '= recentOutcomes(rollouts)', '= []']],
+    suits: inOrder(releases, ['lose-site'])
+  },
+  'catch-up': {
+    description: 'a returning node catches up oldest first',
+    edits: [[`${decide}/choose-action.js`, 'completed.findLast(', 'completed.find(']],
+    suits: (history) =>
+      history.servers > 1 && inOrder(['hold', 'restart'], releases, releases)(history)
+  },
+  rollback: {
+    description: 'a halt rolls no node back',
+    edits: [[`${stages}/context.js`, "policy.halt.onHalt !== 'undo'", 'true']],
+    suits: (history) => history.servers > 2 && inOrder(['release-flawed'])(history)
+  },
+  older: {
+    description: 'a new server on which a release fails takes an older one',
+    edits: [
+      [
+        `${decide}/first-install.js`,
+        '=> isMeantForNode(input, facts)',
+        '=> isMeantForNode(input, facts) && !hasFailed(input, facts)'
+      ]
+    ],
+    suits: inOrder(releases, ['join-without-variable'])
+  },
+  withdrawn: {
+    description: 'a new server takes the release that a rollback withdraws',
+    edits: [[`${decide}/first-install.js`, 'return rollback ?? inService', 'return inService']],
+    suits: inOrder(releases, ['rollback'], newServer)
+  },
+  retry: {
+    description: 'a failed first install is not tried again',
+    edits: [['core/cutover/quarantine.js', 'pointer === null && !isLasting(code)', 'false']],
+    suits: inOrder(releases, ['join-without-variable'])
+  },
+  alarm: {
+    description: 'a failed first install raises no alarm',
+    edits: [['daemon/node/rollout-controller.js', 'firstInstallAlarm(executor.state) ??', '']],
+    suits: inOrder(releases, ['join-without-variable'])
+  },
+  pruning: {
+    description: 'the release in service is pruned',
+    edits: [['core/trust/intake/eviction.js', 'if (index < 0)', 'if (true)']],
+    suits: inOrder(['burst'], newServer)
+  },
+  report: {
+    description: '--wait names no server that lacks the release',
+    edits: [['publisher/release/lacking-nodes.js', 'return nodes', 'return nodes.slice(0, 0)']],
+    suits: (history) => history.servers > 1 && inOrder(['hold'], releases)(history)
+  },
+  pause: {
+    description: 'nodes ignore a pause',
+    edits: [[`${decide}/release-facts.js`, 'paused: paused.length > 0', 'paused: false']],
+    suits: inOrder(releases, ['pause'])
+  },
+  turns: {
+    description: 'all nodes of a small plan upgrade at once',
+    edits: [[`${stages}/small-plan-progress.js`, 'Math.max(0, width - inFlight.length)', '99']],
+    suits: (history) => history.servers > 2 && inOrder(releases)(history)
+  },
+  race: {
+    description: 'no job publishes again after two have chosen one number',
+    edits: [['publisher/release/clash.js', "isDue ? 'republish' : 'wait'", "'wait'"]],
+    suits: inOrder(['race'])
+  },
+  presence: {
+    description: 'a rollout waits for nodes that are gone',
+    edits: [[`${stages}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
+    suits: (history) => history.servers > 1 && inOrder(['leave', 'vanish'], releases)(history)
+  }
+}
+
+/** Throws unless the text occurs exactly once, so that a change of the code cannot hide a mutant. */
+export function applyEdit(source: string, [file, from, to]: Mutant['edits'][number]): string {
+  const parts = source.split(from)
+  if (parts.length !== 2) throw new Error(`${file} has "${from}" ${parts.length - 1} times`)
+  return parts.join(to)
+}
