@@ -66,7 +66,8 @@ function computeDelays(
   for (const { key, member } of memberList) {
     const { weight = 1 } = member
     const u = drawPosition(rollout.draw.seed, key)
-    const stage = stageOf(rollout.stagePlan, { u, population: 0, lag: stageLag(rollout, member) }) ?? 0
+    const stage =
+      stageOf(rollout.stagePlan, { u, population: 0, lag: stageLag(rollout, member) }) ?? 0
     if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
     else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }

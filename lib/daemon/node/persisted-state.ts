@@ -5,7 +5,11 @@ import type { Report } from '../../core/cutover/commands.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import type { Verdicts } from '../../core/cutover/state.ts'
 import type { Cause } from '../../core/records/evidence/types.ts'
-import type { BaselineRestart, OwnUpgrade, ShadowRunResult } from '../../core/rollout/decide/input.ts'
+import type {
+  BaselineRestart,
+  OwnUpgrade,
+  ShadowRunResult
+} from '../../core/rollout/decide/input.ts'
 
 /** A result, with its release as a z32 id. */
 type Stored<T> = Omit<T, 'release'> & { readonly release: string }

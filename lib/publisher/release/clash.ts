@@ -118,7 +118,8 @@ export function blockedRollouts(
   // Once any node has begun a later release, the others leave the earlier ones.
   const begun = all.findLastIndex(
     (facts) =>
-      facts.equals === 0 && (followers(facts.known) > 0 || outcomeOf('known', fleet, facts) !== null)
+      facts.equals === 0 &&
+      (followers(facts.known) > 0 || outcomeOf('known', fleet, facts) !== null)
   )
   return all
     .filter(({ equals, known }, index) => index > begun && equals > 0 && followers(known) > 0)

@@ -47,7 +47,8 @@ export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseH
       if (facts === undefined || wasInService(fleet, facts)) return facts !== undefined
       if (facts.first) return null
       // Where an earlier outcome has survived, this one would have too.
-      const wouldBeKnown = isSynced || later.some((other) => outcomeOf('known', fleet, other) !== null)
+      const wouldBeKnown =
+        isSynced || later.some((other) => outcomeOf('known', fleet, other) !== null)
       const isMissing = wouldBeKnown && earlier.some((other) => wasInService(fleet, other))
       return facts.superseded || isMissing ? false : null
     },

@@ -403,7 +403,11 @@ function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): Rol
 /**
  * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
  */
-function windDownMs({ stagePlan, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
+function windDownMs(
+  { stagePlan, policy }: Rollout,
+  ending: SimulationEnding,
+  tickMs: number
+): number {
   const lastBakeMs = stagePlan.list[stagePlan.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
   return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0

@@ -203,7 +203,8 @@ export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent[
   const { enrolments = [], failedMs = null, failedTries = 0 } = own ?? {}
   const shadowFlag = own?.staged.isShadowReported === true ? { isShadowReported: true } : {}
   // A node with no state of its own can share the watcher's object.
-  const isPlain = enrolments.length === 0 && failedTries === 0 && own?.staged.isShadowReported !== true
+  const isPlain =
+    enrolments.length === 0 && failedTries === 0 && own?.staged.isShadowReported !== true
   const isShared = isPlain && observed.enrolments.length === 0 && observed.failedTries === 0
   if (isShared && own === observed) return memory
   const run: Run = isShared

@@ -15,6 +15,8 @@ const { values } = readFlags({
     whole: { type: 'boolean', default: false }
   }
 })
+const fullRuns = 400
+const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 async function replay(seed: number): Promise<number> {
@@ -36,7 +38,8 @@ async function search(from: number, runs: number): Promise<number> {
   for (let seed = from; seed < from + runs; seed++) {
     const { user } = process.cpuUsage()
     const { violation, reached, trace } = await play(drawHistory(seed))
-    if (values.times) print(`seed ${seed}: ${((process.cpuUsage().user - user) / 1e6).toFixed(1)} CPU s`)
+    if (values.times)
+      print(`seed ${seed}: ${((process.cpuUsage().user - user) / 1e6).toFixed(1)} CPU s`)
     if (hashOf !== null) print(`seed ${seed}: ${hashOf(trace)}`)
     for (const state of reached.keys()) seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
     if (violation === null) continue
@@ -45,8 +48,11 @@ async function search(from: number, runs: number): Promise<number> {
   }
   const states = [...seedsByState].map(([state, count]) => `${state} ${count}`)
   print(`histories with: ${states.toSorted().join(', ')}`)
+  // So many histories that never reach these would prove nothing about them.
+  const missed = runs < fullRuns ? [] : requiredStates.filter((state) => !seedsByState.has(state))
+  for (const state of missed) print(`no history reached: ${state}`)
   print(`${runs - failed} passed, ${failed} failed`)
-  return failed === 0 ? 0 : 1
+  return failed + missed.length === 0 ? 0 : 1
 }
 
 process.exitCode =

@@ -1,4 +1,5 @@
 /** Faults to plant in the compiled product, each of which the history test must find. */
+import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { HardHistory, HardStep } from '../../support/histories/hardships.ts'
 
 export interface Mutant {
@@ -38,7 +39,15 @@ export const mutants: Readonly<Record<string, Mutant>> = {
       [`${decide}/in-service.js`, '!facts.aborted && wasInService', 'wasInService'],
       [`${decide}/first-install.js`, "facts.aborted || status === 'halted'", "status === 'halted'"]
     ],
-    suits: inOrder(releases, ['abort'], newServer)
+    // The release needs the time to complete, and must still be the last when the server arrives.
+    suits: ({ steps }) =>
+      steps.some((step, index) => {
+        const [abort, ...rest] = steps.slice(index + 1)
+        const isGood = step.tag === 'release' && step.quality === 'good'
+        const next = rest.find(({ tag }) => [...newServer, ...releases].includes(tag))
+        const hasArrival = next !== undefined && next.tag !== 'release'
+        return isGood && abort?.tag === 'abort' && abort.afterMs > 7 * MINUTE && hasArrival
+      })
   },
   verdicts: {
     description: 'final verdicts are not stored on disk',

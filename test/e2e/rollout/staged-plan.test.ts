@@ -188,7 +188,8 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const seed = rollout.draw.seed
   const late = fleet.nodes.find(
     ({ key }) =>
-      armOf(rollout.stagePlan, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) === 'baseline'
+      armOf(rollout.stagePlan, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) ===
+      'baseline'
   )!
   const enrol = (arm: 'canary' | 'baseline'): EvidenceDraft => ({
     subject: release.slice(0, 16),

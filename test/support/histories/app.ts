@@ -109,7 +109,10 @@ export class App extends FakeDeployer {
       const { nowMs } = this.#world.network
       const atMs = this.#crashesFromMs.get(build) ?? nowMs + (2 + 30 * this.#draw(build)) * MINUTE
       this.#crashesFromMs.set(build, atMs)
-      this.#clock!.after(atMs - nowMs, () => this.slots[slot] === healthy && this.#exit(slot, release))
+      this.#clock!.after(
+        atMs - nowMs,
+        () => this.slots[slot] === healthy && this.#exit(slot, release)
+      )
     })
   }
 

@@ -61,7 +61,11 @@ export class Checker {
   add(release: Published): void {
     const rivals = this.releases.filter(({ seq }) => seq === release.seq)
     if (rivals.length > 0) for (const one of [release, ...rivals]) one.isDisputed = true
-    this.releases.splice(this.releases.findLastIndex(({ seq }) => seq <= release.seq) + 1, 0, release)
+    this.releases.splice(
+      this.releases.findLastIndex(({ seq }) => seq <= release.seq) + 1,
+      0,
+      release
+    )
     this.#byName.set(release.name, release)
   }
 
@@ -168,7 +172,9 @@ export class Checker {
     const isUnusable = wanted.some(
       (one) => server.missed.has(one.tree) || one.failedOn.has(server) || one.wasBlocked
     )
-    const isBlocked = wanted.some(({ isPaused, resumes, isDisputed }) => isPaused || resumes > 0 || isDisputed)
+    const isBlocked = wanted.some(
+      ({ isPaused, resumes, isDisputed }) => isPaused || resumes > 0 || isDisputed
+    )
     const isOffered = [server, ...server.peers].some(({ trees }) => trees.has(current.tree))
     const isServed = this.knowledge
       .reachableSince(server, 3 * MINUTE)

@@ -170,7 +170,9 @@ export async function applyAction<Server>(world: Playable<Server>, action: Actio
   }
 }
 
-type AnyHistory = Omit<History, 'steps'> & { readonly steps: readonly { readonly afterMs: number }[] }
+type AnyHistory = Omit<History, 'steps'> & {
+  readonly steps: readonly { readonly afterMs: number }[]
+}
 
 /** Removes steps and servers for as long as the history still fails. */
 export async function shrink<T extends AnyHistory>(

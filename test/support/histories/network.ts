@@ -184,7 +184,10 @@ export class Process {
     this.host = host
     this.authority = authority
     const { evidenceBytesMax: bytesMax } = network.limits
-    this.pool = new Pool(authority.trustState, { verify: () => true, ...(bytesMax && { bytesMax }) })
+    this.pool = new Pool(authority.trustState, {
+      verify: () => true,
+      ...(bytesMax && { bytesMax })
+    })
     this.clock = {
       wallMs: () => network.nowMs + host.clockOffsetMs,
       steadyMs: () => network.clock.steadyMs(),
@@ -226,7 +229,8 @@ export class Process {
   startSyncRound(): void {
     const { random } = this.host.network
     const share = syncPeersMax / this.links.size
-    for (const link of this.links.values()) if (share >= 1 || random.next() < share) this.#round(link)
+    for (const link of this.links.values())
+      if (share >= 1 || random.next() < share) this.#round(link)
   }
 
   /** Records that were refused because of their dates may be accepted now. */

@@ -31,9 +31,7 @@ export class Published {
   /** When it first exited or failed requests on each server, whatever the cause. */
   readonly failedOn = new Map<Server, number>()
 
-  constructor(
-    fields: Pick<Published, 'name' | 'seq' | 'build' | 'isStaged' | 'publishedMs'>
-  ) {
+  constructor(fields: Pick<Published, 'name' | 'seq' | 'build' | 'isStaged' | 'publishedMs'>) {
     this.name = fields.name
     this.seq = fields.seq
     this.build = fields.build

@@ -90,7 +90,11 @@ export class Publisher extends Seeder {
         verdict = repeatVerdict(verdict, release, statusOf(release), observer.outcomeOf(release))
       }
       if (verdict === null) return later(pollMs)
-      return waiter.onResult(release, verdict.result, verdict.lacking.map(({ key }) => key))
+      return waiter.onResult(
+        release,
+        verdict.result,
+        verdict.lacking.map(({ key }) => key)
+      )
     }
     later(clashPollMs)
   }

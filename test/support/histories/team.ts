@@ -68,7 +68,11 @@ export class Team {
     await this.#sync(this.laptop)
   }
 
-  async release({ quality, via, startMs }: Omit<ActionOf<'release'>, 'quality'> & { readonly quality: Flaw }): Promise<void> {
+  async release({
+    quality,
+    via,
+    startMs
+  }: Omit<ActionOf<'release'>, 'quality'> & { readonly quality: Flaw }): Promise<void> {
     const { network, checker } = this.#world
     const made = this.#build(quality, startMs)
     const home = via === 'ci' ? await this.#startJob() : this.laptop
@@ -201,11 +205,18 @@ export class Team {
   }
 
   /** Returns the statement's id. */
-  async #control(release: Published, fields: Partial<Control>, onSign = (): unknown => null): Promise<Bytes> {
+  async #control(
+    release: Published,
+    fields: Partial<Control>,
+    onSign = (): unknown => null
+  ): Promise<Bytes> {
     await this.openLaptop()
     const head = build.headUnder(1, founded.id, this.#world.network.nowMs)
     const all = { head, resume: release.resumes, ...fields }
-    const statement = build.signControl(founded.id, build.makeControl(founded.id, fromZ32(release.name), all))
+    const statement = build.signControl(
+      founded.id,
+      build.makeControl(founded.id, fromZ32(release.name), all)
+    )
     onSign()
     await this.#commit(this.laptop, statement)
     return build.idOfStatement(statement)
@@ -259,7 +270,9 @@ export class Team {
     const release = new Published({ name, seq, build: made, isStaged, publishedMs: network.nowMs })
     checker.add(release)
     checker.knowledge.learn(home, `published ${name}`)
-    this.#world.log(`${home.name} publishes ${seq} (${made.quality}) for ${policy.plan.nodes} nodes`)
+    this.#world.log(
+      `${home.name} publishes ${seq} (${made.quality}) for ${policy.plan.nodes} nodes`
+    )
     if (isStaged) this.#world.count('staged plan')
     home.trees.add(release.tree)
     await this.#commit(home, statement)

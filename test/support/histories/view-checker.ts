@@ -28,7 +28,10 @@ export class ViewChecker {
     // The last record of a server with a wrong clock may count for minutes longer.
     if (server.rightClockMs > nowMs - 10 * MINUTE) return
     const isHeard = isOrderly && nowMs > this.#network.lossEndMs
-    this.#departures.set(server, { atMs: nowMs, limitMs: waitLimitsMs[isHeard ? 'left' : 'vanished'] })
+    this.#departures.set(server, {
+      atMs: nowMs,
+      limitMs: waitLimitsMs[isHeard ? 'left' : 'vanished']
+    })
   }
 
   /** Returns whether any node has an open rollout. */

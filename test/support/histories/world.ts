@@ -238,7 +238,8 @@ class World implements ServerWorld, Playable<Server> {
       if (current === undefined) return true
       // A server that the release in service has failed on, or a later one, waits for a fix.
       const hasFailedHere = checker.releases.some(
-        (one) => one.seq >= current.seq && one.looksGood && !one.isStopped && one.failedOn.has(server)
+        (one) =>
+          one.seq >= current.seq && one.looksGood && !one.isStopped && one.failedOn.has(server)
       )
       if (hasFailedHere) return true
       if (release === undefined || release.seq < current.seq) return false

@@ -35,7 +35,10 @@ test('the ten replayed histories are small and have every kind of action', (t) =
   t.is(histories.length, 10)
   t.ok(histories.includes(twentyReleases))
   t.ok(histories.every(({ servers }) => servers <= 4))
-  t.alike(kindsOf(histories), kindsOf(Array.from({ length: 200 }, (_, seed) => drawBasicHistory(seed))))
+  t.alike(
+    kindsOf(histories),
+    kindsOf(Array.from({ length: 200 }, (_, seed) => drawBasicHistory(seed)))
+  )
 })
 
 test('a replay rejects the start of a release older than the one in service', async (t) => {

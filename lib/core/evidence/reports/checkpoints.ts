@@ -19,4 +19,11 @@ export type Checkpoint = (typeof checkpoint)[keyof typeof checkpoint]
 export const checkpoints: readonly Checkpoint[] = Object.values(checkpoint)
 
 /** A report's sequence number is the count of checkpoints that it covers. */
-export const reportSeq = { enrolment: 0, first: 1, success: 2, closing: 3, watch: 4, last: 5 } as const
+export const reportSeq = {
+  enrolment: 0,
+  first: 1,
+  success: 2,
+  closing: 3,
+  watch: 4,
+  last: 5
+} as const

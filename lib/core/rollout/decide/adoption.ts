@@ -8,7 +8,14 @@ import { noRelease } from '../../evidence/census/census-set.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { channelMembers } from '../stages/channel-members.ts'
 import { isWatched } from '../stages/confirmed-failures.ts'
-import { canariesOf, haltStageOf, isCovered, isSettled, newRun, type RolloutContext } from '../stages/context.ts'
+import {
+  canariesOf,
+  haltStageOf,
+  isCovered,
+  isSettled,
+  newRun,
+  type RolloutContext
+} from '../stages/context.ts'
 import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../stages/liveness.ts'
 import { isPacedSmall } from '../stages/modes.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
@@ -90,7 +97,10 @@ export function followFleet(
 }
 
 /** Records when a completion was learned from verdicts. A late joiner's delay starts then. */
-export function recordCompletions(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): void {
+export function recordCompletions(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[]
+): void {
   for (const facts of releases) {
     const { input } = builder
     if (facts.first || builder.getRun(facts.hex) !== null) continue
@@ -152,7 +162,8 @@ function acceptsVerdict(
   if (verdict === 'halted' && stagePlan.small) return true
   const voters = input.pool.finalVerdicts(facts.hex)[verdict]
   const nodes = Math.min(stagePlan.nodes, input.pool.census(input.nowMs).nodes)
-  if (!stagePlan.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4))) return false
+  if (!stagePlan.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
+    return false
   if (isPast || run?.phase === 'ended') return true
   // Until it has synced, the node does not know who else still follows the rollout.
   if (run === null || rolloutStatus(input, facts) !== 'open' || !isSettled(context, run.seenMs))

@@ -299,7 +299,15 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
   if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
   const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-  const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= reportSeq.last }
+  const enrolment = {
+    arm,
+    stage,
+    stratum,
+    enrolMs,
+    isReporter: true,
+    seq,
+    isFinished: seq >= reportSeq.last
+  }
   return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
 }
 
@@ -343,7 +351,12 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 /** Baseline nodes enrol after the same kind of jitter delay as canaries. */
 function isBaselineDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, wakeup } = context
-  if (facts.rollout.stagePlan.small || run.isCatchingUp || run.staged.solo || isExcludedFromArms(context))
+  if (
+    facts.rollout.stagePlan.small ||
+    run.isCatchingUp ||
+    run.staged.solo ||
+    isExcludedFromArms(context)
+  )
     return false
   if (!isActive(run)) return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false

@@ -112,7 +112,11 @@ function fromStored(stored: StoredRun): Run {
   const { bakeMs, bakeTimes, enrolledAtBake, held, solo, ...rest } = notSmall
   const { openHeldMs, reservesActive, unchecked, isShadowReported, ...common } = rest
   const staged = {
-    bakeMs, bakeTimes, enrolledAtBake, held, solo,
+    bakeMs,
+    bakeTimes,
+    enrolledAtBake,
+    held,
+    solo,
     ...(openHeldMs !== undefined && { openHeldMs }),
     ...(reservesActive !== undefined && { reservesActive }),
     ...(unchecked !== undefined && { unchecked }),

@@ -140,7 +140,10 @@ function formerMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   return countVerdicts(input, facts, (_, hasOlderFollower) => !hasOlderFollower)
 }
 
-function laterReleasesAndRevocations({ trustState }: Knowledge, facts: ReleaseFacts): Outcome | null {
+function laterReleasesAndRevocations(
+  { trustState }: Knowledge,
+  facts: ReleaseFacts
+): Outcome | null {
   return namedOutcome(facts, [trustState.releases, trustState.revokes])
 }
 
@@ -206,7 +209,10 @@ function isOlderMember(pool: PoolView, { rollout }: ReleaseFacts, { key }: Voter
 type Statements = readonly { readonly body: Parameters<typeof inServiceOf>[0] }[]
 
 /** The outcome that these statements name. A halt can follow a completion, and a resume a halt. */
-function namedOutcome({ hex, rollout }: ReleaseFacts, lists: readonly Statements[]): Outcome | null {
+function namedOutcome(
+  { hex, rollout }: ReleaseFacts,
+  lists: readonly Statements[]
+): Outcome | null {
   const isNamed = (outcome: Outcome): boolean =>
     lists.some((statements) => namedIn(statements)[outcome].has(hex))
   if (rollout.resume === 0 && isNamed('halted')) return 'halted'

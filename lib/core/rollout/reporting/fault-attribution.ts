@@ -41,7 +41,9 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
 function mayCrashAgain(context: RolloutContext): boolean {
   const restartedMs = context.input.node.health?.restartedMs
   if (restartedMs === undefined) return false
-  return !context.wakeup.reached(restartedMs + Math.min(MINUTE, checkpointMs(context, checkpoint.closing)))
+  return !context.wakeup.reached(
+    restartedMs + Math.min(MINUTE, checkpointMs(context, checkpoint.closing))
+  )
 }
 
 /** Whether a canary retries its first failure before it counts. */

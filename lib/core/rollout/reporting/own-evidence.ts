@@ -129,7 +129,8 @@ function reporterRole(
       ? [planned.maxCanaries, planned.maxCanariesOnHold]
       : [planned.maxBaseline, planned.maxBaselineOnHold]
   const isReserve =
-    more > k && rank < (arm === 'canary' ? planned.canaryCutoffOnHold : planned.baselineCutoffOnHold)
+    more > k &&
+    rank < (arm === 'canary' ? planned.canaryCutoffOnHold : planned.baselineCutoffOnHold)
   return isReserve ? 'reserve' : 'none'
 }
 
@@ -172,7 +173,8 @@ function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
 
 /** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
 function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
-  if (run.staged.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter) return null
+  if (run.staged.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter)
+    return null
   const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
   const { input, facts } = context
@@ -182,7 +184,8 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: causeOfMark(enrolled.mark), tries: 0 }
-  if (seq > reportSeq.enrolment) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+  if (seq > reportSeq.enrolment)
+    evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
   return { enrolment: { ...enrolled, isReporter: true }, evidence }
 }
 
@@ -202,7 +205,8 @@ function canaryOutcome(
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
-    if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context)) return null
+    if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context))
+      return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }
@@ -233,10 +237,13 @@ function failedUpgradeOutcome(
   const memory = { failedMs: input.nowMs, failedTries: tries }
   // In a paced small plan, failures on different nodes need not halt.
   const mayGoOn = others === 0 || isPacedSmall(facts.rollout)
-  const isFirst = tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context)
+  const isFirst =
+    tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context)
   if (isFirst) {
     // An `ok` at the first checkpoint is not a success. It means "one attempt failed, still alive".
-    const evidence = [draftOutcome(context, enrolled, { seq: reportSeq.first, result: 'ok', cause, tries })]
+    const evidence = [
+      draftOutcome(context, enrolled, { seq: reportSeq.first, result: 'ok', cause, tries })
+    ]
     return { enrolment: { ...enrolled, seq: reportSeq.first }, evidence, run: memory }
   }
   const age = input.nowMs - upgrade.startedMs
@@ -263,7 +270,10 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
   if (isOwn && restarted.atMs >= enrolled.enrolMs && restarted.state === 'failed') {
     const age = context.input.nowMs - restarted.atMs
-    const seq = Math.min(reportSeq.last, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+    const seq = Math.min(
+      reportSeq.last,
+      Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1
+    )
     return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
   }
   if (enrolled.sinceMs !== undefined)
@@ -295,7 +305,8 @@ function checkpointOutcome(
   const isCanary = enrolled.arm === 'canary'
   const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
   // Small plans reserve the first checkpoint for announcing a retry.
-  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.stagePlan.small && seq < reportSeq.success)
+  const isCheckpoint =
+    seq > enrolled.seq && !(facts.rollout.stagePlan.small && seq < reportSeq.success)
   const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
@@ -428,7 +439,8 @@ function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolea
  */
 function isSoonReplaced(context: RolloutContext, { stage }: OwnEnrolment, seq: number): boolean {
   const { rollout } = context.facts
-  if (seq >= checkpointsInBake(rollout, rollout.stagePlan.list[stage - 1]?.bakeMs ?? 0)) return false
+  if (seq >= checkpointsInBake(rollout, rollout.stagePlan.list[stage - 1]?.bakeMs ?? 0))
+    return false
   const next = checkpoints[seq]
   return next !== undefined && checkpointMs(context, next) <= rollout.policy.time.reportMs / 2
 }

@@ -21,7 +21,7 @@ function exclusionReason({ input, facts }: RolloutContext): string | null {
   if (facts.rollout.stagePlan.small) return null
   if (input.node.health?.isBad === true) return 'the running version is unhealthy'
   const refuses = restartsBaseline({ facts }) && input.self.refusesRestart === true
-  return refuses ? 'control restarts are disabled' : null
+  return refuses ? 'baseline restarts are disabled' : null
 }
 
 export function isExcludedFromArms(context: RolloutContext): boolean {
@@ -59,7 +59,7 @@ const noRollout = 'no rollout requires the restart any more'
 export function armText(context: RolloutContext, run: Run): string {
   const reason = exclusionReason(context)
   if (reason !== null) return `; excluded from the comparison: ${reason}`
-  if (run.enrolments.some(needsRestart)) return '; control node, restart pending'
+  if (run.enrolments.some(needsRestart)) return '; baseline node, restart pending'
   const isDone = run.enrolments.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
-  return isDone ? '; control node, restarted' : ''
+  return isDone ? '; baseline node, restarted' : ''
 }

@@ -54,14 +54,18 @@ export function yieldsTo(
   const failures = canaries.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
-  const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < reportSeq.success)
+  const hasFailed = failures.some(
+    ({ live }) => hasBegun || live.result === 'fail' || live.seq < reportSeq.success
+  )
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (stagePlan.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
-  return run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
+  return (
+    run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
+  )
 }
 
 /** Whether this node has no peer to sync with, and a queued release is planned for it alone. */
@@ -106,7 +110,9 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   const { inFlight, required, waiting, good } = progress
   // A plan that requires data never skips a node, even one that has been retired.
   if (requiresData(context) && inFlight.length > 0) {
-    return inFlight.every(({ receivedMs }) => wakeup.reached(receivedMs + reportDueMs(context, checkpoint.closing)))
+    return inFlight.every(({ receivedMs }) =>
+      wakeup.reached(receivedMs + reportDueMs(context, checkpoint.closing))
+    )
   }
   // It completes as soon as the node has synced, and must not end without its verdict.
   const isDone =
@@ -139,7 +145,8 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   }
 
   if (!facts.rollout.stagePlan.small && (isActive(run) || run.phase === 'stalled')) {
-    const isFilling = run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
+    const isFilling =
+      run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
     return (
       describe(missing, 'upgrade') ?? describe(stillBaking(context, run).filter(isHere), 'report')

@@ -38,7 +38,12 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { stagePlan } = facts.rollout
   if (run.phase !== 'completed' || !followsPace(context)) return run
   const { nowMs } = input
-  const halted: Run = { ...run, phase: 'halted', haltStage: stagePlan.list.length, learnedMs: nowMs }
+  const halted: Run = {
+    ...run,
+    phase: 'halted',
+    haltStage: stagePlan.list.length,
+    learnedMs: nowMs
+  }
   if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
   // A node that learned of the completion from verdicts cannot date the failures, unless one that
   // saw it has halted.
@@ -55,5 +60,8 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
 /** Whether a completed rollout can still halt. */
 export function isWatched(context: RolloutContext, { learnedMs }: Run): boolean {
   const { watchMs } = analysisSettings(context.facts.rollout.policy)
-  return context.input.nowMs < (learnedMs ?? 0) + Math.max(checkpointMs(context, checkpoint.watch), 4 * watchMs)
+  return (
+    context.input.nowMs <
+    (learnedMs ?? 0) + Math.max(checkpointMs(context, checkpoint.watch), 4 * watchMs)
+  )
 }

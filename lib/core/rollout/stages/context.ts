@@ -105,9 +105,16 @@ function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
 }
 
 /** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
-export function armsAt({ input, facts }: RolloutContext, planned: PlannedStage): ReturnType<typeof armShares> {
+export function armsAt(
+  { input, facts }: RolloutContext,
+  planned: PlannedStage
+): ReturnType<typeof armShares> {
   const { stagePlan, policy } = facts.rollout
-  return armShares(stagePlan, planned, policy.mode.order === 'random' ? noTiers : input.pool.tiers())
+  return armShares(
+    stagePlan,
+    planned,
+    policy.mode.order === 'random' ? noTiers : input.pool.tiers()
+  )
 }
 
 /** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
@@ -190,7 +197,8 @@ function unmetPrecondition(
 ): string | null {
   if (facts.invalid !== null) return facts.invalid
   // A node that ignores reports would take itself for the first. Anyone can fill an open network.
-  if (input.pool.isFull === true && !input.pool.isOpen) return 'this node has no room for more reports'
+  if (input.pool.isFull === true && !input.pool.isOpen)
+    return 'this node has no room for more reports'
   const trust = checkTrustState(checkInput, false)
   if (!trust.ok) return trust.text
   const attested = checkAttestations(checkInput, facts)

@@ -26,7 +26,7 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   if (run.staged.bakeMs === null && planned !== undefined) {
     const { canaries = 0, baseline = 0 } = aggregate.stages[run.stage] ?? {}
     return [
-      `${canaries} of ${planned.minCanaries} treated nodes and ${baseline} of ${planned.minBaseline} controls report`
+      `${canaries} of ${planned.minCanaries} canaries and ${baseline} of ${planned.minBaseline} baseline nodes report`
     ]
   }
   const reasons: string[] = []
@@ -105,11 +105,11 @@ export function reasonsToHold(context: RolloutContext, run: Run): readonly strin
 export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
-  if (run.staged.held) reasons.push('treated nodes fail more often than controls')
+  if (run.staged.held) reasons.push('canaries fail more often than baseline nodes')
   const { hex, rollout } = context.facts
   const { ceilingLg } = evaluateGate(context.input.pool.aggregate(hex), rollout)
   if (ceilingLg >= thresholds(rollout).ceiling) {
-    reasons.push('the failure rate of treated nodes is above the hard ceiling')
+    reasons.push('the failure rate of canaries is above the hard ceiling')
   }
   return [...reasons, ...exceededStops(context)]
 }
@@ -136,6 +136,6 @@ function exceededStops({ input, facts }: RolloutContext): readonly string[] {
     const bad = stop.what === 'failed' ? aggregate.failed : silent()
     if (!exceedsStop(stop, { bad, of: aggregate.n })) return []
     const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`
-    return [`${bad} of ${aggregate.n} treated nodes ${stop.what}, more than ${bound}`]
+    return [`${bad} of ${aggregate.n} canaries ${stop.what}, more than ${bound}`]
   })
 }

@@ -38,8 +38,7 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
 function isStageReported(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { policy, stagePlan } = facts.rollout
-  if (!isBriefBake(policy, stagePlan.list[run.stage - 1]?.bakeMs ?? 0))
-    return false
+  if (!isBriefBake(policy, stagePlan.list[run.stage - 1]?.bakeMs ?? 0)) return false
   const { done, failed } = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
   if (counts === undefined || counts.canaries === 0) return false

@@ -78,7 +78,9 @@ export function stageCounts(context: RolloutContext, run: Run): StageCount | und
   const counts = context.input.pool.aggregate(context.facts.hex).stages[run.stage]
   const departed = departedNodes(context, run)
   if (counts === undefined || departed.length === 0) return counts
-  const pending = departed.filter(({ live }) => live.seq === reportSeq.enrolment || live.tries > 0).length
+  const pending = departed.filter(
+    ({ live }) => live.seq === reportSeq.enrolment || live.tries > 0
+  ).length
   return {
     ...counts,
     canaries: Math.max(0, counts.canaries - departed.length),

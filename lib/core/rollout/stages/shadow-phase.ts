@@ -98,7 +98,12 @@ export function isShadowTurn(
 ): boolean {
   const { input, facts, wakeup } = context
   const { rollout, hex } = facts
-  if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.staged.isShadowReported === true)
+  if (
+    run.phase !== 'shadow' ||
+    run.suspension ||
+    stage !== 1 ||
+    run.staged.isShadowReported === true
+  )
     return false
   if (!input.self.member || member === null) return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
@@ -108,7 +113,10 @@ export function isShadowTurn(
 }
 
 /** The number of settle periods until position `u` becomes eligible. */
-export function shadowTicks({ stagePlan, policy }: Pick<Rollout, 'stagePlan' | 'policy'>, u: bigint) {
+export function shadowTicks(
+  { stagePlan, policy }: Pick<Rollout, 'stagePlan' | 'policy'>,
+  u: bigint
+) {
   let bound = (BigInt(policy.approvals.minShadows) << 64n) / BigInt(stagePlan.nodes)
   let ticks = 0
   for (; bound <= u; bound *= 2n) ticks++
@@ -140,7 +148,8 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
   if (run.phase === 'shadow') return `first shadows: ${results}`
-  if (run.staged.solo && run.staged.unchecked !== true) return 'one node runs the release command first'
+  if (run.staged.solo && run.staged.unchecked !== true)
+    return 'one node runs the release command first'
   if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
   if (run.staged.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
   return `unchecked, no shadow passed: ${results}${run.staged.solo ? '; one node upgrades first' : ''}`

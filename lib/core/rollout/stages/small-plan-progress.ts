@@ -142,7 +142,9 @@ export function finalReportsAwaited(
   const { presence } = context.input.pool
   const good = progress.good.filter(({ hex }) => presence.get(hex)?.state !== 'left')
   const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
-  const awaited = good.filter(({ receivedMs, live }) => receivedMs === lastMs && live.seq < reportSeq.closing)
+  const awaited = good.filter(
+    ({ receivedMs, live }) => receivedMs === lastMs && live.seq < reportSeq.closing
+  )
   if (awaited.length === 0 || good.every(({ live }) => live.seq < reportSeq.closing)) return awaited
   return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
 }
@@ -155,7 +157,9 @@ export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
 
 /** Success is an `ok` at the success checkpoint or later. Checkpoint `first` announces a retry or a withdrawal. */
 export function hasSucceeded({ live, conflict }: Reporter): boolean {
-  return !conflict && live.result === 'ok' && live.seq >= reportSeq.success && markOf(live) !== 'held'
+  return (
+    !conflict && live.result === 'ok' && live.seq >= reportSeq.success && markOf(live) !== 'held'
+  )
 }
 
 /**

@@ -26,13 +26,15 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   // No node needs to be skipped if all may start at once.
   const hasBacklog = waiting.length > next.length
   for (const { hex } of next) {
-    const sinceMs = hex === ownKey ? (run.small.nextMs ?? ownTurnMs(context)) : (run.small.front[hex] ?? nowMs)
+    const sinceMs =
+      hex === ownKey ? (run.small.nextMs ?? ownTurnMs(context)) : (run.small.front[hex] ?? nowMs)
     if (hasBacklog && wakeup.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
       late = [...late.filter((other) => other !== hex), hex]
     } else front[hex] = sinceMs
   }
   const { [ownKey]: nextMs = null, ...others } = front
-  const same = nextMs === run.small.nextMs && late === run.small.late && equalFront(others, run.small.front)
+  const same =
+    nextMs === run.small.nextMs && late === run.small.late && equalFront(others, run.small.front)
   return same ? run : withSmall(run, { nextMs, front: others, late })
 }
 
@@ -48,7 +50,8 @@ function ownTurnMs(context: RolloutContext): number {
 /** Whether a waiting node has let its turn pass. */
 export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): boolean {
   if (run.small.late.includes(hex)) return true
-  const sinceMs = hex === toHex(context.input.self.nodeKey) ? run.small.nextMs : (run.small.front[hex] ?? null)
+  const sinceMs =
+    hex === toHex(context.input.self.nodeKey) ? run.small.nextMs : (run.small.front[hex] ?? null)
   return sinceMs !== null && context.wakeup.reached(sinceMs + turnTimeoutMs(context, false))
 }
 

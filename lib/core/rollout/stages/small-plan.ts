@@ -38,7 +38,8 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
     case 'pending-halt':
       return confirmHalt(context, run)
     case 'stalled':
-      if (context.facts.widenTo > 0) return withSmall({ ...run, phase: 'filling' }, { doubled: true })
+      if (context.facts.widenTo > 0)
+        return withSmall({ ...run, phase: 'filling' }, { doubled: true })
       if (mustHalt(context, run, smallPlanProgress(context, run))) {
         if (run.crossedMs === null) return beginHalt(context, run)
         // The halt timed out for lack of synced evidence, which can still arrive.
@@ -80,7 +81,8 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
     return false
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
-  if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success))) return false
+  if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
+    return false
   const { settleMs } = facts.rollout.policy.gate
   const hasWaited = input.self.shortLived === true || wakeup.reached(run.small.nextMs + settleMs)
   return hasWaited && isSettled(context, run.small.nextMs) && input.self.member
@@ -195,7 +197,8 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   if (input.self.member && !isSigned && !live.has(toHex(input.self.nodeKey))) return false
   // A live node that never reports is awaited only until the last checkpoint.
   const isReportAwaited = silent.some(
-    ({ hex, receivedMs }) => live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, checkpoint.last))
+    ({ hex, receivedMs }) =>
+      live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, checkpoint.last))
   )
   if (isReportAwaited || finalReportsAwaited(context, progress).length > 0) return false
   // A node that has just started knows only itself, so require synced evidence.

@@ -62,7 +62,10 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
 
 function hasBaked({ live }: Reporter): boolean {
   const mark = markOf(live)
-  return mark === 'measured' || (live.result === 'ok' && live.seq >= reportSeq.success && mark !== 'held')
+  return (
+    mark === 'measured' ||
+    (live.result === 'ok' && live.seq >= reportSeq.success && mark !== 'held')
+  )
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */

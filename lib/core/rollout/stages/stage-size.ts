@@ -32,7 +32,10 @@ export function assignedNodes(
 ): readonly CensusMember[] | null {
   const { pool, nowMs } = input
   const members = channelMembers(input, rollout)
-  if (pool.members(nowMs).length >= censusMax || rollout.stagePlan.list[stage - 1]?.population === 1)
+  if (
+    pool.members(nowMs).length >= censusMax ||
+    rollout.stagePlan.list[stage - 1]?.population === 1
+  )
     return null
   const byStage = cached(cache, members, () => new Map())
   return cached(byStage, `${rollout.hex} ${stage}`, () =>

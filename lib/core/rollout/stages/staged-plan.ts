@@ -24,7 +24,19 @@ import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
-import { armsAt, stageAt, checkpointMs, isCovered, suspensionReason, tinyNodes, mayStart, type RolloutContext, isHaltConfirmed, canariesOf, isFailFastStage } from './context.ts'
+import {
+  armsAt,
+  stageAt,
+  checkpointMs,
+  isCovered,
+  suspensionReason,
+  tinyNodes,
+  mayStart,
+  type RolloutContext,
+  isHaltConfirmed,
+  canariesOf,
+  isFailFastStage
+} from './context.ts'
 import { NextWakeup } from '../decide/wakeup.ts'
 import { hasMajority } from './liveness.ts'
 import { hasConfirmedFailures } from './confirmed-failures.ts'
@@ -118,7 +130,8 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
   if (hasHaltEvidence(context, run)) return null
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
-  const baked = run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
+  const baked =
+    run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
   if (baked || mayEndBakeEarly(context, run)) return startStage(run, facts.widenTo, input.nowMs)
   return null
 }
@@ -152,9 +165,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     const solo = run.staged.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
     if (stageAt(context, run.stage + 1) !== undefined)
       return startStage(withStaged(run, { solo }), run.stage + 1, nowMs)
-    return mayFinishEmpty(context, run)
-      ? startBake(run, nowMs, 0)
-      : run
+    return mayFinishEmpty(context, run) ? startBake(run, nowMs, 0) : run
   }
   if (!wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
     return followMajority(context, run)
@@ -164,8 +175,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     canaries * 2 >= minCanaries &&
     baseline * 2 >= planned.minBaseline &&
     aggregate.failed === 0
-  if (isHalfFilled)
-    return withStaged(startBake(run, nowMs, canaries), { bakeTimes: 2 })
+  if (isHalfFilled) return withStaged(startBake(run, nowMs, canaries), { bakeTimes: 2 })
   // A stored stall would keep repaired nodes from filling the stage.
   const awaitsRepair = aggregate.failed === 0 && withdrawnNodes(context, run).length > 0
   return awaitsRepair ? run : { ...run, phase: 'stalled' }
@@ -184,7 +194,8 @@ function mayFinishEmpty(context: RolloutContext, run: Run): boolean {
  */
 function maySkip(context: RolloutContext, run: Run, planned: PlannedStage): boolean {
   const { facts, wakeup } = context
-  const isTiny = facts.rollout.stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
+  const isTiny =
+    facts.rollout.stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
   const isEmpty = isStageEmpty(context, run, run.stage)
   if (isEmpty && (isTiny || hasMajority(context, run))) return true
   const withdrawn = withdrawnNodes(context, run).length + departedNodes(context, run).length
@@ -234,7 +245,9 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const hard = evidenceToHold(context, run)
   const isBaked =
     mayEndBakeEarly(context, run) ||
-    wakeup.reached(run.staged.bakeMs + effectiveBakeMs(context, run, planned.bakeMs) * run.staged.bakeTimes)
+    wakeup.reached(
+      run.staged.bakeMs + effectiveBakeMs(context, run, planned.bakeMs) * run.staged.bakeTimes
+    )
   const soft = isBaked ? reasonsToWait(context, run) : []
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
@@ -244,9 +257,12 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.
-  const reservesActive = run.staged.reservesActive === true || wakeup.reached(since + planned.bakeMs)
+  const reservesActive =
+    run.staged.reservesActive === true || wakeup.reached(since + planned.bakeMs)
   const isSame =
-    run.phase === 'hold' && run.heldSinceMs === since && run.staged.reservesActive === reservesActive
+    run.phase === 'hold' &&
+    run.heldSinceMs === since &&
+    run.staged.reservesActive === reservesActive
   const open = input.pool.isOpen ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
   const onHold: Run = isSame
     ? run
@@ -298,7 +314,10 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   const crossedMs = run.crossedMs ?? nowMs
   if (!hasHaltEvidence(context, run)) {
     if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
-    return withStaged({ ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs }, { held: true })
+    return withStaged(
+      { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs },
+      { held: true }
+    )
   }
   const { settleMs } = facts.rollout.policy.gate
   if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }

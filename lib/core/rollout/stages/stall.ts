@@ -61,7 +61,9 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
   if (run.phase === 'hold' && context.input.pool.isOpen) return null
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)
-    return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success)) ? rise : null
+    return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success))
+      ? rise
+      : null
   const reason = stagePlan.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
@@ -172,5 +174,8 @@ function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): str
 
 /** The time after its enrolment by which a node has a result, even after a repeated analysis. */
 function overdueMs(context: RolloutContext): number {
-  return reportDueMs(context, checkpoint.closing) + 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+  return (
+    reportDueMs(context, checkpoint.closing) +
+    2 * analysisSettings(context.facts.rollout.policy).extendedMs
+  )
 }

@@ -65,7 +65,9 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
-  return facts.rollout.stagePlan.small ? smallTurn(context, run) : stagedTurn(context, run, position)
+  return facts.rollout.stagePlan.small
+    ? smallTurn(context, run)
+    : stagedTurn(context, run, position)
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
@@ -166,7 +168,7 @@ function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPo
   const reach = (context.facts.rollout.stagePlan.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
     stage === null
-      ? `position ${share.toFixed(1)} %, kept as control until the last bake ends`
+      ? `position ${share.toFixed(1)} %, kept as baseline until the last bake ends`
       : `position ${share.toFixed(1)} %, stage ${stage}; ` +
         `stage ${run.stage} reaches ${reach.toFixed(1)} %`
   const quietPeriod = describeQuietPeriod(context, run)
@@ -186,7 +188,8 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (planned === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxCanaries = run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
+  const maxCanaries =
+    run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
   if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
   if (run.enrolments.some(({ arm, stage }) => arm === 'canary' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)

@@ -235,7 +235,9 @@ function newestFrom(releases: readonly KnownRelease[], start: number): readonly 
 function neededFrom(releases: readonly KnownRelease[], start: number): readonly KnownRelease[] {
   const newest = newestFrom(releases, start)
   const named = newest.flatMap(({ body }) => inServiceOf(body).completed)
-  const channel = releases.slice(start).filter(({ body }) => body.channel === newest[0]?.body.channel)
+  const channel = releases
+    .slice(start)
+    .filter(({ body }) => body.channel === newest[0]?.body.channel)
   const index = channel.findIndex(({ id }) => named.some((other) => equal(other, id)))
   if (index < 0) return newest
   return [...newest, ...channel.slice(Math.max(0, index - laterReleasesMax), index + 1)]

@@ -2,21 +2,39 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { drawHistory } from '../../../support/histories/hardships.ts'
-import { drawBasicHistory, shrink, type Quality, type Step } from '../../../support/histories/history.ts'
+import {
+  drawBasicHistory,
+  shrink,
+  type Quality,
+  type Step
+} from '../../../support/histories/history.ts'
 import { play } from '../../../support/histories/world.ts'
 
-const seeds = [5, 13, 15, 18, 23, 24, 34, 35, 40, 42, 56, 57, 59]
+const seeds = [32, 34, 39, 56, 111, 117, 157, 197, 249, 301]
 const states = [
   'a canary departs',
+  'a first install fails',
+  'a job publishes again',
   'abort',
+  'burst',
   'days of silence',
+  'fill-disk',
   'first install with a release in service',
   'fix after a failure',
+  'hold',
+  'lose-messages',
+  'lose-site',
+  'outage',
   'partition',
   'replace-all',
+  'resume after a pause',
   'rollback published',
   'rollout after a departure',
+  'set-clock',
   'staged plan',
+  'star network',
+  'the fleet rolls back',
+  '--wait names a server',
   '--wait: completed',
   '--wait: halted'
 ]
@@ -106,6 +124,8 @@ test('a canary that returns takes turns with its replacement', { timeout }, asyn
 })
 
 test('seeds that once failed pass', { timeout }, async (t) => {
+  // A resume of a completed release, which discarded its verdicts.
+  t.is((await play(drawHistory(196))).violation?.message, undefined, 'seed 196')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
@@ -125,7 +145,7 @@ test('a rollback reaches the server of the bad release first', { timeout }, asyn
 
 test('a failing history shrinks to the steps that matter', async (t) => {
   const steps: Step[] = [release('good'), { tag: 'abort', afterMs: 0 }, vanish(0)]
-  const short = await shrink({ ...drawHistory(1), servers: 5, steps }, async (history) =>
+  const short = await shrink({ ...drawBasicHistory(1), servers: 5, steps }, async (history) =>
     history.steps.some(({ tag }) => tag === 'abort')
   )
   t.alike([short.servers, short.steps.map(({ tag }) => tag)], [1, ['abort']])

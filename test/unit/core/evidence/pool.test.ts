@@ -51,7 +51,11 @@ const hex = toHex(release)
 const rollout = rolloutsOf(trustState).get(hex)!
 const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 255, i >> 8)]))
 const armIn = (key: Bytes, stage: number) =>
-  armOf(rollout.stagePlan, stage, { u: drawPosition(rollout.draw.seed, key), population: 0, lag: 0 })
+  armOf(rollout.stagePlan, stage, {
+    u: drawPosition(rollout.draw.seed, key),
+    population: 0,
+    lag: 0
+  })
 
 interface ReportSpec {
   readonly key: Bytes

@@ -66,7 +66,7 @@ test('a control enrols in its journal before it restarts, and keeps its version'
   t.is(harness.node.runs(), nameOf(first))
   const during = await harness.node.status()
   t.alike([during.state, during.restarted?.state, during.treatment], ['trial', 'running', null])
-  t.ok((await harness.node.why(null)).conditions.some(({ text }) => text.includes('control node')))
+  t.ok((await harness.node.why(null)).conditions.some(({ text }) => text.includes('baseline node')))
   await harness.run(HOUR)
   const after = await harness.node.status()
   t.alike([after.state, after.attempts.length, after.quarantine.length], ['waiting', 1, 0])

@@ -126,7 +126,11 @@ test('reserve reporters count only after one of them reports', (t) => {
   )
   const first = all.filter((key) => byRank(key) < planned.canaryCutoff)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.aggregate(hex).n, Math.min(planned.maxCanaries, first.length), 'the planned k reporters')
+  t.is(
+    pool.aggregate(hex).n,
+    Math.min(planned.maxCanaries, first.length),
+    'the planned k reporters'
+  )
   const [called] = all.filter((key) => byRank(key) >= planned.canaryCutoff)
   t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
