@@ -77,12 +77,16 @@ function chooseStaged(actions: readonly ChosenAction[]): ChosenAction | undefine
 function chooseCatchUp(state: DecisionState): ChosenAction | null {
   const { builder, releases, live, wakeup } = state
   const { input } = builder
-  const completed = releases.filter(
-    (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
-  )
+  // A release that is superseded after it has completed stays in service until its successor has.
+  const hasCompleted = (facts: ReleaseFacts): boolean =>
+    rolloutStatus(input, facts) === 'completed' ||
+    (!facts.aborted && builder.getRun(facts.hex)?.phase === 'completed')
+  const completed = releases.filter((facts) => hasCompleted(facts) && isNewer(input, facts))
   // Install a pending barrier first, and pass over releases excluded by a pin or skip.
   const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
   if (late === undefined || late === live) return null
+  // Its rollback or fix is on the way.
+  if (releases.some((facts) => facts.repairs === late.hex && !isStopped(state, facts))) return null
   const turn = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
   return actionForRelease(state, late, { mode: 'catch-up', turn })
 }

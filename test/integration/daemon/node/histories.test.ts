@@ -124,8 +124,9 @@ test('a canary that returns takes turns with its replacement', { timeout }, asyn
 })
 
 test('seeds that once failed pass', { timeout }, async (t) => {
-  // A resume of a completed release, which discarded its verdicts.
-  t.is((await play(drawHistory(196))).violation?.message, undefined, 'seed 196')
+  // A resume that discarded the verdicts, and a superseded release that a late server passed over.
+  for (const seed of [196, 539])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
