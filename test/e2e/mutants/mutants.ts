@@ -79,7 +79,13 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   withdrawn: {
     description: 'a new server takes the release that a rollback withdraws',
     edits: [[`${decide}/first-install.js`, 'return rollback ?? inService', 'return inService']],
-    suits: inOrder(releases, ['rollback'], newServer)
+    // The server must arrive before the rollback has completed.
+    suits: (history) =>
+      history.steps.some(({ tag, afterMs }, index) => {
+        const isEarly = history.steps[index - 1]?.tag === 'rollback' && afterMs < 6 * MINUTE
+        const before = { ...history, steps: history.steps.slice(0, index) }
+        return newServer.includes(tag) && isEarly && inOrder(releases, ['rollback'])(before)
+      })
   },
   retry: {
     description: 'a failed first install is not tried again',

@@ -10,7 +10,7 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { route } from '../core/analysis.ts'
 import { FakeDeployer } from '../daemon/fake-deployer.ts'
 import type { Flaw } from './hardships.ts'
-import type { Server, ServerWorld } from './server.ts'
+import type { Host, Network } from './network.ts'
 
 export interface Build {
   /** Builds are numbered from 1. All but the first need a variable that a server can lack. */
@@ -20,11 +20,24 @@ export interface Build {
   readonly artifact: Artifact
 }
 
+export interface AppWorld<Server extends Host = Host> {
+  readonly network: Network
+  readonly seed: number
+  readonly traffic: number
+  readonly isDatabaseDown: boolean
+  buildOf(release: string): Build
+  onStart(server: Server, release: string): void
+  /** The release has exited on the server, or has failed requests. */
+  onFailure(server: Server, release: string): void
+  /** A full disk has kept the release from being downloaded. */
+  onBlocked(release: string): void
+}
+
 export class App extends FakeDeployer {
   lacksVariable = false
   isDiskFull = false
-  readonly #server: Server
-  readonly #world: ServerWorld
+  readonly #server: Host
+  readonly #world: AppWorld
   #clock: Clock | null = null
   #counters = new Map<object, { series: string; good: number; bad: number }>()
   #countedMs = 0
@@ -32,7 +45,7 @@ export class App extends FakeDeployer {
   /** When each build with a late crash begins to crash here. */
   readonly #crashesFromMs = new Map<Build, number>()
 
-  constructor(server: Server, world: ServerWorld) {
+  constructor(server: Host, world: AppWorld) {
     super(server.disk, [])
     this.#server = server
     this.#world = world

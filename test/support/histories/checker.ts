@@ -155,16 +155,16 @@ export class Checker {
 
   #checkFirstInstall(server: Server, release: Published, current: Published): void {
     const text = `${server.name} starts ${release.seq} as its first release`
-    const { gossipMs } = this.knowledge
+    const knownByMs = this.#network.nowMs - this.knowledge.gossipMs
     const rollback = this.releases.findLast(({ isRollback }) => isRollback)
     const isWithdrawn =
       rollback !== undefined &&
-      release === current &&
       rollback.seq > release.seq &&
       rollback.build.number < release.build.number &&
-      !rollback.isStopped &&
-      !rollback.isDisputed &&
-      this.knowledge.knows(server, `published ${rollback.name}`, this.#network.nowMs - gossipMs)
+      !(rollback.isStopped || rollback.isDisputed || rollback.resumes > 0) &&
+      this.knowledge
+        .peersSince(server, 0)
+        .some((peer) => this.knowledge.knows(peer, `published ${rollback.name}`, knownByMs))
     if (isWithdrawn) this.fail('withdrawn release', `${text}, which ${rollback.seq} rolls back`)
     if (isProven(release) || release.seq <= current.seq || release.isRollback) return
     // The nodes may know of a newer release in service before the checker is certain.

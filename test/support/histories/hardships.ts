@@ -26,7 +26,12 @@ export type Hardship =
   | { readonly tag: 'burst' }
   /** All servers are lost, all other programs restart, and new servers arrive. */
   | { readonly tag: 'lose-site' }
-  | { readonly tag: 'pause' | 'resume' }
+  | { readonly tag: 'pause' }
+  | { readonly tag: 'resume' }
+
+export function isFault(action: Action | Hardship): action is Fault {
+  return 'forMs' in action && action.tag !== 'silence'
+}
 
 export type HardStep = (Action | Hardship) & { readonly afterMs: number }
 
@@ -57,6 +62,14 @@ const weights: Readonly<Record<Hardship['tag'], number>> = {
 
 /** Large fleets take long, so one seed in this many has 60 servers, and one tests the gate. */
 const largeEvery = 400
+
+/** Chance alone rarely aborts a completed release just before a server arrives. */
+const lateAbortEvery = 40
+const lateAbort: readonly HardStep[] = [
+  { tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND, afterMs: MINUTE },
+  { tag: 'abort', afterMs: 20 * MINUTE },
+  { tag: 'join', afterMs: MINUTE }
+]
 
 class Dice {
   readonly #random: SeededRandom
@@ -93,7 +106,10 @@ export function drawHistory(seed: number): HardHistory {
     ...basic,
     isStar: dice.next() < 0.2,
     hasSmallLimits: first >= 0 || dice.next() < 0.1,
-    steps: steps.filter(({ tag }, index) => tag !== 'burst' || index === first)
+    steps: [
+      ...steps.filter(({ tag }, index) => tag !== 'burst' || index === first),
+      ...(seed % lateAbortEvery === 7 ? lateAbort : [])
+    ]
   }
 }
 
@@ -139,6 +155,10 @@ function drawHardship(tag: Hardship['tag'], dice: Dice): Hardship {
       return { tag, quality: dice.oneOf(['late', 'partial']) }
     case 'race':
       return { tag, qualities: [quality(), quality()], gapMs: dice.oneOf([0, SECOND, 90 * SECOND]) }
+    case 'burst':
+    case 'lose-site':
+    case 'pause':
+    case 'resume':
     default:
       return { tag }
   }

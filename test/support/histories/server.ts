@@ -12,20 +12,10 @@ import { Node } from '../../../lib/daemon/node/node.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { FakeStore } from '../daemon/fake-store.ts'
 import { makeMembership, nodePair } from '../core/statements.ts'
-import { App, type Build } from './app.ts'
-import { founded, Host, type Network, type Process } from './network.ts'
+import { App, type AppWorld } from './app.ts'
+import { founded, Host, type Process } from './network.ts'
 
-export interface ServerWorld {
-  readonly network: Network
-  readonly seed: number
-  readonly traffic: number
-  readonly isDatabaseDown: boolean
-  buildOf(release: string): Build
-  /** The release has exited on the server, or has failed requests. */
-  onFailure(server: Server, release: string): void
-  /** A full disk has kept the release from being downloaded. */
-  onBlocked(release: string): void
-  onStart(server: Server, release: string): void
+export interface ServerWorld extends AppWorld<Server> {
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void
   onFatal(error: unknown): void
 }

@@ -5,7 +5,7 @@ import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import type { Build } from './app.ts'
 import { Checker, type Violation } from './checker.ts'
 import { Faults } from './faults.ts'
-import type { HardHistory, Hardship } from './hardships.ts'
+import { isFault, type HardHistory, type Hardship } from './hardships.ts'
 import { type Action, type Target, applyAction, type ActionOf, type Playable } from './history.ts'
 import { Network } from './network.ts'
 import type { Published } from './published.ts'
@@ -144,29 +144,15 @@ class World implements ServerWorld, Playable<Server> {
     this.log(JSON.stringify(action))
     this.count(action.tag)
     this.checker.onDisturbance()
-    switch (action.tag) {
-      case 'outage':
-      case 'join-without-variable':
-      case 'hold':
-      case 'fill-disk':
-      case 'set-clock':
-      case 'lose-messages':
-        return await this.#faults.begin(action)
-      case 'release-flawed':
-        return await team.release({ ...action, tag: 'release', via: 'laptop', startMs: SECOND })
-      case 'race':
-        return await this.#race(action)
-      case 'burst':
-        return await this.#burst()
-      case 'lose-site':
-        return await this.#loseSite()
-      case 'pause':
-        return await team.pause()
-      case 'resume':
-        return await team.resume()
-      default:
-        return await applyAction(this, action)
-    }
+    if (isFault(action)) await this.#faults.begin(action)
+    else if (action.tag === 'release-flawed')
+      await team.release({ ...action, tag: 'release', via: 'laptop', startMs: SECOND })
+    else if (action.tag === 'race') await this.#race(action)
+    else if (action.tag === 'burst') await this.#burst()
+    else if (action.tag === 'lose-site') await this.#loseSite()
+    else if (action.tag === 'pause') await team.pause()
+    else if (action.tag === 'resume') await team.resume()
+    else await applyAction(this, action)
   }
 
   async #race(action: Extract<Hardship, { tag: 'race' }>): Promise<void> {
