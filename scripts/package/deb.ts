@@ -81,7 +81,7 @@ Architecture: ${arch.debian}
 Maintainer: ${maintainer}
 Installed-Size: ${Math.ceil(bytes / 1_024)}
 Depends: ${depends.join(', ')}
-Recommends: runc | crun, slirp4netns
+Recommends: runc, slirp4netns
 Suggests: git
 Section: admin
 Priority: optional

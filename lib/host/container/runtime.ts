@@ -1,7 +1,7 @@
-/** The OCI runtime: runc, or crun on a host without it, such as RHEL 10. */
-import { existsSync } from 'node:fs'
+/** The OCI runtime: runc, or crun on a host such as RHEL 10 if it is linked under that name. */
+import { existsSync, realpathSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { unlessGone } from '../system/files.ts'
 import { readCgroup } from '../system/proc.ts'
@@ -31,9 +31,16 @@ interface CrunState {
   readonly 'cgroup-path': string
 }
 
-export function installedRuntime(): Runtime | null {
-  const folders = systemPath.split(':')
-  return runtimes.find((name) => folders.some((folder) => existsSync(join(folder, name)))) ?? null
+/**
+ * An operator refuses images by leaving runc out. Podman brings crun along, so its presence is no
+ * consent.
+ */
+export function installedRuntime(
+  folders: readonly string[] = systemPath.split(':')
+): Runtime | null {
+  const path = folders.map((folder) => join(folder, 'runc')).find((file) => existsSync(file))
+  if (path === undefined) return null
+  return basename(realpathSync(path)) === 'crun' ? 'crun' : 'runc'
 }
 
 /** A container stays with the runtime that created it. */

@@ -5,7 +5,11 @@ import { existsSync } from 'node:fs'
 const managers: readonly (readonly [string, string, Readonly<Record<string, string>>])[] = [
   ['apt', 'apt install', {}],
   // RHEL 10 has no runc.
-  ['dnf', 'dnf install', { iproute2: 'iproute', runc: 'crun' }],
+  [
+    'dnf',
+    'dnf install',
+    { iproute2: 'iproute', runc: 'crun && ln -s /usr/bin/crun /usr/local/bin/runc' }
+  ],
   ['zypper', 'zypper install', {}],
   ['pacman', 'pacman -S', {}]
 ]
