@@ -12,7 +12,7 @@ import { lackingNodes, type LackingNode } from './lacking-nodes.ts'
 import { releaseName } from './select.ts'
 
 /**
- * How a rollout ended. `failed` is a channel's first release, which has nothing to roll back to,
+ * How a rollout ended. `failed` is a release on nodes that have nothing to roll back to,
  * and `announced` one of level `notify`, which nodes do not install. A `stalled` one may go on.
  */
 export type RolloutResult =
@@ -134,7 +134,11 @@ function rolloutResult(
   const nodes = countedNodes(status.nodeRows).filter((node) => node.target === target)
   if (release.body.policy.mode.level === 'notify') return nodes.length > 0 ? 'announced' : null
   if (state === 'stalled') return status.stateAgeMs >= stallConfirmMs ? state : null
-  return state === 'installing' && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+  // Nodes without an app take no part in a rollout, so it has no other end if they are all there is.
+  const isFirstInstall =
+    state === 'installing' ||
+    countedNodes(status.nodeRows).every((node) => node.release === null || node.state === 'offline')
+  return isFirstInstall && nodes.some((node) => node.state === 'failed') ? 'failed' : null
 }
 
 function stallCode(status: Status | undefined): Code {

@@ -19,6 +19,13 @@ export class Violation extends Error {
   }
 }
 
+export interface LackReport {
+  /** The servers that have answered the publisher. */
+  readonly known: readonly Server[]
+  /** The keys of those that lack the release, according to the publisher. */
+  readonly named: readonly string[]
+}
+
 /** No release passes on its first server in less time. */
 const provenMs = 90 * SECOND
 /** A release is certainly in service once every server has served it for this long. */
@@ -200,12 +207,7 @@ export class Checker {
     this.fail('exposure', `${server.name} starts ${release.seq}, unproven, beside ${names}`)
   }
 
-  /** `known`: the servers of which the publisher has heard. `named`: the keys that it printed. */
-  onResult(
-    release: Published,
-    result: RolloutResult,
-    { known, named }: { readonly known: readonly Server[]; readonly named: readonly string[] }
-  ): void {
+  onResult(release: Published, result: RolloutResult, { known, named }: LackReport): void {
     const { seq, build, isAborted, mayHalt } = release
     const truths: Partial<Record<RolloutResult, boolean>> = {
       completed: seq === 1 || (release.looksGood && release.servedMs > 0),

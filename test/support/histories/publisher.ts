@@ -17,6 +17,7 @@ import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { KnownRelease } from '../../../lib/core/trust/state/known-statement.ts'
 import type { KnownStatus } from '../../../lib/net/gossip/status/status-table.ts'
 import { clashStep, findClash, renumber } from '../../../lib/publisher/release/clash.ts'
+import type { LackReport } from './checker.ts'
 import { Host, type Process } from './network.ts'
 import { Server } from './server.ts'
 import { releasesToSeed } from '../../../lib/core/rollout/decide/in-service.ts'
@@ -50,8 +51,7 @@ export class Seeder extends Host {
 export interface Waiter {
   /** Signs and publishes the release again. Returns its id. */
   republish(old: KnownRelease, body: Release): Promise<Bytes>
-  /** `named` has the keys of the nodes that it says lack the release. */
-  onResult(release: KnownRelease, result: RolloutResult, named: readonly string[]): void
+  onResult(release: KnownRelease, result: RolloutResult, report: LackReport): void
   onFatal(error: unknown): void
 }
 
@@ -71,6 +71,8 @@ export class Publisher extends Seeder {
       const release = findHeldRelease(authority.trustState, id)
       // Small limits have pruned it, so many releases have replaced it.
       if (release === null) return
+      const isEmpty = this.#servers.every(({ app }) => app.pointer === null)
+      statuses = isEmpty ? await this.#askServers() : []
       let verdict = rolloutVerdict(release, statusOf(release), observer.outcomeOf(release))
       const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
       const clash = findClash({ ...fleet, release, outcome: observer.outcomeOf(release) })
@@ -81,33 +83,43 @@ export class Publisher extends Seeder {
         if (step.tag === 'wait') return later(clashPollMs)
         if (step.tag === 'follow') return this.wait(step.release.id, waiter, true)
         if (step.tag !== 'republish')
-          return waiter.onResult(release, step.tag === 'report' ? 'stalled' : step.tag, [])
+          return waiter.onResult(release, step.tag === 'report' ? 'stalled' : step.tag, {
+            known: [],
+            named: []
+          })
         const again = await waiter.republish(release, renumber(fleet, release, clash))
         return process.isAlive ? this.wait(again, waiter) : undefined
       }
+      const pointers = new Map(this.#servers.map((server) => [server, server.app.pointer]))
       if (verdict?.result === 'completed') {
         statuses = await this.#askServers()
         verdict = repeatVerdict(verdict, release, statusOf(release), observer.outcomeOf(release))
       }
       if (verdict === null) return later(pollMs)
-      return waiter.onResult(
-        release,
-        verdict.result,
-        verdict.lacking.map(({ key }) => key)
-      )
+      // A server can roll back just after it has answered.
+      const known = this.#servers.filter((server) => server.app.pointer === pointers.get(server))
+      const named = verdict.lacking.map(({ key }) => key)
+      return waiter.onResult(release, verdict.result, { known, named })
     }
     later(clashPollMs)
   }
 
+  get #servers(): readonly Server[] {
+    return this.peers.filter((peer) => peer instanceof Server)
+  }
+
   async #askServers(): Promise<readonly KnownStatus[]> {
-    const servers = this.peers.filter((peer) => peer instanceof Server)
     return await Promise.all(
-      servers.map(async (server) => ({ key: server.key!, ageMs: 0, report: await server.report() }))
+      this.#servers.map(async (server) => ({
+        key: server.key!,
+        ageMs: 0,
+        report: await server.report()
+      }))
     )
   }
 }
 
-/** Servers are asked for their status only before a success, and else listed from the census. */
+/** Servers are asked for their status only where it decides, and else listed from the census. */
 function observerOf(
   process: Process,
   disk: PublisherContext['disk'],

@@ -22,7 +22,7 @@ import type { ActionOf } from './history.ts'
 import { Published } from './published.ts'
 import { founded, type Network } from './network.ts'
 import { Publisher } from './publisher.ts'
-import { Server } from './server.ts'
+import type { Server } from './server.ts'
 import { outcomesToName } from '../../../lib/core/rollout/decide/in-service.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 import { type FleetKnowledge } from '../../../lib/core/rollout/decide/outcome.ts'
@@ -187,12 +187,11 @@ export class Team {
         this.#world.count('a job publishes again')
         return fromZ32(release.name)
       },
-      onResult: ({ id: ended }, result, named) => {
+      onResult: ({ id: ended }, result, report) => {
         const release = checker.find(toZ32(ended))!
         this.#world.log(`--wait on ${home.name}: ${release.seq} ${result}`)
         checker.observe()
-        const known = checker.knowledge.peersSince(home, 0).filter((peer) => peer instanceof Server)
-        checker.onResult(release, result, { known, named })
+        checker.onResult(release, result, report)
         onEnd()
       },
       onFatal: (error) => this.#world.onFatal(error)

@@ -39,6 +39,8 @@ export class CensusStore {
   readonly #sets = new Map<string, CensusSet>()
   readonly #dropped = new Set<string>()
   #members: {
+    /** The list is right between these times. A clock can also be set back. */
+    readonly from: number
     readonly until: number
     readonly version: number
     readonly list: readonly CensusMember[]
@@ -90,14 +92,17 @@ export class CensusStore {
   /** The newest record of each node, if it is at most three intervals old. */
   members(nowMs: number): readonly CensusMember[] {
     const cached = this.#members
-    if (cached !== null && cached.version === this.version && nowMs < cached.until)
+    if (cached?.version === this.version && cached.from <= nowMs && nowMs < cached.until)
       return cached.list
     const newest = new Map<string, CensusMember>()
-    let until = Infinity
+    let [from, until] = [-Infinity, Infinity]
     for (const set of this.#sets.values()) {
       for (const entry of set.members()) {
         const endMs = entry.signedMs + censusTtlMs(this.#schedule)
-        if (endMs <= nowMs) continue
+        if (endMs <= nowMs) {
+          from = Math.max(from, endMs)
+          continue
+        }
         until = Math.min(until, endMs)
         const previous = newest.get(entry.hex)
         if (previous === undefined || previous.signedMs <= entry.signedMs) {
@@ -106,7 +111,7 @@ export class CensusStore {
       }
     }
     const list = [...newest.values()].toSorted((a, b) => (a.hex < b.hex ? -1 : 1))
-    this.#members = { until, version: this.version, list }
+    this.#members = { from, until, version: this.version, list }
     return list
   }
 

@@ -16,7 +16,7 @@ import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../stages/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
-import { mustWithdraw } from '../reporting/withdrawal.ts'
+import { hasFailedBeforeResume, mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
 import { evaluateConditions, listConditions } from './conditions.ts'
@@ -285,6 +285,7 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
   if (!mayEnrol) return false
   const { upgrade } = input.node
   if (upgrade === null || !equal(upgrade.release, facts.id)) return mustWithdraw(context)
+  if (hasFailedBeforeResume(context)) return true
   const hasFailed = upgrade.state === 'failed' && upgrade.resume === run.resume
   return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
 }

@@ -19,7 +19,7 @@ import { analysisSettings } from '../analysis/settings.ts'
 import { isFirstNodeDone } from '../stages/pace.ts'
 import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
 import { allowsRetry, isOutcomeDeferred, reportedTries } from './fault-attribution.ts'
-import { mustWithdraw } from './withdrawal.ts'
+import { hasFailedBeforeResume, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isPacedSmall } from '../stages/modes.ts'
 
@@ -204,7 +204,7 @@ function canaryOutcome(
   const { facts } = context
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
-  if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
+  if (upgrade === null || toHex(upgrade.release) !== facts.hex || hasFailedBeforeResume(context)) {
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context))
       return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]

@@ -124,8 +124,9 @@ test('a canary that returns takes turns with its replacement', { timeout }, asyn
 })
 
 test('seeds that once failed pass', { timeout }, async (t) => {
-  // A resume that discarded the verdicts, and a superseded release that a late server passed over.
-  for (const seed of [196, 539])
+  // A resume that discarded the verdicts, a superseded release that a late server passed over, a
+  // resume that waited for a quarantined server, a fleet without any app, and a clock set back.
+  for (const seed of [196, 539, 671, 711, 734])
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
