@@ -4,14 +4,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import { current, releaseC0fb483, released } from './builds.ts'
+import { current, release710d1f8, released } from './builds.ts'
 import { at, Workspace } from './workspace.ts'
 
-const release710d1f8 = {
-  ...releaseC0fb483,
-  name: '710d1f8',
-  commit: '710d1f89a29a5aab2173c672088f299512e36ca7'
-}
 const large = `A=${'a'.repeat(40_000)}\nB=${'b'.repeat(40_000)}\n`
 
 test(
