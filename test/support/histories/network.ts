@@ -16,6 +16,7 @@ import type { SyncRound } from '../../../lib/net/gossip/evidence/anti-entropy.ts
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
 import type { Peer } from '../../../lib/net/gossip/peer.ts'
 import { hasSettled, medianSkewMs } from '../../../lib/net/gossip/sync-metrics.ts'
+import { BoundedClock } from '../../../lib/net/replica/bounded-clock.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { formatJoin } from '../../../lib/core/trust/join-string.ts'
@@ -188,11 +189,12 @@ export class Process {
       verify: () => true,
       ...(bytesMax && { bytesMax })
     })
-    this.clock = {
+    // As in the programs, no part of a process believes a time before the newest signed date.
+    this.clock = new BoundedClock({
       wallMs: () => network.nowMs + host.clockOffsetMs,
       steadyMs: () => network.clock.steadyMs(),
       after: (delayMs, fn) => network.after(delayMs, () => this.isAlive && fn())
-    }
+    }).follow(authority)
     authority.onChange(() => {
       this.#version++
       this.clock.after(latencyMs, () => {
