@@ -146,10 +146,13 @@ export class Team {
     const earlier = checker.find(toZ32(target.id))!
     const copies = checker.releases.filter((release) => release.build === earlier.build)
     const hasRun = copies.some(({ looksGood, servedMs }) => looksGood && servedMs > 0)
-    // Without peers the command warns instead.
+    // Without peers, or if the earlier releases are pruned, the command warns instead.
     const warns =
       history.wasServed(target) === null &&
-      (earlier.seq === 1 || this.laptop.peers.length === 0 || !checker.inService([this.laptop]))
+      (earlier.seq === 1 ||
+        this.#history.hasSmallLimits === true ||
+        this.laptop.peers.length === 0 ||
+        !checker.inService([this.laptop]))
     if (!hasRun && !warns)
       checker.fail('rollback', `it returns to ${earlier.seq}, which was never in service`)
     this.#world.count('rollback published')

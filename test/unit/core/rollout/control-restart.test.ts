@@ -141,9 +141,7 @@ test('sham-restart is rejected for parameter releases and the small plan', (t) =
   t.is(planError({}), null)
   t.ok(planError({ kind: 'params' })?.includes('gate.control'))
   t.ok(
-    planError({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes(
-      'baseline'
-    )
+    planError({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes('control')
   )
   t.ok(planError({ gate: { control: 'restart' } })?.includes('gate.control'))
 })
