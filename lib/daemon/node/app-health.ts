@@ -65,6 +65,12 @@ export interface AppAlarm {
 
 /** The alarm for a node whose first install has failed, or null. */
 export function firstInstallAlarm(state: CutoverState): AppAlarm | null {
+  const { op } = state
+  if (op?.state === 'stuck' && op.from === null && op.reason !== null) {
+    const cause = `release ${op.release.slice(0, 8)} failed its trial, because ${describeFailureReason(op.reason)}`
+    const text = `${cause}. This node has no other release, and keeps restarting it; for details, run: ota-node why`
+    return { code: 'APP_DOWN', text }
+  }
   const failure = firstInstallFailure(state)
   if (failure === null) return null
   const { release, code, active, nextMs } = failure

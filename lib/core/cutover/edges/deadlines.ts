@@ -5,7 +5,7 @@ import type { Op, CutoverState } from '../state.ts'
 import { nextSeq, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { releaseOldProcess } from './handover.ts'
 import { onRehearsalDeadline } from './rehearsal.ts'
-import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
+import { onGapDeadline, onRecoveryDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
 import { isControlRestart } from './operation.ts'
 import { rollBackNow } from './rollback-requests.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
@@ -75,6 +75,7 @@ function onOpDeadline(step: StepBuilder): boolean {
   if (op.state === 'trial') onTrialDeadline(step)
   else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
   else if (op.state === 'cutover' && op.next === null) releaseOldProcess(step)
+  else if (op.state === 'stuck' && op.from === null) onRecoveryDeadline(step, op)
   else if (op.state === 'stuck') onOutageDeadline(step, op)
   else retryCommand(step, op)
   return true

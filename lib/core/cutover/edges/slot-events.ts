@@ -6,7 +6,7 @@ import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
-import { onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
+import { awaitRecovery, onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { testInsteadOfRestart, trackLateFailure } from './late-failure.ts'
 import { onPreviousVersionEvent } from './previous-version-test.ts'
@@ -36,6 +36,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
     step.route(name)
     if (before.release === op.from?.release) finishRollback(step, name)
     else if (isRepairable(op.reason) || op.isReconfigured === true) resumeAfterRepair(step, op)
+    else if (op.from === null) awaitRecovery(step, op)
   } else superviseLiveSlot(step, name, event)
   return true
 }

@@ -97,6 +97,18 @@ export function resumeAfterRepair(step: StepBuilder, op: Op): void {
   step.command({ tag: 'keep', slot: live, restart: false })
 }
 
+/** A stuck first install is serving again. An outage may have ended, or it may soon crash again. */
+export function awaitRecovery(step: StepBuilder, op: Op): void {
+  step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
+}
+
+/** Repeats the trial of a stuck first install that has kept serving. */
+export function onRecoveryDeadline(step: StepBuilder, op: Op): void {
+  const waited = { ...op, deadline: null }
+  step.set({ op: waited })
+  if (step.state.slots[step.state.live]?.status === 'healthy') resumeAfterRepair(step, waited)
+}
+
 /** Edge 17, or 35 by an operator's `keep`. */
 export function commit(step: StepBuilder, edge: 17 | 35): void {
   const { op, pointer } = step.state
