@@ -15,7 +15,7 @@ import { compilePlan, presets } from '../core/rollout/plan/presets.ts'
 import { readToml } from '../host/config/toml.ts'
 import { parseDateTime } from '../host/system/date-time.ts'
 import { zoneOffset } from '../host/config/time-zone.ts'
-import { openAuthority, resolveRelease } from './trust-store.ts'
+import { openAuthority, resolveReleaseArgument } from './trust-store.ts'
 import { userFileBytesMax } from '../core/base/limits.ts'
 
 /**
@@ -80,7 +80,7 @@ async function createReleaseResolver(
   if (authority === null) return undefined
   const { trustState } = authority
   return (arg) => {
-    const { id, body } = requireRelease(trustState, resolveRelease(trustState, arg))
+    const { id, body } = requireRelease(trustState, resolveReleaseArgument(trustState, arg))
     return { id, order: { epoch: body.epoch, seq: body.seq } }
   }
 }

@@ -201,7 +201,7 @@ function referencedTrustId({ body }: Draft): Bytes | null {
 }
 
 /** Resolves a release label, `CHANNEL/LABEL` or id prefix. */
-export function resolveRelease(trustState: TrustState, arg: string): Bytes {
+export function resolveReleaseArgument(trustState: TrustState, arg: string): Bytes {
   // Only labels of releases with a quorum are trusted.
   const all = trustState.releases.filter(
     ({ body }) => body.label === arg || `${body.channel}/${body.label}` === arg

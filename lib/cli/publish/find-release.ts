@@ -5,7 +5,7 @@ import { requireRelease } from '../../publisher/drafts/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { resolveRelease, type PublisherHome } from '../../publisher/trust-store.ts'
+import { resolveReleaseArgument, type PublisherHome } from '../../publisher/trust-store.ts'
 import { syncUntil, withPeer } from '../../publisher/network/peer-session.ts'
 import { online } from './network-options.ts'
 
@@ -23,7 +23,8 @@ export async function findAdmittedRelease(
 ): Promise<KnownRelease> {
   const { publisher, authority } = home
   const [arg = ''] = context.args
-  const isDone = () => orNull(() => resolveRelease(authority.trustState, arg), 'USAGE') !== null
+  const isDone = () =>
+    orNull(() => resolveReleaseArgument(authority.trustState, arg), 'USAGE') !== null
   if (!isDone() && !context.flags.has('alone')) {
     const withinMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
     await withPeer(context, { ...(await online(context, home)), feeds: false }, (peer) =>
@@ -31,7 +32,7 @@ export async function findAdmittedRelease(
     )
   }
   const { trustState } = authority
-  const release = requireRelease(trustState, resolveRelease(trustState, arg))
+  const release = requireRelease(trustState, resolveReleaseArgument(trustState, arg))
   if (trustState.releases.some(({ id }) => equal(id, release.id))) return release
   throw new OtaError(
     'THRESHOLD_NOT_MET',

@@ -8,7 +8,7 @@ import { withObserver } from '../fleet/with-observer.ts'
 import { ClashWatcher, type KeyOpener } from '../operations/settle-clash.ts'
 import { confirmSuccess } from '../release/confirm-success.ts'
 import { rolloutVerdict, timeoutMessage, verdictError } from '../release/rollout-result.ts'
-import { requireAuthority, resolveRelease } from '../trust-store.ts'
+import { requireAuthority, resolveReleaseArgument } from '../trust-store.ts'
 import type { Home } from './home.ts'
 import type { FinishedRollout } from './types.ts'
 
@@ -28,7 +28,10 @@ export async function waitForRollout(
   const { clock } = publisher
   const endMs = clock.steadyMs() + timeoutMs
   const authority = await requireAuthority(publisher)
-  const named = requireRelease(authority.trustState, resolveRelease(authority.trustState, name))
+  const named = requireRelease(
+    authority.trustState,
+    resolveReleaseArgument(authority.trustState, name)
+  )
   const options = { publisher, authority, network: await network() }
   const limited = { ...operation, timeoutMs: Math.min(timeoutMs, syncMsMax) }
   return await withObserver(limited, options, async ({ observer, sync, session }) => {

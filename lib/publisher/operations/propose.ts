@@ -23,7 +23,7 @@ import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack
 import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
 import { planOverrides } from '../plan-review.ts'
 import { readPlan } from '../read-plan.ts'
-import { resolveRelease } from '../trust-store.ts'
+import { resolveReleaseArgument } from '../trust-store.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
@@ -202,14 +202,14 @@ async function warnOfChangedKind(
 }
 
 function resolveOptionalRelease(trustState: TrustState, arg: string | null): Bytes | null {
-  return arg === null ? null : resolveRelease(trustState, arg)
+  return arg === null ? null : resolveReleaseArgument(trustState, arg)
 }
 
 /** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
 export function parseFloor(trustState: TrustState, arg: string | null): Floor {
   if (arg === null) return { tag: 'none' }
   if (arg === 'self') return { tag: 'self' }
-  return { tag: 'release', id: resolveRelease(trustState, arg) }
+  return { tag: 'release', id: resolveReleaseArgument(trustState, arg) }
 }
 
 /** Warns if the plan ends before its last stage can open, leaving the fleet on two releases. */

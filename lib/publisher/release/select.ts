@@ -2,7 +2,7 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { resolveRelease } from '../trust-store.ts'
+import { resolveReleaseArgument } from '../trust-store.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
@@ -174,7 +174,7 @@ function findNamed(
     .toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
   const trees = new Set(labelled.map(({ body }) => treesKey(body.artifacts)))
   if (labelled[0] !== undefined && trees.size === 1) return labelled[0]
-  const wanted = resolveRelease(trustState, name)
+  const wanted = resolveReleaseArgument(trustState, name)
   const release = trustState.releases.find(({ id }) => equal(id, wanted))
   if (release !== undefined) return release
   throw new OtaError('THRESHOLD_NOT_MET', `release ${toShortZ32(wanted)} has no quorum`)

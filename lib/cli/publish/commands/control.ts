@@ -17,7 +17,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
-import { resolveRelease, type PublisherHome } from '../../../publisher/trust-store.ts'
+import { resolveReleaseArgument, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
@@ -81,7 +81,7 @@ async function control(
   const home = await openHome(context)
   const { publisher, authority } = home
   const { trustState } = authority
-  const release = requireRelease(trustState, resolveRelease(trustState, args[0] ?? ''))
+  const release = requireRelease(trustState, resolveReleaseArgument(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
   const blockers = isResume ? await loadBlockers(context, home, release) : []
   const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []

@@ -49,7 +49,7 @@ import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.t
 import {
   reloadStatements,
   requireAuthority,
-  resolveRelease
+  resolveReleaseArgument
 } from '../../../publisher/trust-store.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -276,11 +276,11 @@ export function hasSameOrder(
   )
 }
 
-/** A repeat has the label of the release it ends, so `resolveRelease` would find it ambiguous. */
+/** A repeat has the label of the release it ends, so `resolveReleaseArgument` would find it ambiguous. */
 function isNamed(trustState: TrustState, id: Bytes, name: string): boolean {
   const body = findHeldRelease(trustState, id)?.body
   if (name === body?.label || name === `${body?.channel}/${body?.label}`) return true
-  return equal(resolveRelease(trustState, name), id)
+  return equal(resolveReleaseArgument(trustState, name), id)
 }
 
 export function asPending(draft: Draft): PendingRelease {

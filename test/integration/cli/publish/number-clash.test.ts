@@ -10,7 +10,7 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { PublisherPeer } from '../../../../lib/publisher/network/publisher-peer.ts'
-import { requireAuthority, resolveRelease } from '../../../../lib/publisher/trust-store.ts'
+import { requireAuthority, resolveReleaseArgument } from '../../../../lib/publisher/trust-store.ts'
 import {
   errorOf,
   InProcessCli,
@@ -89,7 +89,7 @@ test('the later job publishes its files again', options, async (t) => {
   await copyThird()
   const { release, seq, copies, published } = await job
   t.alike([seq, copies, published, numbers()], [3, 1, true, settled])
-  t.is(toZ32(resolveRelease(authority.trustState, '3.0.0')), release, 'its label names it')
+  t.is(toZ32(resolveReleaseArgument(authority.trustState, '3.0.0')), release, 'its label names it')
 })
 
 test('a job that is overtaken says so, and publishes nothing more', options, async (t) => {
