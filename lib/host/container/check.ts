@@ -5,14 +5,13 @@ import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { installRemedy } from '../system/install-command.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'
-import { installedRuntime } from './runtime.ts'
 
 export interface ContainerObstacle {
   readonly text: string
   readonly remedy: string
 }
 
-const packages = { unshare: 'util-linux', setpriv: 'util-linux' }
+const packages = { runc: 'runc', unshare: 'util-linux', setpriv: 'util-linux' }
 
 /** What is missing, as far as can be told without trying. */
 export async function missingForContainers(): Promise<ContainerObstacle | null> {
@@ -23,8 +22,7 @@ export async function missingForContainers(): Promise<ContainerObstacle | null> 
     const remedy = 'run the node as root, for example with: sudo ota-node setup'
     return { text: 'container images need a node that runs as root', remedy }
   }
-  const runtime = installedRuntime() === null && { runc: 'runc' }
-  return await missingProgram('container images', { ...runtime, ...packages })
+  return await missingProgram('container images', packages)
 }
 
 /** `programs` maps each program to its Debian package. */
