@@ -65,6 +65,7 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/host/launcher/hold/proxy.ts',
     'lib/host/launcher/port-guard.ts',
     'lib/host/system/proc.ts',
+    'lib/core/records/ota-json/commands.ts',
     'lib/core/records/ota-json/editor-forms.ts'
   ]
   const built = sourceFiles('lib').filter((path) =>
