@@ -15,7 +15,8 @@ import { compilePlan, presets } from '../core/rollout/plan/presets.ts'
 import { readToml } from '../host/config/toml.ts'
 import { parseDateTime } from '../host/system/date-time.ts'
 import { zoneOffset } from '../host/config/time-zone.ts'
-import { openAuthority, resolveReleaseArgument } from './trust-store.ts'
+import { loadNarrowing, resolveReleaseArgument } from './release-argument.ts'
+import { openAuthority } from './trust-store.ts'
 import { userFileBytesMax } from '../core/base/limits.ts'
 
 /**
@@ -79,8 +80,9 @@ async function createReleaseResolver(
   const authority = await openAuthority(publisher)
   if (authority === null) return undefined
   const { trustState } = authority
+  const narrow = await loadNarrowing(publisher, trustState)
   return (arg) => {
-    const { id, body } = requireRelease(trustState, resolveReleaseArgument(trustState, arg))
+    const { id, body } = requireRelease(trustState, resolveReleaseArgument(trustState, arg, narrow))
     return { id, order: { epoch: body.epoch, seq: body.seq } }
   }
 }

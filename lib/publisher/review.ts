@@ -4,6 +4,7 @@ import { viewInput } from '../core/artifact/input-view.ts'
 import type { Pack } from '../core/artifact/pack.ts'
 import { equal } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
+import type { PoolView } from '../core/evidence/pool-view.ts'
 import type { Policy } from '../core/records/authority/policy.ts'
 import type { Artifact, Release } from '../core/records/authority/release.ts'
 import { ROLE } from '../core/records/authority/roles.ts'
@@ -22,7 +23,8 @@ import { compareManifests, diffDocuments, type Difference, type FileChanges } fr
 import type { PublisherContext } from './context.ts'
 import type { ImageReview } from './image/review.ts'
 import { saveExcludePatterns } from './exclusions.ts'
-import { matchingArtifact, previousRelease } from './previous-release.ts'
+import { findEarlierReleases, type EarlierReleases } from './earlier-releases.ts'
+import { matchingArtifact } from './previous-release.ts'
 import {
   cachePack,
   packedFolder,
@@ -69,12 +71,10 @@ export interface ArtifactReview {
   readonly downloads: Downloads | null
 }
 
-export interface ReleaseReview {
+export interface ReleaseReview extends EarlierReleases {
   /** Set by a caller that has asked the nodes for their versions. */
   readonly areNodesNewEnough?: boolean
   readonly release: Release
-  /** The previous release used for comparison. */
-  readonly last: KnownRelease | null
   /** Null if there is no source or its recipe is not cached. */
   readonly recipe: Recipe | null
   readonly artifacts: readonly ArtifactReview[]
@@ -105,6 +105,8 @@ export interface ReviewOptions {
   readonly trustState: TrustState | null
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
+  /** The fleet's evidence, if peers have supplied it. */
+  readonly pool?: PoolView | undefined
   readonly builds: readonly OwnBuild[]
   /** The local platform, such as `linux-x64`. */
   readonly localPlatform: string
@@ -122,7 +124,11 @@ export async function reviewRelease(
   options: ReviewOptions
 ): Promise<ReleaseReview> {
   const { trustState, trust } = options
-  const last = trustState === null ? null : await previousRelease(publisher, trustState, release)
+  const earlier =
+    trustState === null
+      ? { previous: null, last: null, higher: null }
+      : await findEarlierReleases(publisher, trustState, release, options.pool)
+  const { last } = earlier
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {
     const artifact = artifactFor(release, build, options.localPlatform)
@@ -140,8 +146,8 @@ export async function reviewRelease(
     )
   }
   return {
+    ...earlier,
     release,
-    last,
     recipe: release.source === null ? null : await cachedRecipe(publisher, release.source),
     artifacts,
     policy: diffDocuments(

@@ -1,4 +1,4 @@
-/** Opens a publisher home's statements and resolves drafts, trusts and releases in them. */
+/** Opens a publisher home's statements and resolves drafts and trusts in them. */
 import { equal, fromText, toText, type Bytes } from '../core/base/bytes.ts'
 import { OtaError, orNull } from '../core/base/errors.ts'
 import { Authority } from '../core/authority/authority.ts'
@@ -8,14 +8,11 @@ import type { Trust } from '../core/records/authority/trust.ts'
 import type { PublisherContext } from './context.ts'
 import { draftFromStatement, readRequest, type Draft } from './drafts/request.ts'
 import { listTrustDrafts, readTrustDraft } from './sign.ts'
-import type { KnownRelease } from '../core/trust/state/known-statement.ts'
-import { compareOrder, conflictingReleases } from '../core/trust/state/release-order.ts'
 import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../core/trust/join-string.ts'
 import { findByIdPrefix } from '../core/trust/find-by-id-prefix.ts'
-import { toShortZ32, toZ32 } from '../core/trust/z32.ts'
+import { toZ32 } from '../core/trust/z32.ts'
 import { DelegatingError } from '../core/base/delegating-error.ts'
-import { heldReleases } from '../core/trust/state/derive-state.ts'
 
 /** A home that has joined a network, with its statements. */
 export interface PublisherHome {
@@ -198,30 +195,4 @@ function referencedTrustId({ body }: Draft): Bytes | null {
     default:
       return null
   }
-}
-
-/** Resolves a release label, `CHANNEL/LABEL` or id prefix. */
-export function resolveReleaseArgument(trustState: TrustState, arg: string): Bytes {
-  // Only labels of releases with a quorum are trusted.
-  const all = trustState.releases.filter(
-    ({ body }) => body.label === arg || `${body.channel}/${body.label}` === arg
-  )
-  // A release that shared its number stands behind the one that was published in its place.
-  const isReissued = (known: KnownRelease): boolean =>
-    conflictingReleases(trustState, known).length > 0 &&
-    all.some(
-      ({ body }) => body.channel === known.body.channel && compareOrder(body, known.body) > 0
-    )
-  const [labelled, ...others] = all.filter((known) => !isReissued(known))
-  if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
-  if (arg !== '' && labelled !== undefined) {
-    const names = [labelled, ...others].map(
-      ({ id, body }) => `${toShortZ32(id)} (${body.channel} ${body.seq})`
-    )
-    throw new OtaError('USAGE', `${names.length} releases have the label "${arg}"`, {
-      hint: `use an id: ${names.join(', ')}`
-    })
-  }
-  const ids = heldReleases(trustState).map(({ id }) => id)
-  return findByIdPrefix(arg, ids, 'release')
 }

@@ -5,9 +5,19 @@ import { requireRelease } from '../../publisher/drafts/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { resolveReleaseArgument, type PublisherHome } from '../../publisher/trust-store.ts'
+import {
+  labelledReleases,
+  resolveInHome,
+  resolveReleaseArgument
+} from '../../publisher/release-argument.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { releaseName } from '../../publisher/release/select.ts'
+import type { PublisherHome } from '../../publisher/trust-store.ts'
 import { syncUntil, withPeer } from '../../publisher/network/peer-session.ts'
 import { online } from './network-options.ts'
+import { mayPublish } from './publish-draft.ts'
+import { queryPeers } from './query-evidence.ts'
 
 /** How long to query peers for a release that is not stored locally. */
 const FIND_MS = 10 * SECOND
@@ -24,6 +34,7 @@ export async function findAdmittedRelease(
   const { publisher, authority } = home
   const [arg = ''] = context.args
   const isDone = () =>
+    labelledReleases(authority.trustState, arg).length > 0 ||
     orNull(() => resolveReleaseArgument(authority.trustState, arg), 'USAGE') !== null
   if (!isDone() && !context.flags.has('alone')) {
     const withinMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
@@ -31,12 +42,56 @@ export async function findAdmittedRelease(
       syncUntil(context, { publisher, peer }, { what: 'looking up the release', withinMs, isDone })
     )
   }
-  const { trustState } = authority
-  const release = requireRelease(trustState, resolveReleaseArgument(trustState, arg))
-  if (trustState.releases.some(({ id }) => equal(id, release.id))) return release
+  const release = await findNamedRelease(context, home, !context.flags.has('alone'))
+  if (authority.trustState.releases.some(({ id }) => equal(id, release.id))) return release
   throw new OtaError(
     'THRESHOLD_NOT_MET',
     `release ${toShortZ32(release.id)} has no quorum here, so no node runs it`,
     { hint: 'see: ota-publish log' }
   )
+}
+
+/** Resolves the release that `pause`, `abort`, `widen` or `resume` names. */
+export async function findControlledRelease(
+  context: CommandContext,
+  home: PublisherHome,
+  action: string
+): Promise<KnownRelease> {
+  const { flags, args } = context
+  const release = await findNamedRelease(context, home, mayPublish(context) && !flags.has('alone'))
+  if (action !== 'abort') return release
+  const { trustState } = home.authority
+  const [newest] = labelledReleases(trustState, args[0] ?? '')
+    .filter(({ body }) => body.channel === release.body.channel)
+    .toSorted((a, b) => compareOrder(b.body, a.body))
+  if (newest === undefined || equal(newest.id, release.id)) return release
+  // Repeating an abort must not end the good release before the bad one.
+  if (refusals(trustState, newest.id).aborted.length === 0) return release
+  throw new OtaError('USAGE', `${releaseName(newest)} is already aborted`, {
+    hint: `to abort the earlier release with this label too, use its id: ${toShortZ32(release.id)}`
+  })
+}
+
+/** Says which release a shared label was taken for. Peers know best which one is live. */
+async function findNamedRelease(
+  context: CommandContext,
+  home: PublisherHome,
+  asksPeers: boolean
+): Promise<KnownRelease> {
+  const [arg = ''] = context.args
+  const isShared = labelledReleases(home.authority.trustState, arg).length > 1
+  const timeoutMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
+  const scope =
+    isShared && asksPeers ? { pool: await queryPeers({ ...context, timeoutMs }, home) } : {}
+  const { trustState } = home.authority
+  const release = requireRelease(
+    trustState,
+    await resolveInHome(home.publisher, trustState, arg, scope)
+  )
+  const { channel, seq } = release.body
+  if (isShared)
+    context.out.note(
+      `several releases have this label: using ${releaseName(release)}, number ${seq} of ${channel}`
+    )
+  return release
 }

@@ -1,6 +1,6 @@
 /** Reads passphrases, and opens signing keys with one or with an external signer. */
 import { copy, toText, alloc, equal, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { signWithAgent, readSshPublicKey } from '../../publisher/signer/ssh-agent.ts'
 import { splitCommand } from '../../publisher/signer/split-command.ts'
@@ -25,6 +25,8 @@ import { readDescriptor } from '../../host/system/read-descriptor.ts'
 const SIGN_TIMEOUT_MS = 2 * MINUTE
 /** The agent service of Windows sets no variable. */
 const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
+/** As with sudo and ssh. */
+const TYPED_ATTEMPTS = 3
 const PASSPHRASE_BYTES_MAX = 4_096
 const LINE_ENDINGS = [0x0a, 0x0d]
 const PASSPHRASES_BYTES_MAX = 16_384
@@ -97,12 +99,19 @@ export async function openKey(
   if (sign !== null && !options.draws) {
     return await openExternalKey(publisher, info.label, { sign, passphrase: null })
   }
-  const passphrase = await options.passphrases.of(info.label)
-  try {
-    if (sign === null) return await unlockKey(publisher, info.label, passphrase)
-    return await openExternalKey(publisher, info.label, { sign, passphrase })
-  } finally {
-    passphrase.fill(0)
+  for (let left = context.flags.has('passphrase-fd') ? 0 : TYPED_ATTEMPTS - 1; ; left--) {
+    const passphrase = await options.passphrases.of(info.label)
+    try {
+      if (sign === null) return await unlockKey(publisher, info.label, passphrase)
+      return await openExternalKey(publisher, info.label, { sign, passphrase })
+    } catch (error) {
+      // A file that cannot be read has the same code, and a cause.
+      if (left === 0 || !isOtaError(error, 'NO_PERMISSION') || error.cause !== undefined)
+        throw error
+      context.out.warn(`${error.message}; try again`)
+    } finally {
+      passphrase.fill(0)
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 /** Signs and publishes a decision if this home can, and otherwise says how to. */
 import { equal } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { findOrphans, type ReleaseAnswer } from '../../publisher/drafts/orphaned-releases.ts'
@@ -50,6 +51,22 @@ interface SigningJob {
 
 /** Scripts that only draft a request pass none of these. */
 const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
+/** Such a script may have a terminal too, so the first prompt waits only this long. */
+const passphraseWaitMs = 20 * SECOND
+const confirmationWaitMs = MINUTE
+
+/** Whether the command is asked to sign, or may find a person who wants it to. */
+export function mayPublish(context: CommandContext): boolean {
+  return !context.dryRun && (isAskedToPublish(context) || hasTerminal(context))
+}
+
+function isAskedToPublish({ flags }: CommandContext): boolean {
+  return publishingFlags.some((name) => flags.has(name))
+}
+
+function hasTerminal({ terminal, out, flags }: CommandContext): boolean {
+  return terminal.stdin.isTTY === true && !out.options.json && !flags.has('output')
+}
 
 /** Writes and describes a draft's request, and then publishes the draft if it should. */
 export async function decide(
@@ -85,19 +102,59 @@ async function publishDraft(
     warnOfTrustChange(context, loaded.trustState, draft.body.trust)
   const jobs = await planSigning(context, loaded)
   const others = jobs.find((job) => job.others !== null)?.others ?? null
-  const isAsked = publishingFlags.some((name) => flags.has(name))
-  const isAttended = terminal.stdin.isTTY === true && !out.options.json && !flags.has('output')
   out.note(wroteMessage(context, path))
   if (context.dryRun) return false
-  if (!isAsked && (!isAttended || others !== null)) {
-    out.warn(
-      `nothing is published yet; ${nextSteps(path, others)}`,
-      others === null ? [] : ['sign']
-    )
-    if (others === null && !flags.has('output'))
-      out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
-    return false
+  const signing = { loaded, jobs, others, subject, path, wait }
+  if (isAskedToPublish(context)) return await signAndPublish(context, signing)
+  const canSign = others === null && !jobs.some(({ keys }) => keys.some((key) => key.isExternal))
+  if (canSign && hasTerminal(context) && (await terminal.isInBackground?.()) !== true) {
+    const timed = withTimedFirstPrompt(context)
+    try {
+      return await signAndPublish(timed.context, signing)
+    } catch (error) {
+      if (timed.isAnswered() || !isOtaError(error, 'TIMEOUT')) throw error
+    }
   }
+  out.warn(`nothing is published yet; ${nextSteps(path, others)}`, others === null ? [] : ['sign'])
+  if (canSign && !flags.has('output'))
+    out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
+  return false
+}
+
+/** The first prompt throws `TIMEOUT` unless somebody starts to answer it. */
+function withTimedFirstPrompt(context: CommandContext): {
+  readonly context: CommandContext
+  readonly isAnswered: () => boolean
+} {
+  let isAnswered = false
+  const confirm: CommandContext['confirm'] = async (question) => {
+    const answer = await context.confirm(question, isAnswered ? undefined : confirmationWaitMs)
+    isAnswered ||= !context.yes
+    return answer
+  }
+  const secret: CommandContext['secret'] = async (question, flag) => {
+    if (isAnswered) return await context.secret(question, flag)
+    const limit = `(start typing within ${passphraseWaitMs / SECOND} s) `
+    const answer = await context.secret(question + limit, flag, passphraseWaitMs)
+    isAnswered = true
+    return answer
+  }
+  return { context: { ...context, confirm, secret }, isAnswered: () => isAnswered }
+}
+
+interface Signing extends Pick<Decision, 'subject'>, Pick<SigningJob, 'others'> {
+  readonly loaded: LoadedDraft
+  readonly jobs: readonly SigningJob[]
+  /** The request file. */
+  readonly path: string
+  readonly wait: 'alone' | number
+}
+
+async function signAndPublish(
+  context: CommandContext,
+  { loaded, jobs, others, subject, path, wait }: Signing
+): Promise<true> {
+  const { publisher, draft } = loaded
   if (!(await context.confirm(`${others === null ? 'sign and publish' : 'sign'} ${subject}?`)))
     throw new OtaError('USAGE', 'nothing was published')
   const keys: SigningKey[] = []
@@ -117,7 +174,7 @@ async function publishDraft(
     await commitDraft({ ...context, yes: true }, publisher, commit, async () => {
       if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
     })
-    out.note(`published ${subject}`)
+    context.out.note(`published ${subject}`)
   } finally {
     for (const key of keys) wipeKey(key)
   }

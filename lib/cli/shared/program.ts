@@ -20,6 +20,8 @@ export interface Terminal {
   readonly stderr: OutputStream
   /** Aborted with the signal's name as reason. */
   readonly signal: AbortSignal
+  /** Whether another job has the terminal, so that a prompt would suspend this process. */
+  readonly isInBackground?: () => Promise<boolean>
 }
 
 /** The arguments, output and abort signal passed to a command. */
@@ -40,9 +42,9 @@ export interface CommandContext {
   /** `--config` as typed, or null. */
   readonly config: string | null
   /** Asks for confirmation unless `-y` is set. Throws `USAGE` without a terminal. */
-  readonly confirm: (question: string) => Promise<boolean>
+  readonly confirm: (question: string, patienceMs?: number) => Promise<boolean>
   /** Prompts for a secret. Without a terminal, throws `USAGE` and suggests `flag`. */
-  readonly secret: (question: string, flag: string) => Promise<Uint8Array>
+  readonly secret: (question: string, flag: string, patienceMs?: number) => Promise<Uint8Array>
 }
 
 /** A command's result. `data` goes into the `final` line; `code` fails without throwing. */
@@ -227,6 +229,7 @@ function createContext(
     throw new OtaError('USAGE', `${command.name} takes no arguments after --`)
   }
   const yes = flags.has('yes')
+  const { signal } = terminal
   return {
     terminal,
     flags,
@@ -234,23 +237,25 @@ function createContext(
     rest,
     out,
     yes,
-    signal: terminal.signal,
+    signal,
     dryRun: flags.has('dry-run'),
     timeoutMs: flags.duration('timeout'),
     home: flags.text('home'),
     config: flags.text('config'),
-    confirm: async (question) => {
+    confirm: async (question, patienceMs) => {
       out.clear()
-      return yes || askConfirmation(terminal.stdin, terminal.stderr, question, terminal.signal)
+      return (
+        yes || askConfirmation(terminal.stdin, terminal.stderr, question, { signal, patienceMs })
+      )
     },
-    secret: async (question, flag) => {
+    secret: async (question, flag, patienceMs) => {
       if (terminal.stdin.isTTY !== true) {
         throw new OtaError('USAGE', 'a passphrase is needed and there is no terminal', {
           hint: `pass it on a file descriptor with --${flag} N, for example: --${flag} 3 3<FILE`
         })
       }
       out.clear()
-      return askSecret(terminal.stdin, terminal.stderr, question, terminal.signal)
+      return askSecret(terminal.stdin, terminal.stderr, question, { signal, patienceMs })
     }
   }
 }

@@ -20,29 +20,40 @@ const END_OF_INPUT = 0x04
 const INTERRUPT = 0x03
 const BACKSPACE = [0x08, 0x7f]
 
+export interface PromptOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Throws `TIMEOUT` if nothing is typed for so long, or if the input ends first. */
+  readonly patienceMs?: number | undefined
+}
+
 /** Returns true only for "y" or "yes". Throws `USAGE` without a terminal. */
 export async function askConfirmation(
   input: InputStream,
   err: OutputStream,
   question: string,
-  signal?: AbortSignal
+  options: PromptOptions = {}
 ): Promise<boolean> {
   if (input.isTTY !== true) {
     throw new OtaError('USAGE', 'confirmation is required but there is no terminal', {
       hint: 'review the output, then pass --yes'
     })
   }
-  return /^y(es)?$/i.test((await askLine(input, err, `${question} [y/N] `, signal)).trim())
+  return /^y(es)?$/i.test((await askLine(input, err, `${question} [y/N] `, options)).trim())
 }
 
 export async function askLine(
   input: InputStream,
   err: OutputStream,
   question: string,
-  signal?: AbortSignal
+  options: PromptOptions = {}
 ): Promise<string> {
   err.write(question)
-  return toText(await readLine(input, false, signal))
+  try {
+    return toText(await readLine(input, false, options))
+  } catch (error) {
+    err.write('\n')
+    throw error
+  }
 }
 
 /** Reads a secret without echoing it. The caller must zero the result. */
@@ -50,32 +61,41 @@ export async function askSecret(
   input: InputStream,
   err: OutputStream,
   question: string,
-  signal?: AbortSignal
+  options: PromptOptions = {}
 ): Promise<Bytes> {
   err.write(question)
   try {
-    return await readLine(input, true, signal)
+    return await readLine(input, true, options)
   } finally {
     err.write('\n')
   }
 }
 
-function readLine(input: InputStream, isHidden: boolean, signal?: AbortSignal): Promise<Bytes> {
+function readLine(
+  input: InputStream,
+  isHidden: boolean,
+  { signal, patienceMs }: PromptOptions
+): Promise<Bytes> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) throw cancelledError()
     let line = alloc(0)
     if (isHidden) input.setRawMode?.(true)
+    let isAwaitingStart = patienceMs !== undefined
+    const timer = isAwaitingStart ? setTimeout(() => onEnd(), patienceMs) : undefined
     const end = (error: Error | null): void => {
+      clearTimeout(timer)
       input.off('data', onData)
       input.off('end', onEnd)
-      signal?.removeEventListener('abort', onEnd)
+      signal?.removeEventListener('abort', cancel)
       if (isHidden) input.setRawMode?.(false)
       input.pause()
       if (error === null) return resolve(line)
       line.fill(0)
       reject(error)
     }
-    const onEnd = (): void => end(cancelledError())
+    const cancel = (): void => end(cancelledError())
+    const onEnd = (): void =>
+      isAwaitingStart ? end(new OtaError('TIMEOUT', 'the prompt was not answered')) : cancel()
     const onData = (chunk: Uint8Array): void => {
       consume(chunk)
       // Do not leave the secret in the stream's buffer.
@@ -84,7 +104,11 @@ function readLine(input: InputStream, isHidden: boolean, signal?: AbortSignal): 
     const consume = (chunk: Uint8Array): void => {
       for (const byte of chunk) {
         if (ENTER.includes(byte)) return end(null)
-        if (byte === INTERRUPT || (byte === END_OF_INPUT && isHidden)) return end(cancelledError())
+        if (byte === INTERRUPT) return cancel()
+        // An end of input that arrived before raw mode was set is read as a zero byte.
+        if ((byte === END_OF_INPUT || byte === 0) && isHidden) return onEnd()
+        isAwaitingStart = false
+        clearTimeout(timer)
         const edited = BACKSPACE.includes(byte)
           ? line.slice(0, -1)
           : concat([line, new Uint8Array([byte])])
@@ -94,7 +118,7 @@ function readLine(input: InputStream, isHidden: boolean, signal?: AbortSignal): 
     }
     input.on('data', onData)
     input.on('end', onEnd)
-    signal?.addEventListener('abort', onEnd)
+    signal?.addEventListener('abort', cancel)
     input.resume()
   })
 }

@@ -37,7 +37,8 @@ export async function runMain(program: Program, graceMs = GRACE_MS): Promise<voi
     stdin: process.stdin,
     stdout: process.stdout,
     stderr: process.stderr,
-    signal: stop.signal
+    signal: stop.signal,
+    isInBackground: async () => (await import('../../host/system/proc.ts')).isInBackground()
   })
   clearInterval(keepAlive)
   process.exitCode = code

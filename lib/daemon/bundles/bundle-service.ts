@@ -48,10 +48,7 @@ export function createBundleService(
       const file = requireAbsolute(args['file'])
       return await queue.run(async () => {
         const bundle = await import('../../net/offline/export-bundle.ts')
-        const release = bundle.selectExportRelease(
-          storage.authority.trustState,
-          args['release'] ?? ''
-        )
+        const release = bundle.selectExportRelease(storage, args['release'] ?? '', channel)
         if (args['mirror'] !== 'true')
           return await bundle.exportBundle(storage, { file, release, channel, platform })
         const { exportMirror, selectMirrorReleases } =

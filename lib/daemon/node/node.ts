@@ -8,6 +8,7 @@ import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { AuthorityCheckInput } from '../../core/rollout/decide/authority-checks.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { narrowToCurrent } from '../../core/rollout/decide/shared-label.ts'
 import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { EraController } from './eras/era-controller.ts'
@@ -230,7 +231,7 @@ export class Node extends Resource {
 
   /** Adds a release to the skip list, or removes it. */
   async skip(release: string, on: boolean): Promise<ChangeResult> {
-    const name = toZ32(this.#resolveRelease(release))
+    const name = toZ32(this.#resolveRelease(release, on ? [] : this.#operator.overrides.skipped))
     return { release: name, changed: await this.#operator.skip(name, on) }
   }
 
@@ -251,7 +252,8 @@ export class Node extends Resource {
    * match `to`, it is below a floor, or data would be lost without `acceptLoss`.
    */
   async rollback({ to = null, ...options }: RollbackOptions = {}): Promise<RollbackResult> {
-    return await rollBack(this.#executor, { ...options, to: to && this.#idOf(to) })
+    const previous = this.#executor.state.pointer?.prev?.release ?? ''
+    return await rollBack(this.#executor, { ...options, to: to && this.#idOf(to, [previous]) })
   }
 
   /**
@@ -268,7 +270,8 @@ export class Node extends Resource {
 
   /** Lifts every quarantine of a release. Throws `NOTHING_TO_DO`. */
   async clear(release: string): Promise<string> {
-    const name = await clearQuarantine(this.#executor, this.#idOf(release))
+    const quarantined = this.#executor.state.quarantine.map((entry) => entry.release)
+    const name = await clearQuarantine(this.#executor, this.#idOf(release, quarantined))
     this.#controller.scheduleReconcile()
     return name
   }
@@ -302,13 +305,19 @@ export class Node extends Resource {
     await this.#controller.flush()
   }
 
-  #resolveRelease(text: string): Bytes {
-    return resolveRelease(this.#services.authority.trustState, text)
+  /** A shared label means one of the `preferred` ids, or else the channel's current release. */
+  #resolveRelease(text: string, preferred: readonly string[] = []): Bytes {
+    const { authority, pool } = this.#services
+    const fleet = { trustState: authority.trustState, pool, nowMs: this.#dateMs() }
+    return resolveRelease(fleet.trustState, text, (releases) => {
+      const own = releases.filter(({ id }) => preferred.includes(toZ32(id)))
+      return narrowToCurrent(fleet, own.length > 0 ? own : releases, this.#options.channel)
+    })
   }
 
   /** Other text is kept: it may be the id of an installed release whose statement is gone. */
-  #idOf(text: string): string {
-    return orNull(() => toZ32(this.#resolveRelease(text))) ?? text
+  #idOf(text: string, preferred: readonly string[]): string {
+    return orNull(() => toZ32(this.#resolveRelease(text, preferred))) ?? text
   }
 
   #dateMs(): number {

@@ -92,6 +92,13 @@ export function readStat(pid: Pid): ProcessStat | null {
   return parseStat(readProc(`${pid}/stat`))
 }
 
+/** Whether this process has a terminal that another process group holds. False without `/proc`. */
+export function isInBackground(): boolean {
+  const text = readProc('self/stat')
+  const [, , group, , , foreground = '-1'] = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  return Number(foreground) > 0 && foreground !== group
+}
+
 /** The `startTime` of a process; null unless it is running. */
 export function runningSince(pid: number): string | null {
   const stat = readStat(pid)

@@ -9,6 +9,7 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
+import { narrowToCurrent } from '../../core/rollout/decide/shared-label.ts'
 import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
 import { formatSize } from '../../core/base/units.ts'
 import { checkOutputPath } from './check-output-path.ts'
@@ -95,9 +96,14 @@ export function newestJoin({ network, trust, checkpoint }: TrustState): string {
  * Finds an admitted release by label or id prefix. Returns null for an empty query, which selects
  * the latest releases. Throws `USAGE` unless exactly one matches.
  */
-export function selectExportRelease(trustState: TrustState, query: string): KnownRelease | null {
+export function selectExportRelease(
+  { authority: { trustState }, pool, nowMs }: Pick<BundleStorage, 'authority' | 'pool' | 'nowMs'>,
+  query: string,
+  channel?: string
+): KnownRelease | null {
   if (query === '') return null
-  const id = resolveRelease(trustState, query)
+  const fleet = { trustState, pool, nowMs: nowMs() }
+  const id = resolveRelease(trustState, query, (all) => narrowToCurrent(fleet, all, channel))
   const release = trustState.releases.find((candidate) => equal(candidate.id, id))
   if (release !== undefined) return release
   throw new OtaError('USAGE', `release ${toShortZ32(id)} is not in force and cannot be exported`, {

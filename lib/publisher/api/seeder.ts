@@ -7,7 +7,7 @@ import { PeerSession } from '../network/peer-session.ts'
 import { refuseRunningSeeder } from '../network/seeder-record.ts'
 import { startSeeding } from '../operations/seed.ts'
 import { describeOpenClashes } from '../release/clash-result.ts'
-import { resolveReleaseArgument } from '../trust-store.ts'
+import { resolveAllInHome } from '../release-argument.ts'
 import { sessionOptions, type Home } from './home.ts'
 import type { Seeder, SeedOptions } from './types.ts'
 
@@ -22,9 +22,7 @@ export async function openSeeder(home: Home, options: SeedOptions): Promise<Seed
     throw new OtaError('USAGE', `uploadBytesPerSecond must be at least ${uploadBytesPerSecondMin}`)
   }
   const connection = await sessionOptions(home)
-  const wanted = releases.map((name) =>
-    resolveReleaseArgument(connection.authority.trustState, name)
-  )
+  const wanted = await resolveAllInHome(publisher, connection.authority.trustState, releases)
   await refuseRunningSeeder(publisher)
   const session = new PeerSession(operation, { ...connection, uploadBytesPerSecond })
   const timer = setInterval(noop, HOUR)

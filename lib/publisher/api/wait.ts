@@ -8,7 +8,8 @@ import { withObserver } from '../fleet/with-observer.ts'
 import { ClashWatcher, type KeyOpener } from '../operations/settle-clash.ts'
 import { confirmSuccess } from '../release/confirm-success.ts'
 import { rolloutVerdict, timeoutMessage, verdictError } from '../release/rollout-result.ts'
-import { requireAuthority, resolveReleaseArgument } from '../trust-store.ts'
+import { resolveInHome } from '../release-argument.ts'
+import { requireAuthority } from '../trust-store.ts'
 import type { Home } from './home.ts'
 import type { FinishedRollout } from './types.ts'
 
@@ -30,7 +31,7 @@ export async function waitForRollout(
   const authority = await requireAuthority(publisher)
   const named = requireRelease(
     authority.trustState,
-    resolveReleaseArgument(authority.trustState, name)
+    await resolveInHome(publisher, authority.trustState, name)
   )
   const options = { publisher, authority, network: await network() }
   const limited = { ...operation, timeoutMs: Math.min(timeoutMs, syncMsMax) }

@@ -29,7 +29,8 @@ import {
 import { thisPlatform } from '../platform.ts'
 import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
 import { findSecrets, type SuspectedSecret } from '../secrets.ts'
-import { openAuthority, requireAuthority, resolveReleaseArgument } from '../trust-store.ts'
+import { resolveAllInHome } from '../release-argument.ts'
+import { openAuthority, requireAuthority } from '../trust-store.ts'
 import { workCache } from '../pack-work.ts'
 
 export interface ScannedFolder extends Packed {
@@ -187,7 +188,7 @@ async function selectPatchBases(
 ): Promise<readonly PatchBase[]> {
   if (baseArgs.length > 0) {
     const { trustState } = await requireAuthority(publisher)
-    const ids = baseArgs.map((arg) => resolveReleaseArgument(trustState, arg))
+    const ids = await resolveAllInHome(publisher, trustState, baseArgs)
     return namedBases({ trustState, ...tree }, ids)
   }
   const authority = await openAuthority(publisher)

@@ -23,7 +23,7 @@ import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack
 import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
 import { planOverrides } from '../plan-review.ts'
 import { readPlan } from '../read-plan.ts'
-import { resolveReleaseArgument } from '../trust-store.ts'
+import { resolveInHome } from '../release-argument.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
@@ -131,8 +131,10 @@ async function toProposal(
   const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
-  const supersedes = resolveOptionalRelease(trustState, ended.supersedes ?? plan.supersedes)
-  const fixes = resolveOptionalRelease(trustState, ended.fixes ?? plan.fixes)
+  const resolve = async (arg: string | null): Promise<Bytes | null> =>
+    arg === null ? null : await resolveInHome(publisher, trustState, arg, { channel })
+  const supersedes = await resolve(ended.supersedes ?? plan.supersedes)
+  const fixes = await resolve(ended.fixes ?? plan.fixes)
   if (supersedes !== null && fixes !== null) {
     throw new OtaError('USAGE', '--supersedes and --fixes are mutually exclusive', {
       hint: '--fixes also ends the other rollout, and upgrades its nodes first'
@@ -149,7 +151,7 @@ async function toProposal(
     supersedes: supersedes ?? (fixes === null ? (request.blocked ?? null) : null),
     fixes,
     inService: await storedInService(publisher, trustState, channel),
-    floor: parseFloor(trustState, request.floor ?? plan.floor),
+    floor: await parseFloor(publisher, trustState, request.floor ?? plan.floor, channel),
     // A key never signs one number twice.
     signed: await signedNumbers(publisher, network, { channel, epoch }),
     nowMs: publisher.clock.wallMs()
@@ -201,15 +203,16 @@ async function warnOfChangedKind(
   }
 }
 
-function resolveOptionalRelease(trustState: TrustState, arg: string | null): Bytes | null {
-  return arg === null ? null : resolveReleaseArgument(trustState, arg)
-}
-
 /** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
-export function parseFloor(trustState: TrustState, arg: string | null): Floor {
+export async function parseFloor(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  arg: string | null,
+  channel: string
+): Promise<Floor> {
   if (arg === null) return { tag: 'none' }
   if (arg === 'self') return { tag: 'self' }
-  return { tag: 'release', id: resolveReleaseArgument(trustState, arg) }
+  return { tag: 'release', id: await resolveInHome(publisher, trustState, arg, { channel }) }
 }
 
 /** Warns if the plan ends before its last stage can open, leaving the fleet on two releases. */

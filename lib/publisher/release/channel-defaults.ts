@@ -4,6 +4,7 @@ import { escapeText } from '../../core/base/format-text.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
+import { standingReleases } from '../earlier-releases.ts'
 import { currentRelease } from '../guards/app-name.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../operation.ts'
@@ -59,7 +60,9 @@ export async function fetchReplaced(
 ): Promise<void> {
   const { trustState } = session.authority
   const [newest = null] = admittedReleases(trustState, channel)
-  for (const release of new Set([newest, currentRelease(trustState, channel)])) {
+  const fleet = { trustState, pool: session.peer.pool, nowMs: session.publisher.clock.wallMs() }
+  const [inService = null] = standingReleases(fleet, channel)
+  for (const release of new Set([newest, currentRelease(trustState, channel), inService])) {
     const matching = packs.flatMap(({ file }) => matchingArtifact(release, file.artifact) ?? [])
     const artifacts = matching.length > 0 ? matching : (release?.body.artifacts.slice(0, 1) ?? [])
     for (const artifact of artifacts) await publishedOtaJson(operation, session, artifact)

@@ -2,7 +2,9 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { resolveReleaseArgument } from '../trust-store.ts'
+import { resolveReleaseArgument } from '../release-argument.ts'
+import { narrowToCurrent } from '../../core/rollout/decide/shared-label.ts'
+import type { NarrowReleases } from '../../core/trust/queries/resolve-release.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
@@ -27,6 +29,7 @@ export interface ReleaseHistory {
   readonly wasServed: (release: KnownRelease) => boolean | null
   /** Whether nodes are rolling it out. */
   readonly isLive: (release: KnownRelease) => boolean
+  readonly narrow: NarrowReleases
 }
 
 /** What the fleet's evidence says. With `isSynced`, peers have supplied all that they have. */
@@ -38,6 +41,7 @@ export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseH
   }
   return {
     trustState: fleet.trustState,
+    narrow: (releases) => narrowToCurrent(fleet, releases),
     failureOf(release) {
       const { facts } = factsOf(release)
       return facts && outcomeOf('known', fleet, facts) === 'halted' ? 'was halted' : null
@@ -93,9 +97,15 @@ export function findObjection(
 }
 
 /** `name` is a label, an id, or a channel for its newest release. */
-export function selectPromotion(trustState: TrustState, name: string, to: string): KnownRelease {
+export function selectPromotion(
+  trustState: TrustState,
+  name: string,
+  to: string,
+  narrow?: NarrowReleases
+): KnownRelease {
   const others = trustState.releases.filter(({ body }) => body.channel !== to)
-  const release = admittedReleases(trustState, name)[0] ?? findNamed(trustState, others, name)
+  const release =
+    admittedReleases(trustState, name)[0] ?? findNamed(trustState, others, name, narrow)
   if (release.body.channel !== to) return release
   throw new OtaError('USAGE', `release ${releaseName(release)} is already on ${to}`, {
     hint: 'name another channel with --to, or return to it with: ota-publish rollback'
@@ -120,17 +130,22 @@ export function selectRollback(
     treesKey(body.artifacts) === treesKey(current.body.artifacts)
   const isRollback = rolledBackBy(trustState, current) !== null
   const ended = [current, ...earlier].find(history.isLive) ?? current
+  const isGood = (release: KnownRelease): boolean =>
+    !isSame(release) &&
+    findObjection(history, release) === null &&
+    history.wasServed(release) !== false
   if (name === null) {
-    const good = earlier.filter(
-      (release) => !isSame(release) && findObjection(history, release) === null
-    )
-    const target = isRollback
-      ? current
-      : good.find((release) => history.wasServed(release) !== false)
+    const target = isRollback ? current : earlier.find(isGood)
     if (target !== undefined) return { current, target, ended }
     throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no earlier good release`)
   }
-  const target = findNamed(trustState, [current, ...earlier], name)
+  // Nobody returns to the current files, so a shared label means the last release in service.
+  const target = findNamed(trustState, [current, ...earlier], name, (releases) => {
+    const served = earlier.find((release) => releases.includes(release) && isGood(release))
+    // A repeated command must not go back further.
+    if (isRollback && releases.includes(current)) return [current]
+    return served === undefined ? releases : [served]
+  })
   if (target.body.channel !== channel) {
     throw new OtaError('USAGE', `release ${releaseName(target)} is not on ${channel}`, {
       hint: `pass --channel ${target.body.channel}`
@@ -167,14 +182,18 @@ export function rolledBackBy(trustState: TrustState, { body }: KnownRelease): By
 function findNamed(
   trustState: TrustState,
   preferred: readonly KnownRelease[],
-  name: string
+  name: string,
+  narrow: NarrowReleases = (releases) => releases
 ): KnownRelease {
   const labelled = preferred
     .filter(({ body }) => body.label === name)
     .toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
   const trees = new Set(labelled.map(({ body }) => treesKey(body.artifacts)))
   if (labelled[0] !== undefined && trees.size === 1) return labelled[0]
-  const wanted = resolveReleaseArgument(trustState, name)
+  const wanted = resolveReleaseArgument(trustState, name, (releases) => {
+    const own = releases.filter((release) => preferred.includes(release))
+    return narrow(own.length > 0 ? own : releases)
+  })
   const release = trustState.releases.find(({ id }) => equal(id, wanted))
   if (release !== undefined) return release
   throw new OtaError('THRESHOLD_NOT_MET', `release ${toShortZ32(wanted)} has no quorum`)

@@ -45,16 +45,16 @@ class OutputCapture {
   }
 }
 
-/** A fake terminal that gives the same answer to every prompt. Without one, it is no terminal. */
+/** A fake terminal that repeats its last answer at further prompts. Without any, it is no terminal. */
 class FakeTerminal implements InputStream {
   readonly isTTY: boolean
-  readonly #answer: string | null
+  readonly #answers: string[]
   readonly #typed: Uint8Array[]
   readonly #data = new Set<(chunk: Uint8Array) => void>()
 
-  constructor(answer: string | null, typed: Uint8Array[]) {
+  constructor(answer: string | readonly string[] | null, typed: Uint8Array[]) {
     this.isTTY = answer !== null
-    this.#answer = answer
+    this.#answers = [answer ?? ''].flat()
     this.#typed = typed
   }
 
@@ -70,7 +70,8 @@ class FakeTerminal implements InputStream {
 
   resume(): void {
     queueMicrotask(() => {
-      const chunk = new TextEncoder().encode(`${this.#answer ?? ''}\n`)
+      const answer = this.#answers.length > 1 ? this.#answers.shift() : this.#answers[0]
+      const chunk = new TextEncoder().encode(`${answer ?? ''}\n`)
       this.#typed.push(chunk)
       for (const fn of this.#data) fn(chunk)
     })
@@ -86,7 +87,10 @@ export async function runInProcess(
     env,
     passphrase,
     typed = []
-  }: Pick<InProcessCli, 'env'> & { passphrase: string | null; typed?: Uint8Array[] }
+  }: Pick<InProcessCli, 'env'> & {
+    passphrase: string | readonly string[] | null
+    typed?: Uint8Array[]
+  }
 ): Promise<PublishCliResult> {
   const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
   const exit = await runProgram(publishProgram(), {

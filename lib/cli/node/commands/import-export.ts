@@ -76,7 +76,7 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
     (await withoutDaemon(context, config, async (storage, platform) => {
       const bundles = await import('../../../net/offline/export-bundle.ts')
       const { trustState } = storage.authority
-      const selected = bundles.selectExportRelease(trustState, release)
+      const selected = bundles.selectExportRelease(storage, release, config.channel)
       const options = { release: selected, channel: config.channel, signal: context.signal }
       if (mirror === null)
         return await bundles.exportBundle(storage, { ...options, file, platform })

@@ -10,17 +10,17 @@ import {
   type ControlOptions,
   type ReleaseBlocker
 } from '../../../publisher/drafts/control.ts'
-import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
 import { draftName } from '../../../publisher/drafts/request.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
-import { resolveReleaseArgument, type PublisherHome } from '../../../publisher/trust-store.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
+import { findControlledRelease } from '../find-release.ts'
 import { decide } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
 
@@ -31,7 +31,7 @@ const REASON_BYTES = 256
 const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
   pause: 'no node starts it until a quorum resumes it',
   abort: 'the rollout ends permanently and nodes roll back',
-  resume: 'the rollout continues without the lifted blocks',
+  resume: 'the rollout continues',
   widen: 'the rollout advances to a later stage'
 }
 
@@ -77,11 +77,11 @@ async function control(
   action: ControlOptions['action'],
   request: ControlRequest = {}
 ): Promise<CommandResult> {
-  const { out, flags, args } = context
+  const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
+  const release = await findControlledRelease(context, home, action)
   const { trustState } = authority
-  const release = requireRelease(trustState, resolveReleaseArgument(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
   const blockers = isResume ? await loadBlockers(context, home, release) : []
   const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
@@ -91,7 +91,7 @@ async function control(
     action,
     signed: signed ?? 0,
     reason: normaliseReason(flags.text('reason')),
-    floor: parseFloor(trustState, request.floor ?? null),
+    floor: await parseFloor(publisher, trustState, request.floor ?? null, release.body.channel),
     stage: request.stage ?? 0,
     lifts,
     inForce: blockers,

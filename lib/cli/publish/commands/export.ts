@@ -13,6 +13,7 @@ import {
 } from '../../../publisher/network/release-cores.ts'
 import { createExportDeps } from '../../../publisher/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+import { loadStoredEvidence } from '../../../publisher/stored-evidence.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { exportPath } from '../../shared/bundle-path.ts'
 import { openHome } from '../home.ts'
@@ -23,7 +24,9 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
   const { publisher, authority } = await openHome(context)
   const mirror = flags.text('mirror')
   const file = exportPath(flags, 'give either -o FILE or --mirror DIR')
-  const release = selectExportRelease(authority.trustState, args[0] ?? '')
+  const pool = await loadStoredEvidence(publisher, authority)
+  const nowMs = (): number => publisher.clock.wallMs()
+  const release = selectExportRelease({ authority, pool, nowMs }, args[0] ?? '')
   if (mirror === null) await checkOutputPath(publisher.disk, file)
   warnOfExpiry(context, publisher, authority.trustState)
   if (context.dryRun) return { message: `would write ${file}` }

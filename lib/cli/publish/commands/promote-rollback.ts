@@ -40,7 +40,12 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
   const channel = checkChannel(flags.text('to') ?? given.channel)
   return await publishRelease(context, publisher, 'files', async (session) => {
     const { nodes, history } = await syncHistory(context, session, channel)
-    const source = selectPromotion(session.authority.trustState, args[0] ?? '', channel)
+    const source = selectPromotion(
+      session.authority.trustState,
+      args[0] ?? '',
+      channel,
+      history.narrow
+    )
     const { artifacts, label, notes } = source.body
     context.out.note(`promoting ${releaseName(source)} from ${source.body.channel} to ${channel}`)
     refuseObjection(context, history, source)

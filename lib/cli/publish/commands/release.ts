@@ -100,13 +100,19 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     (scanned.otaJson.version ||
       first.label ||
       (await new AppFolder(publisher.disk, scanned.file.folder).packageJson()).version)
-  return await publishRelease(context, publisher, 'files', (session) =>
-    draftCandidate(context, session, {
+  return await publishRelease(context, publisher, 'files', async (session) => ({
+    ...(await draftCandidate(context, session, {
       artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
       settings: { ...settings, label },
       prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
-    })
-  )
+    })),
+    builds: (context.dryRun ? all : []).map(({ file: { folder, artifact }, exclude }) => ({
+      folder,
+      name: input,
+      platform: artifact.platform,
+      exclude
+    }))
+  }))
 }
 
 async function resume(

@@ -16,7 +16,8 @@ import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import { openAuthority, readDraft, resolveReleaseArgument } from '../../../publisher/trust-store.ts'
+import { resolveAllInHome } from '../../../publisher/release-argument.ts'
+import { openAuthority, readDraft } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
@@ -157,8 +158,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
     throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
   }
-  const ids =
-    trustState === null ? [] : dropped.map((arg) => resolveReleaseArgument(trustState, arg))
+  const ids = trustState === null ? [] : await resolveAllInHome(publisher, trustState, dropped)
   const { own, releases } = await readAnswerArgs(context, loaded)
   // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../commit-draft.ts')

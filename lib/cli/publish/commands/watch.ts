@@ -7,7 +7,8 @@ import { draftName, readAnswers } from '../../../publisher/drafts/request.ts'
 import { weakestQuorum, tally } from '../../../publisher/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { resolveReleaseArgument, type PublisherHome } from '../../../publisher/trust-store.ts'
+import { resolveInHome } from '../../../publisher/release-argument.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { wroteMessage, writeRequest } from '../io.ts'
 import { releaseState } from '../../../publisher/fleet/snapshot.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
@@ -42,7 +43,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const releaseId =
     context.args[0] === undefined
       ? null
-      : resolveReleaseArgument(authority.trustState, context.args[0])
+      : await resolveInHome(publisher, authority.trustState, context.args[0])
   const printer = new StatusPrinter(context, home)
   const prompted = new Set<string>()
   const options = { ...(await online(context, home)), mayOpenStore: flags.has('once') }

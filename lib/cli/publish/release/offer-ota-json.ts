@@ -34,7 +34,7 @@ export async function offerOtaJson(
   const canAsk = isInteractive(context)
   const ask = (question: string): Promise<string> => {
     out.clear()
-    return askLine(terminal.stdin, terminal.stderr, question, terminal.signal)
+    return askLine(terminal.stdin, terminal.stderr, question, { signal: terminal.signal })
   }
   if (canAsk) out.note(`${input} has no ota.json, which tells nodes how to run the app`)
   const suggestion = await suggestOtaJson(disk, folder, {

@@ -46,11 +46,8 @@ import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import { restoreCores } from '../../../publisher/release/published-trees.ts'
 import { releaseName, treesKey } from '../../../publisher/release/select.ts'
 import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
-import {
-  reloadStatements,
-  requireAuthority,
-  resolveReleaseArgument
-} from '../../../publisher/trust-store.ts'
+import { labelledReleases, resolveReleaseArgument } from '../../../publisher/release-argument.ts'
+import { reloadStatements, requireAuthority } from '../../../publisher/trust-store.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -75,6 +72,7 @@ import { readSeedCount } from '../signing-helpers.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
+import type { OwnBuild } from '../../../publisher/review.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
 import {
@@ -95,7 +93,11 @@ export interface Candidate {
 }
 
 /** The draft to publish. If it is published already, `prepare` may have to supply its files. */
-export type Selection = PendingRelease & { readonly prepare?: () => Promise<unknown> }
+export type Selection = PendingRelease & {
+  readonly prepare?: () => Promise<unknown>
+  /** For the review of a dry run, which has cached no files. */
+  readonly builds?: readonly OwnBuild[]
+}
 
 /** Reads the plan file only once: it may be a pipe, or change while the command runs. */
 function createReleaseContext(context: CommandContext): PublisherContext {
@@ -276,10 +278,11 @@ export function hasSameOrder(
   )
 }
 
-/** A repeat has the label of the release it ends, so `resolveReleaseArgument` would find it ambiguous. */
+/** Any release of the label counts, since a repeat may have the label of the release that it ends. */
 function isNamed(trustState: TrustState, id: Bytes, name: string): boolean {
   const body = findHeldRelease(trustState, id)?.body
   if (name === body?.label || name === `${body?.channel}/${body?.label}`) return true
+  if (labelledReleases(trustState, name).length > 0) return false
   return equal(resolveReleaseArgument(trustState, name), id)
 }
 
@@ -307,7 +310,7 @@ async function commitSigned(
 async function collectSignatures(
   context: CommandContext,
   session: PeerSession,
-  pending: PendingRelease,
+  { builds = [], ...pending }: Selection,
   passphrases: Passphrases
 ): Promise<Draft> {
   const { publisher } = session
@@ -325,8 +328,13 @@ async function collectSignatures(
   const isNeeded = ({ key }: KeyInfo): boolean =>
     neededSigners(count()).some((member) => equal(member.key, key))
   const keys = (await candidateKeys(loaded, context.flags.text('key'))).filter(isNeeded)
-  const input = { ...loaded, draft: signed(), areNodesNewEnough: older === 0 }
-  const { sentence } = await showReview(context, input, [])
+  const input = {
+    ...loaded,
+    draft: signed(),
+    areNodesNewEnough: older === 0,
+    pool: session.peer.pool
+  }
+  const { sentence } = await showReview(context, input, builds)
   if (context.dryRun) return signed()
   if (keys.length > 0 || neededSigners(count()).length === 0) {
     const question = `${keys.length > 0 ? 'sign and publish' : 'publish'} ${sentence}?`

@@ -68,7 +68,7 @@ function nameOf(out: Output, { id, body }: Pick<KnownRelease, 'id' | 'body'>): s
 }
 
 function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: number): readonly Row[] {
-  const { release, last, artifacts } = review
+  const { release, previous, last, artifacts } = review
   const { channel, kind, epoch, seq, head, notes } = release
   const app = artifacts.find(({ otaJson }) => otaJson !== null)?.otaJson?.name
   const subject = nameOf(out, { id: draft.id, body: release })
@@ -76,20 +76,28 @@ function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: numbe
   const facts = [
     `${subject}${app === undefined ? '' : ` of ${escapeText(app)}`} on ${channel}`,
     ...(kind === 'code' ? [] : [`kind ${kind}`]),
-    last === null ? 'no earlier release is known here' : `after ${nameOf(out, last)}`,
+    previous === null ? 'no earlier release is known here' : `after ${nameOf(out, previous)}`,
     ...(ageMs < FRESH_DRAFT_MS ? [] : [`drafted ${formatAge(ageMs)}`])
   ]
   return [
     main('release', facts.join(', ')),
+    ...(last === null || last === previous
+      ? []
+      : [main('', `compared with ${nameOf(out, last)}, which is in service`)]),
     detail('', `kind ${kind}, epoch ${epoch} seq ${seq}, trust ${head.trustVersion}`),
     ...(notes === '' ? [] : [main('notes', `"${escapeText(notes)}"`)])
   ]
 }
 
-function orderWarnings(out: Output, { release, last }: ReleaseReview): readonly Row[] {
-  const { supersedes, fixes, floor, epoch, seq } = release
+function orderWarnings(
+  out: Output,
+  { release, previous: last, higher }: ReleaseReview
+): readonly Row[] {
+  const { supersedes, fixes, floor, epoch, seq, label } = release
   const lastSeq = last?.body.epoch === epoch ? last.body.seq : null
   const texts = [
+    higher &&
+      `the version goes backwards: "${escapeText(label)}" is older than ${nameOf(out, higher)}, and will replace it`,
     supersedes && `supersedes ${out.id(supersedes)}: ends its rollout`,
     fixes && `fixes ${out.id(fixes)}: ends its rollout, and its nodes upgrade first`,
     floor.tag === 'self' && 'floor self: no node goes below this release',
@@ -134,7 +142,7 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
   ]
 }
 
-function planRows({ release, last, artifacts }: ReleaseReview): readonly Row[] {
+function planRows({ release, previous, last, artifacts }: ReleaseReview): readonly Row[] {
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
@@ -149,7 +157,7 @@ function planRows({ release, last, artifacts }: ReleaseReview): readonly Row[] {
     ...custom
       .filter(({ path }) => !approvalSetting.test(path))
       .map((change) => warning(`plan ${changeText(formatPolicyChange(change), 'instead of')}`)),
-    ...(last === null ? [] : droppedSettings(last.body, custom, otaJsons[0] ?? null))
+    ...(previous === null ? [] : droppedSettings(previous.body, custom, otaJsons[0] ?? null))
   ]
 }
 

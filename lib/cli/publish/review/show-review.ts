@@ -1,5 +1,6 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
+import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
@@ -45,6 +46,8 @@ export interface ReviewResult {
 export interface ReviewInput extends LoadedDraft {
   /** Whether every node is known to have the version that a release needs. */
   readonly areNodesNewEnough?: boolean
+  /** The fleet's evidence, if peers have supplied it. */
+  readonly pool?: PoolView
 }
 
 interface RenderedReview extends ReviewResult {
@@ -91,7 +94,7 @@ function isFirstTrust({ body }: Draft): boolean {
 
 async function render(
   context: CommandContext,
-  { publisher, draft, trustState, trust, areNodesNewEnough = false }: ReviewInput,
+  { publisher, draft, trustState, trust, pool, areNodesNewEnough = false }: ReviewInput,
   builds: readonly OwnBuild[]
 ): Promise<RenderedReview> {
   const { out } = context
@@ -101,7 +104,7 @@ async function render(
     case 'release': {
       const { release } = body
       const remember = !context.dryRun
-      const options = { trustState, trust, builds, localPlatform: thisPlatform(), remember }
+      const options = { trustState, trust, pool, builds, localPlatform: thisPlatform(), remember }
       const review = await reviewRelease(publisher, release, options)
       const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
       const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
@@ -289,7 +292,7 @@ const releasedNames: readonly (readonly [RegExp, string])[] = [
 
 /** A release review for `--json`. */
 function releaseData(draft: Draft, review: ReleaseReview) {
-  const { release, last } = review
+  const { release, last, higher } = review
   const own = review.artifacts.find(({ ownBuild }) => ownBuild !== null)
   return {
     release: draft.id,
@@ -301,6 +304,7 @@ function releaseData(draft: Draft, review: ReleaseReview) {
     source: release.source === null ? null : sourceData(release.source),
     recipe: review.recipe === null ? null : recipeData(review.recipe),
     last: last?.id ?? null,
+    ...(higher && { higherVersion: higher.id }),
     steerable: review.isSteerable,
     drawers: review.drawSigners,
     attest: review.attest,
