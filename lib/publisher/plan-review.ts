@@ -3,7 +3,11 @@ import { withFastTimers } from '../host/deploy/spec/fast-timers.ts'
 import { formatDuration } from '../core/base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../core/records/authority/policy.ts'
 import { analysisTermsOf } from '../core/records/authority/analysis-extension.ts'
-import { isPaced, runsReleaseCommand } from '../core/records/authority/pace-extension.ts'
+import {
+  isImmediate,
+  isPaced,
+  runsReleaseCommand
+} from '../core/records/authority/pace-extension.ts'
 import { isDataRelease } from '../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../core/records/ota-json/types.ts'
 import {
@@ -19,6 +23,7 @@ import { withAssetPrefetch } from './asset-rollout.ts'
 import { metricsOf, stopsOf } from '../core/rollout/plan/gate-extensions.ts'
 import { strataOf } from '../core/records/authority/strata-extension.ts'
 import { unknownInPolicy } from '../core/records/authority/statement-body.ts'
+import { withoutStages } from '../core/rollout/plan/immediate-plan.ts'
 
 export interface PlanReview {
   /** The preset that is most like the plan. */
@@ -36,7 +41,8 @@ export function reviewPlan(policy: Policy, otaJson: OtaJson | null): PlanReview 
   const isFix = stages.some(({ population }) => population === 1)
   const reviews = presets.map((preset) => {
     const compiled = withAssetPrefetch(compilePlan(preset, { nodes }), otaJson ? [otaJson] : [])
-    const staged = isFix ? withFixes(compiled) : compiled
+    const fixing = isFix ? withFixes(compiled) : compiled
+    const staged = isImmediate(policy) ? withoutStages(fixing) : fixing
     return { preset, custom: diffPlans(withDerived(staged, policy, otaJson), policy) }
   })
   return reviews.reduce((best, next) => (next.custom.length < best.custom.length ? next : best))
@@ -128,6 +134,7 @@ function planSettings(policy: Policy): object {
     bypass: { manual: (bypass & 1) !== 0, critical: (bypass & 2) !== 0 },
     ...plan,
     'widens early with traffic': isPaced(policy),
+    'upgrades every node at once': isImmediate(policy),
     stages: small && members === nodes ? 'node by node' : stages.map(stageText).join(', '),
     members: small && members !== nodes ? members : [],
     jitter: `${jitter / 10}% of the bake`,

@@ -47,6 +47,8 @@ export type Event =
       readonly op: number
       /** Downtime may exceed the release's limit. */
       readonly mayPause?: boolean
+      /** The rollout is immediate, so checks that are only preferred are left out. */
+      readonly skipsChecks?: boolean
       /** There is no memory for two versions at once. */
       readonly isMemoryLow?: boolean
       /** The release has a `release` command that has not succeeded in this op. */
@@ -89,7 +91,13 @@ export type Event =
       readonly atMs: number
       readonly why: 'halted' | 'aborted'
     }
-  | { readonly tag: 'resume'; readonly release: ReleaseName; readonly by: string }
+  | {
+      readonly tag: 'resume'
+      readonly release: ReleaseName
+      readonly by: string
+      /** The resume is newer than this node's failures with the release, so it tries again. */
+      readonly retries?: boolean
+    }
   | { readonly tag: 'completed'; readonly release: ReleaseName }
   | { readonly tag: 'superseded'; readonly release: ReleaseName }
   | { readonly tag: 'hold'; readonly on: boolean }

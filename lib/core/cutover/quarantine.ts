@@ -65,7 +65,7 @@ function retryDelayMs(
 /** The latest failure of a node that has no app yet, also while the release is tried again. */
 export function firstInstallFailure({ pointer, quarantine }: CutoverState): Quarantine | null {
   if (pointer !== null) return null
-  return quarantine.findLast(({ why, code }) => why !== 'fleet' && code !== 'operator') ?? null
+  return quarantine.findLast(isFailure) ?? null
 }
 
 /** Quarantines whose next try is due. */
@@ -108,6 +108,20 @@ export function liftedByClear(
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
+/** The signers' `resume` lifts every quarantine for a failure, but not the operator's rollback. */
+export function liftedByResume(
+  state: CutoverState,
+  release: ReleaseName
+): readonly UnquarantineLine[] {
+  return state.quarantine
+    .filter((entry) => entry.release === release && entry.tries > 0 && isFailure(entry))
+    .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'resume' }))
+}
+
+function isFailure({ why, code }: Quarantine): boolean {
+  return why !== 'fleet' && code !== 'operator'
+}
+
 /** Applies a journal line to the quarantine list. */
 export function applyQuarantine(
   list: readonly Quarantine[],
@@ -120,9 +134,10 @@ export function applyQuarantine(
     return [...others, { release, why, code, tries, nextMs: next, by, active }]
   }
   const existing = list.find(({ release, why }) => release === line.release && why === line.why)
-  return existing === undefined
-    ? list
-    : [...others, { ...existing, active: false, nextMs: null, by: line.by }]
+  if (existing === undefined) return list
+  // After a resume the release has all its attempts again.
+  const tries = line.by === 'resume' ? 0 : existing.tries
+  return [...others, { ...existing, tries, active: false, nextMs: null, by: line.by }]
 }
 
 function find(

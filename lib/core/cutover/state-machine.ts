@@ -134,7 +134,7 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'fleet-rollback':
       return scheduleRollback(builder, event)
     case 'resume':
-      return onResume(builder, event.release, event.by)
+      return onResume(builder, event)
     case 'completed':
       return onCompleted(builder, event.release)
     case 'superseded':

@@ -8,10 +8,11 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { releaseSeed } from '../trust/state/release-draw.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
-import { excludedKeys, resumeNumber } from '../trust/queries/release-permission.ts'
+import { excludedKeys, isWidenedToAll, resumeNumber } from '../trust/queries/release-permission.ts'
 import { planStages, type StagePlan, populationOf, type NodePosition } from './stage-plan.ts'
 import { type RolloutDraw, drawPosition } from './draws.ts'
 import type { PoolMember } from './membership/pool-member.ts'
+import { isImmediate } from '../records/authority/pace-extension.ts'
 
 /** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
 export interface Rollout {
@@ -24,6 +25,8 @@ export interface Rollout {
   readonly policy: Policy
   readonly stagePlan: StagePlan
   readonly resume: number
+  /** Every node's turn is now, by the signed plan or by `widen --all`. */
+  readonly isImmediate: boolean
   /** The release's platforms, sorted. Nodes are compared only within a platform. */
   readonly platforms: readonly string[]
   /** Label selectors that subdivide each platform. Empty if there would be too many groups. */
@@ -70,6 +73,7 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
     policy: body.policy,
     stagePlan: planStages(body.policy),
     resume,
+    isImmediate: isImmediate(body.policy) || isWidenedToAll(trustState, id),
     platforms,
     strata: labelSelectors(body.policy, platforms.length),
     excluded: new Set(excludedKeys(trustState, id).map(toHex)),

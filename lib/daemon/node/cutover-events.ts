@@ -1,4 +1,4 @@
-import { equal } from '../../core/base/bytes.ts'
+import { equal, toHex } from '../../core/base/bytes.ts'
 import { mayRestart } from '../../core/cutover/edges/control-restart.ts'
 import { isControlRestart, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
@@ -11,8 +11,10 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
-import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { isQuarantined, liftedOnce } from '../../core/cutover/quarantine.ts'
+import { refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { isQuarantined, liftedByResume, liftedOnce } from '../../core/cutover/quarantine.ts'
+import { rolloutsOf } from '../../core/evidence/rollouts.ts'
+import type { PersistedState } from './persisted-state.ts'
 
 /**
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
@@ -32,6 +34,20 @@ export function cutoverEvents(
     ...trialEvents(decision, state, trustState),
     ...actionEvents(decision.act, state, trustState)
   ]
+}
+
+/** Retries the releases that the signers have resumed since they failed here. */
+export function retryEvents(
+  state: CutoverState,
+  { failedUnder }: Pick<PersistedState, 'failedUnder'>,
+  trustState: TrustState
+): readonly Event[] {
+  if (state.fault !== null || state.quarantine.length === 0) return []
+  const resumes = trustState.controls.filter(({ body }) => body.action === 'resume')
+  return [...new Set(resumes.map(({ body }) => toZ32(body.release)))]
+    .filter((release) => resumeNumber(trustState, fromZ32(release)) > (failedUnder[release] ?? 0))
+    .filter((release) => liftedByResume(state, release).length > 0)
+    .map((release) => ({ tag: 'resume', release, by: 'quorum', retries: true }))
 }
 
 /** Bars the previous version as a rollback target if it is now below a floor. */
@@ -67,7 +83,6 @@ function haltEvents(
     if (hasEffect) events.push({ tag: 'halted', release, why })
   }
   for (const { release, why, active } of state.quarantine) {
-    // A quorum's resume lifts only the fleet quarantine, not local ones.
     const isLifted = active && why === 'fleet' && !names.includes(release)
     if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
   }
@@ -121,7 +136,8 @@ function trialEvents(
   if (halted.some((id) => equal(id, about))) return []
   if (state.op?.from === null) return [{ tag: 'keep' }]
   const { policy } = next.body
-  if (!isFastPlan(policy) && !isPaced(policy)) return []
+  const isImmediate = rolloutsOf(trustState).get(toHex(about))?.isImmediate === true
+  if (!isFastPlan(policy) && !isPaced(policy) && !isImmediate) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   return isOver ? [{ tag: 'keep' }] : []

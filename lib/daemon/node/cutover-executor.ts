@@ -1,4 +1,4 @@
-import type { Bytes } from '../../core/base/bytes.ts'
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Command } from '../../core/cutover/commands.ts'
 import { isControlRestart } from '../../core/cutover/edges/operation.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
@@ -21,6 +21,7 @@ import { ReleaseFetcher, type DownloadState } from './release-fetcher.ts'
 import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
 import { shiftCutoverTimes } from '../../core/cutover/shift-times.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
+import { rolloutsOf } from '../../core/evidence/rollouts.ts'
 
 export interface CutoverExecutorDeps {
   readonly ports: NodePorts
@@ -196,7 +197,14 @@ export class CutoverExecutor {
         const { services } = this.#deps
         const isMemoryLow = (await services.isMemoryLow?.()) === true
         const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
-        await this.step({ tag: 'confirmed', op, mayPause, isMemoryLow, needsReleaseCommand })
+        const rollout = rolloutsOf(services.authority.trustState).get(toHex(fromZ32(release)))
+        const facts = { mayPause, isMemoryLow, needsReleaseCommand }
+        await this.step({
+          tag: 'confirmed',
+          op,
+          ...facts,
+          skipsChecks: rollout?.isImmediate === true
+        })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
     else this.push({ tag: 'halted', release, why: result.why })

@@ -79,6 +79,7 @@ export const overridesNote = note('words', overrides, noOverrides)
 const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]> } = {
   treatment: note('treatment', json.nullable(ownUpgradeFormat), null),
   attempts: note('attempts', json.record(json.number), {}),
+  failedUnder: note('failedUnder', json.record(json.number), {}),
   cores: note('cores', releases, []),
   applied: note('applied', releases, []),
   checks: note('checks', json.nullable(checks), null),
@@ -91,6 +92,7 @@ export function readPersistedState(notes: ReadonlyMap<string, string>): Persiste
   return {
     treatment: stateNotes.treatment.read(notes),
     attempts: stateNotes.attempts.read(notes),
+    failedUnder: stateNotes.failedUnder.read(notes),
     cores: stateNotes.cores.read(notes),
     applied: stateNotes.applied.read(notes),
     checks: stateNotes.checks.read(notes),

@@ -22,6 +22,8 @@ export interface PersistedState {
   readonly treatment: TreatmentRecord | null
   /** Number of handovers for each of the last eight releases. */
   readonly attempts: Readonly<Record<string, number>>
+  /** The resume number under which a resumed release last failed here, for the last eight. */
+  readonly failedUnder: Readonly<Record<string, number>>
   /** Releases whose cores are in the local store. */
   readonly cores: readonly string[]
   /** Releases approved with `apply`. */
@@ -48,7 +50,7 @@ export type RehearsalRecord = Stored<Verdicts>
 /** Edge numbers of the cutover state machine. */
 const CUTOVER = 13
 const TRIAL = 15
-const attemptsKept = 8
+const releasesKept = 8
 
 /**
  * Applies a cutover step: a handover counts as an attempt, a trial begins the treatment, and a
@@ -61,6 +63,7 @@ export function afterStep(
 ): PersistedState {
   let after = before
   for (const line of lines) {
+    after = afterQuarantine(after, line, now.resumeOf)
     if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue
     const { release, from } = line
     if (isControlRestart({ release, from })) {
@@ -69,12 +72,13 @@ export function afterStep(
       continue
     }
     if (line.edge === CUTOVER) {
-      after = { ...after, attempts: countAttempt(after.attempts, release) }
+      const count = (after.attempts[release] ?? 0) + 1
+      after = { ...after, attempts: withRecent(after.attempts, release, count) }
     }
     // A first install is not a treatment, since it has no baseline.
     if (line.edge === TRIAL && from !== null) {
-      const tries = failedTries(after, release)
       const resume = now.resumeOf(release)
+      const tries = failedTries(after, release, resume)
       const started = { release, resume, startedMs: now.ms, tries }
       after = { ...after, treatment: { ...started, state: 'running', cause: 'none' } }
     }
@@ -122,16 +126,17 @@ function afterReport(
     const keepsFailure = result !== 'undone' && existing.tries > 0
     return { ...before, treatment: keepsFailure ? restoreFailure(existing, reason) : null }
   }
+  const resume = now.resumeOf(release)
   return {
     ...before,
     treatment: {
       release,
-      resume: existing?.resume ?? now.resumeOf(release),
+      resume,
       startedMs: existing?.startedMs ?? now.ms,
       state: 'failed',
       cause: evidenceCause(reason),
       // A regression is reported only after it has occurred twice.
-      tries: failedTries(before, release) + (reason === 'regression' ? 2 : 1)
+      tries: failedTries(before, release, resume) + (reason === 'regression' ? 2 : 1)
     }
   }
 }
@@ -162,17 +167,38 @@ function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): Tr
   return { ...existing, state: 'failed', cause }
 }
 
-function failedTries({ treatment }: PersistedState, release: string): number {
-  return treatment?.release === release ? treatment.tries : 0
+function failedTries({ treatment }: PersistedState, release: string, resume: number): number {
+  return treatment?.release === release && treatment.resume === resume ? treatment.tries : 0
 }
 
-function countAttempt(
-  attempts: PersistedState['attempts'],
-  release: string
-): PersistedState['attempts'] {
-  const count = (attempts[release] ?? 0) + 1
-  const others = Object.entries(attempts).filter(([name]) => name !== release)
-  return Object.fromEntries([...others, [release, count] as const].slice(-attemptsKept))
+/** Dates a failure by the resume number, and forgets the failures that a later resume has lifted. */
+function afterQuarantine(
+  before: PersistedState,
+  line: Step['lines'][number],
+  resumeOf: (release: string) => number
+): PersistedState {
+  if (line.tag === 'quarantine' && line.why !== 'fleet') {
+    const resume = resumeOf(line.release)
+    if (resume === (before.failedUnder[line.release] ?? 0)) return before
+    return { ...before, failedUnder: withRecent(before.failedUnder, line.release, resume) }
+  }
+  if (line.tag !== 'unquarantine' || line.by !== 'resume') return before
+  const { treatment, shadowed } = before
+  const hasFailed = treatment?.release === line.release && treatment.state === 'failed'
+  return {
+    ...before,
+    treatment: hasFailed ? null : treatment,
+    shadowed: shadowed?.release === line.release ? null : shadowed
+  }
+}
+
+function withRecent(
+  numbers: Readonly<Record<string, number>>,
+  release: string,
+  value: number
+): Readonly<Record<string, number>> {
+  const others = Object.entries(numbers).filter(([name]) => name !== release)
+  return Object.fromEntries([...others, [release, value] as const].slice(-releasesKept))
 }
 
 const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']

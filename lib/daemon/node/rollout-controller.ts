@@ -28,7 +28,7 @@ import type { EraController } from './eras/era-controller.ts'
 import type { GuardResult } from './release-guards.ts'
 import type { CutoverExecutor } from './cutover-executor.ts'
 import { buildDecisionInput, type DecisionState } from './decision-input.ts'
-import { cutoverEvents } from './cutover-events.ts'
+import { cutoverEvents, retryEvents } from './cutover-events.ts'
 import type { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import type { FailStopQueue } from './fail-stop-queue.ts'
@@ -227,6 +227,8 @@ export class RolloutController {
     alarms.update(trustState, nowMs, installed)
     await this.#deps.operator.reconcile(nowMs)
     await this.#deps.eras.reconcile()
+    for (const event of retryEvents(executor.state, executor.persisted, trustState))
+      await executor.step(event)
     await this.analysis.reconcile()
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()

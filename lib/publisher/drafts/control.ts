@@ -9,14 +9,16 @@ import { toShortZ32 } from '../../core/trust/z32.ts'
 import { isLifted, refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
 import { createDraft, type Draft } from './request.ts'
 import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
+import { withImmediate } from '../../core/records/authority/pace-extension.ts'
+import { widenStage, type WidenTarget } from './widen.ts'
 
 export interface ControlOptions {
   readonly action: Control['action']
   readonly reason: string
   /** Abort only; `none` otherwise. */
   readonly floor: Floor
-  /** Widen only: the stage to go to, as `watch` counts them; 0 if none is given. */
-  readonly stage: number
+  /** Widen only. */
+  readonly stage: WidenTarget
   /** Resume only: ids of the blockers to lift, each from `inForce`. */
   readonly lifts: readonly Bytes[]
   /** Resume only: the active blockers. */
@@ -62,7 +64,7 @@ export function draftControl(
     if (options.inForce.some(({ id }) => equal(id, lift))) continue
     throw new OtaError('USAGE', `${toShortZ32(lift)} is not in force on ${toShortZ32(release.id)}`)
   }
-  const stage = action === 'widen' ? widenTarget(release, options.stage) : 0
+  const stage = action === 'widen' ? widenStage(release, options.stage) : 0
   const control: Control = {
     head: statementHead(currentTrust(trustState), options.nowMs),
     action,
@@ -73,7 +75,7 @@ export function draftControl(
     lifts: options.lifts,
     exclude: options.exclude,
     reason: options.reason,
-    ext: []
+    ext: action === 'widen' && options.stage === 'all' ? withImmediate([]) : []
   }
   return createDraft(trustState.network, { tag: 'control', control })
 }
@@ -139,28 +141,4 @@ export function currentTrust({ trust }: TrustState): KnownTrust {
 /** Builds the header shared by statement types 2 to 5. */
 export function statementHead(trust: KnownTrust, nowMs: number): Head {
   return { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
-}
-
-/** A widen targets stage 2 up to the last, or the only stage of a small plan. Returns the target. */
-function widenTarget({ id, body }: KnownRelease, stage: number): number {
-  const { plan } = body.policy
-  const last = plan.stages.length
-  if (plan.small ? stage <= 1 : stage >= 2 && stage <= last) return Math.max(1, stage)
-  const what = `release ${toShortZ32(id)}`
-  if (plan.small || last < 2) {
-    const reason = plan.small ? 'rolls out node by node' : 'has one stage'
-    throw new OtaError(
-      'CONTROL_OUT_OF_BOUNDS',
-      `${what} ${reason}: there is no stage to widen to`,
-      plan.small ? { hint: 'to let a held rollout go on, leave out --to' } : {}
-    )
-  }
-  if (stage === 0) {
-    throw new OtaError('USAGE', `--to is required: ${what} has stages 2 to ${last} to widen to`)
-  }
-  throw new OtaError(
-    'CONTROL_OUT_OF_BOUNDS',
-    `${what} can be widened to stage 2 to ${last} of its signed plan, not ${stage}`,
-    { facts: { stage, stages: last } }
-  )
 }

@@ -27,6 +27,7 @@ import { resolveInHome } from '../release-argument.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
+import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -41,6 +42,8 @@ export interface ReleaseSettings {
   readonly fixes: string | null
   /** The release that a rollback ends. It replaces `supersedes` and `fixes`. */
   readonly rollsBack?: string
+  /** The rollback takes no stages and no shadow. */
+  readonly isImmediate?: boolean
   readonly floor: string | null
   readonly drawSigners: readonly string[]
   readonly seq: number | null
@@ -128,7 +131,9 @@ async function toProposal(
     plan.kind ??
     (await chooseKind(publisher, trustState, { ...request, channel, policy: plan.policy }))
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
-  const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
+  const isImmediate = request.isImmediate === true
+  const field = plan.policy.plan.small || isImmediate ? 'supersedes' : 'fixes'
+  const policy = isImmediate ? withoutStages(plan.policy) : plan.policy
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
   const resolve = async (arg: string | null): Promise<Bytes | null> =>
@@ -147,7 +152,7 @@ async function toProposal(
     ...request,
     channel,
     kind,
-    policy: fixes === null ? plan.policy : withFixes(plan.policy),
+    policy: fixes === null ? policy : withFixes(policy),
     supersedes: supersedes ?? (fixes === null ? (request.blocked ?? null) : null),
     fixes,
     inService: await storedInService(publisher, trustState, channel),

@@ -20,6 +20,7 @@ import { wasInService } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { followersOf } from '../../core/rollout/stages/liveness.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
+import { DAY } from '../../core/base/units.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
@@ -156,6 +157,35 @@ export function selectRollback(
   throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
     hint: 'name the release to return to, or none for the previous one'
   })
+}
+
+/** Files that left service longer ago may no longer suit the database or other services. */
+const recentDays = 30
+
+/** Why a rollback to `target` must go through stages, or null if all nodes may return at once. */
+export function whyRollbackIsStaged(
+  history: ReleaseHistory,
+  target: KnownRelease,
+  nowMs: number
+): string | null {
+  const { trustState, wasServed } = history
+  const objection = findObjection(history, target)
+  if (objection !== null) return `it ${objection}`
+  if ((wasServed(target) ?? target.body.seq === 1) !== true)
+    return 'it is not known to have been in service'
+  const later = admittedReleases(trustState, target.body.channel).filter(
+    ({ body }) => compareOrder(body, target.body) > 0
+  )
+  if (later.some(({ body }) => body.kind === 'stateful'))
+    return "the app's state has been migrated since"
+  const isOld = later.some(
+    (release) =>
+      release.body.head.issuedMs < nowMs - recentDays * DAY &&
+      treesKey(release.body.artifacts) !== treesKey(target.body.artifacts) &&
+      findObjection(history, release) === null &&
+      wasServed(release) !== false
+  )
+  return isOld ? `it left service over ${recentDays} days ago` : null
 }
 
 /** A rollback ends a release and returns to older files. Returns the id of the ended release. */

@@ -209,8 +209,9 @@ export class Checker {
 
   onResult(release: Published, result: RolloutResult, { known, named }: LackReport): void {
     const { seq, build, isAborted, mayHalt } = release
+    const hasServed = release.servedMs > 0 || this.online.some(({ runs }) => runs === release.name)
     const truths: Partial<Record<RolloutResult, boolean>> = {
-      completed: seq === 1 || (release.looksGood && release.servedMs > 0),
+      completed: seq === 1 || ((release.looksGood || release.isImmediate) && hasServed),
       halted: mayHalt,
       failed: release.failedOn.size > 0,
       stalled: mayHalt || release.wasBlocked || release.isDisputed,
@@ -340,6 +341,7 @@ export class Checker {
   }
 }
 
+/** Whether the release may run on more than one server. */
 function isProven(release: Published): boolean {
-  return release.looksGood && release.servedMs >= provenMs
+  return release.isImmediate || (release.looksGood && release.servedMs >= provenMs)
 }

@@ -28,6 +28,7 @@ export type Hardship =
   | { readonly tag: 'lose-site' }
   | { readonly tag: 'pause' }
   | { readonly tag: 'resume' }
+  | { readonly tag: 'widen-all' }
 
 export function isFault(action: Action | Hardship): action is Fault {
   return 'forMs' in action && action.tag !== 'silence'
@@ -45,7 +46,9 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly steps: readonly HardStep[]
 }
 
-const weights: Readonly<Record<Hardship['tag'], number>> = {
+type Drawn = Exclude<Hardship['tag'], 'widen-all'>
+
+const weights: Readonly<Record<Drawn, number>> = {
   outage: 2,
   'join-without-variable': 2,
   hold: 2,
@@ -71,6 +74,14 @@ const lateAbort: readonly HardStep[] = [
   { tag: 'join', afterMs: MINUTE }
 ]
 
+/** In one history in this many, the team finishes most rollouts by hand. */
+const impatientEvery = 10
+
+function withWidenAll(step: HardStep, dice: Dice): readonly HardStep[] {
+  if (!step.tag.startsWith('release') || dice.next() < 0.3) return [step]
+  return [step, { tag: 'widen-all', afterMs: dice.oneOf([0, 70 * SECOND, 3 * MINUTE, 8 * MINUTE]) }]
+}
+
 class Dice {
   readonly #random: SeededRandom
 
@@ -92,7 +103,7 @@ export function drawHistory(seed: number): HardHistory {
   const dice = new Dice(seed)
   if (seed % (largeEvery / 2) === 0) return drawLargeHistory(seed, dice)
   const basic = drawBasicHistory(seed)
-  const kinds = (Object.keys(weights) as Hardship['tag'][])
+  const kinds = (Object.keys(weights) as Drawn[])
     .filter(() => dice.next() < 0.4)
     .flatMap((tag) => Array.from({ length: weights[tag] }, () => tag))
   // Hardships replace steps, so that a history takes no longer to play.
@@ -107,7 +118,9 @@ export function drawHistory(seed: number): HardHistory {
     isStar: dice.next() < 0.2,
     hasSmallLimits: first >= 0 || dice.next() < 0.1,
     steps: [
-      ...steps.filter(({ tag }, index) => tag !== 'burst' || index === first),
+      ...steps
+        .filter(({ tag }, index) => tag !== 'burst' || index === first)
+        .flatMap((step) => (seed % impatientEvery === 3 ? withWidenAll(step, dice) : [step])),
       ...(seed % lateAbortEvery === 7 ? lateAbort : [])
     ]
   }
@@ -134,7 +147,7 @@ function drawLargeHistory(seed: number, dice: Dice): HardHistory {
   }
 }
 
-function drawHardship(tag: Hardship['tag'], dice: Dice): Hardship {
+function drawHardship(tag: Drawn, dice: Dice): Hardship {
   const forMs = dice.oneOf([MINUTE, 5 * MINUTE, 30 * MINUTE, 2 * HOUR])
   const quality = (): Quality => dice.oneOf(['good', 'good', 'crash'])
   switch (tag) {

@@ -11,6 +11,8 @@ export class Published {
   publishedMs: number
   /** It returns to the build of an earlier release. */
   isRollback = false
+  /** Its signers have let it reach every server without proof. */
+  isImmediate = false
   /** Another release has the same number. */
   isDisputed = false
   isAborted = false

@@ -5,9 +5,14 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import {
   selectPromotion,
   selectRollback,
+  whyRollbackIsStaged,
   fleetHistory
 } from '../../../lib/publisher/release/select.ts'
-import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
+import {
+  isImmediate,
+  withImmediate,
+  withPace
+} from '../../../lib/core/records/authority/pace-extension.ts'
 import type { Control } from '../../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
@@ -26,6 +31,8 @@ import type { Server } from './server.ts'
 import { outcomesToName } from '../../../lib/core/rollout/decide/in-service.ts'
 import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 import { type FleetKnowledge } from '../../../lib/core/rollout/decide/outcome.ts'
+import { withoutStages } from '../../../lib/core/rollout/plan/immediate-plan.ts'
+import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 
 interface TeamWorld {
   readonly network: Network
@@ -111,6 +118,16 @@ export class Team {
     this.#world.checker.knowledge.learn(this.laptop, release.fact('paused'))
   }
 
+  async widenAll(): Promise<void> {
+    const release = this.#world.checker.releases.at(-1)!
+    await this.openLaptop()
+    const known = findHeldRelease(this.laptop.process!.authority.trustState, fromZ32(release.name))
+    if (release.seq === 1 || known === null) return
+    release.isImmediate = true
+    const stage = known.body.policy.plan.stages.length
+    await this.#control(release, { action: 'widen', stage, ext: withImmediate([]) })
+  }
+
   /** Resumes every paused release, and else the last one if it is halted. */
   async resume({ isPausedOnly = false } = {}): Promise<void> {
     const last = this.#world.checker.releases.at(-1)!
@@ -157,7 +174,10 @@ export class Team {
       checker.fail('rollback', `it returns to ${earlier.seq}, which was never in service`)
     this.#world.count('rollback published')
     const fields = { artifacts: target.body.artifacts, supersedes: ended.id }
-    const body = this.#draft(this.laptop, fields, 'urgent')
+    const staged = this.#draft(this.laptop, fields, 'urgent')
+    const isStaged = whyRollbackIsStaged(history, target, this.#world.network.nowMs) !== null
+    const body = isStaged ? staged : { ...staged, policy: withoutStages(staged.policy) }
+    if (!isStaged) this.#world.count('immediate rollback')
     const release = await this.#publish(this.laptop, earlier.build, body)
     release.isRollback = true
   }
@@ -270,6 +290,7 @@ export class Team {
     const name = toZ32(build.idOfStatement(statement))
     const isStaged = !policy.plan.small
     const release = new Published({ name, seq, build: made, isStaged, publishedMs: network.nowMs })
+    release.isImmediate = isImmediate(policy)
     checker.add(release)
     checker.knowledge.learn(home, `published ${name}`)
     this.#world.log(

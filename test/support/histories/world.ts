@@ -152,6 +152,7 @@ class World implements ServerWorld, Playable<Server> {
     else if (action.tag === 'lose-site') await this.#loseSite()
     else if (action.tag === 'pause') await team.pause()
     else if (action.tag === 'resume') await team.resume()
+    else if (action.tag === 'widen-all') await team.widenAll()
     else await applyAction(this, action)
   }
 
@@ -204,7 +205,16 @@ class World implements ServerWorld, Playable<Server> {
     await this.team.resume({ isPausedOnly: true })
     if (checker.online.length === 0) await this.join()
     checker.onDisturbance()
-    const last = await this.#converge()
+    let last = await this.#converge()
+    const isRetried = last.build.quality === 'good' && last.isHalted && !last.isAborted
+    if (checker.violation === null && isRetried && !last.isDisputed) {
+      // Whatever halted it is over, so a resume must bring it to every server.
+      await this.apply({ tag: 'resume' })
+      this.count('resume after an outage')
+      last.failedOn.clear()
+      last.isStalled = false
+      last = await this.#converge()
+    }
     if (checker.violation !== null || last.isDeliverable) return
     await this.apply({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
     this.count('fix after a failure')

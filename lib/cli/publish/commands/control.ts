@@ -23,6 +23,7 @@ import { normalizeNote } from '../../../core/base/user-text.ts'
 import { findControlledRelease } from '../find-release.ts'
 import { decide } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
+import { whyWidenMovesNothing, type WidenTarget } from '../../../publisher/drafts/widen.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -31,7 +32,7 @@ const REASON_BYTES = 256
 const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
   pause: 'no node starts it until a quorum resumes it',
   abort: 'the rollout ends permanently and nodes roll back',
-  resume: 'the rollout continues',
+  resume: 'the rollout continues, and nodes on which it failed try it again',
   widen: 'the rollout advances to a later stage'
 }
 
@@ -43,11 +44,13 @@ export async function abortRelease(context: CommandContext): Promise<CommandResu
   return await control(context, 'abort', { floor: context.flags.text('floor') })
 }
 
-/**
- * `widen`: advances a rollout early. It cannot bypass the first bake, a halt or the signed plan.
- */
+/** `widen`: advances a rollout early, or finishes it. It never overrides a halt. */
 export async function widenRelease(context: CommandContext): Promise<CommandResult> {
   const text = context.flags.text('to')
+  if (context.flags.has('all')) {
+    if (text !== null) throw new OtaError('USAGE', '--to and --all are mutually exclusive')
+    return await control(context, 'widen', { stage: 'all' })
+  }
   if (text === null) return await control(context, 'widen')
   const stage = /^\d+$/.test(text) ? Number(text) : 0
   if (stage < 1 || stage > STAGES_MAX) {
@@ -66,7 +69,7 @@ export async function resumeRelease(context: CommandContext): Promise<CommandRes
 
 interface ControlRequest {
   readonly floor?: string | null
-  readonly stage?: number
+  readonly stage?: WidenTarget
   /** Ids or id prefixes. If empty, the user is prompted for each blocker. */
   readonly lifts?: readonly string[]
   readonly exclude?: readonly Bytes[]
@@ -101,14 +104,32 @@ async function control(
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
-  const to = action === 'widen' ? `  to stage ${stage}` : ''
-  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
+  const isForAll = request.stage === 'all'
+  const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
+  const effect = isForAll ? 'every node upgrades now' : EFFECTS[action]
+  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}`
+  if (action === 'widen') await warnOfIdleWiden(context, home, release, request.stage ?? 0)
   return await decide(context, publisher, {
     draft,
     file: `${action}-${out.id(release.id)}.req`,
     subject: `the ${action} of ${releaseName(release)}`,
     result: { tag: action, data, text }
   })
+}
+
+/** The widen is signed all the same: this home's evidence may be old, and scripts expect it. */
+async function warnOfIdleWiden(
+  context: CommandContext,
+  home: PublisherHome,
+  release: KnownRelease,
+  target: WidenTarget
+): Promise<void> {
+  const { loadEvidence } = await import('../query-evidence.ts')
+  const pool = await loadEvidence(context, home)
+  const { trustState } = home.authority
+  const fleet = { trustState, pool, nowMs: home.publisher.clock.wallMs() }
+  const reason = whyWidenMovesNothing(fleet, release, target)
+  if (reason !== null) context.out.warn(`this widen moves no node: ${reason}`)
 }
 
 function normaliseReason(text: string | null): string {

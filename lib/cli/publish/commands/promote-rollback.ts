@@ -11,6 +11,7 @@ import {
   releaseName,
   selectPromotion,
   selectRollback,
+  whyRollbackIsStaged,
   type ReleaseHistory,
   fleetHistory
 } from '../../../publisher/release/select.ts'
@@ -92,6 +93,9 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
     refuseObjection(context, history, target)
     if (history.wasServed(target) !== true && target.body.seq > 1)
       out.warn(`as far as this home knows, no node has run ${releaseName(target)} in service`)
+    const staged = whyRollbackIsStaged(history, target, publisher.clock.wallMs())
+    if (staged !== null && given.plan === null)
+      out.note(`the rollback goes in stages, because ${staged}`)
     return await draftCandidate(context, session, {
       artifacts: target.body.artifacts,
       settings: {
@@ -100,7 +104,8 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
         plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
-        rollsBack: toZ32(ended.id)
+        rollsBack: toZ32(ended.id),
+        isImmediate: given.plan === null && staged === null
       },
       async prepare() {
         const content = await publishedContent(context, session, target)

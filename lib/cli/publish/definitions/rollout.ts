@@ -44,7 +44,7 @@ export const rolloutCommands: readonly Command[] = [
   {
     name: 'resume',
     synopsis: ['RELEASE'],
-    description: `Lifts blocks on a release, or continues after a halt. Lists the locally stored
+    description: `Lifts blocks on a release, or tries it again after a halt. Lists the locally stored
 brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decisionHelp}`,
     flags: {
       lift: repeatable('ID', 'the block to lift; by default, prompts for each'),
@@ -57,17 +57,21 @@ brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decis
   },
   {
     name: 'widen',
-    synopsis: ['RELEASE [--to STAGE]'],
+    synopsis: ['RELEASE [--to STAGE | --all]'],
     description: `Advances a rollout to a later stage of its signed plan, and accepts a rise in resource
-use that holds it. Requires a quorum. Never skips the first bake, a halt, a brake or a pause.${decisionHelp}`,
+use that holds it. With --all, every node upgrades now. Requires a quorum. Never overrides a halt,
+a brake or a pause.${decisionHelp}`,
     flags: {
       to: option(
         'STAGE',
         'stage number as shown by "watch", 2 or higher; not for a rollout node by node'
       ),
+      all: toggle(
+        'finish the rollout now, half of the nodes at a time; they still roll back if it fails'
+      ),
       ...controlFlags
     },
-    examples: ['cque4cxk --to 3 --reason "baked over the weekend"'],
+    examples: ['cque4cxk --to 3 --reason "baked over the weekend"', '2.0.0 --all'],
     args: oneRelease,
     run: async (context) => (await import('../commands/control.ts')).widenRelease(context)
   },

@@ -4,6 +4,7 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { expectedDuration } from '../../../core/rollout/plan/duration.ts'
+import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
 
 /** Says how a plan proceeds and how long it is expected to take. */
 export function planSentence(policy: Policy): string {
@@ -27,7 +28,10 @@ export function planSummary({ plan }: Policy): string {
   return `plan ${plan.stages.length === 1 ? 'one stage' : `${plan.stages.length} stages`}`
 }
 
-function stepsText({ plan }: Policy): string {
+function stepsText(policy: Policy): string {
+  const { plan } = policy
+  if (isImmediate(policy) && plan.nodes > 1)
+    return `${plan.nodes} nodes, half at a time, without stages or measurements`
   if (plan.small) return plan.members === 1 ? '1 node' : `${plan.members} nodes, one first`
   const [first, second] = plan.stages
   const start = first && second ? `, ${first.sharePpm / 10_000} % first` : ''

@@ -28,6 +28,7 @@ import { downloadData, downloadLines } from '../output/pack.ts'
 import { planSentence } from '../output/plan.ts'
 import { sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
+import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
@@ -319,7 +320,8 @@ function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
   ]
 }
 
-function shadowLine({ approvals, plan }: Release['policy']): string {
+function shadowLine({ approvals, plan, ext }: Release['policy']): string {
+  if (isImmediate({ ext }) && approvals.shadow !== 'require') return 'only where it is required'
   const { shadow, minShadows, shadowFailuresToHalt, shadowWaitMs } = approvals
   if (shadow === 'off') return 'no, nodes use their own setting'
   if (plan.small) {

@@ -36,6 +36,8 @@ import { releaseLines } from './release.ts'
 import { trustChanges, trustLines, extLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
+import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
+import { policyTags } from '../../../core/records/authority/statement-body.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -211,12 +213,18 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
     'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'
 }
 
+const widenAllLines = [
+  '  every node upgrades now, half at a time, without stages or a shadow run; a halt still stops it',
+  '  nodes older than 0.13.0 take it as an ordinary widen, and keep their pace'
+]
+
 /** Formats a control statement for review. */
 function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
   const { action, head, reason, exclude, lifts, floor } = control
+  const isForAll = action === 'widen' && isImmediate(control)
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
-    `  ${EFFECTS[action]}`,
+    ...(isForAll ? widenAllLines : [`  ${EFFECTS[action]}`]),
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     `  resume number ${control.resume}${action === 'resume' ? ', a new one' : ', the one in force'}`
   ]
@@ -232,7 +240,7 @@ function controlLines(out: Output, control: Control, trustState: TrustState | nu
     lines.push(`  ${pluralize(exclude.length, 'reporting key')} excluded: ${keys}`)
   }
   if (reason !== '') lines.push(`  reason "${escapeText(reason)}"`)
-  return [...lines, ...extLines(control.ext)]
+  return [...lines, ...extLines(control.ext, ...(isForAll ? [policyTags.immediate] : []))]
 }
 
 /** Formats an invite revocation for review. */

@@ -37,10 +37,12 @@ export function onConfirmed(
   step: StepBuilder,
   event: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
-  const { op: opNumber, mayPause = false } = event
+  const { op: opNumber, mayPause = false, skipsChecks = false } = event
   const found = matchingOp(step, opNumber, ['waiting', 'checked'])
   if (found === null || found.turn === 'no' || step.state.held) return false
-  const op = mayPause ? { ...found, maxPauseMs: null } : found
+  const allowed = mayPause ? { ...found, maxPauseMs: null } : found
+  const op =
+    skipsChecks && found.state === 'waiting' ? withoutPreferredChecks(step, allowed) : allowed
   if (op.state === 'checked') {
     if (op.turn !== 'upgrade') return false
     if (!exceedsMaxPause(op)) return proceedToHandover(step, op, event)
@@ -54,6 +56,13 @@ export function onConfirmed(
   if (op.turn === 'upgrade') return proceedToHandover(step, op, event)
   finishRehearsal(step, { shadow: 'off', egress: 'off' })
   return true
+}
+
+function withoutPreferredChecks(step: StepBuilder, op: Op): Op {
+  const relax = (check: Op['shadow']): Op['shadow'] => (check === 'prefer' ? 'off' : check)
+  const checks = { shadow: relax(op.shadow), egress: relax(op.egress) }
+  if (step.state.op !== null) step.set({ op: { ...step.state.op, ...checks } })
+  return { ...op, ...checks }
 }
 
 /** The release command comes first, unless no new code starts. */

@@ -1,7 +1,7 @@
 /** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
-import { lifted } from '../quarantine.ts'
+import { lifted, liftedByResume } from '../quarantine.ts'
 import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
 import { cancelRestart } from './control-restart.ts'
 import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
@@ -31,8 +31,14 @@ export function scheduleRollback(
   return true
 }
 
-/** Edge 36: cancels the fleet's rollback and quarantine. Local quarantines remain. */
-export function onResume(step: StepBuilder, release: ReleaseName, by: string): boolean {
+/** Edge 36: cancels the fleet's rollback and quarantine. With `retries`, lifts only local ones. */
+export function onResume(step: StepBuilder, event: Extract<Event, { tag: 'resume' }>): boolean {
+  const { release, by, retries = false } = event
+  if (retries) {
+    const local = liftedByResume(step.state, release)
+    step.lines(local)
+    return local.length > 0
+  }
   const lines = lifted(step.state, release, 'fleet', by)
   const cancels = step.state.scheduledRollback?.release === release
   step.lines(lines)

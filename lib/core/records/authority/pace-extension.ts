@@ -1,4 +1,4 @@
-/** The policy extensions that set a rollout's pace. They are empty and not critical. */
+/** The extensions that set a rollout's pace. They are empty and not critical. */
 import type { Ext } from '../codec/collections.ts'
 import type { Policy } from './policy.ts'
 import { policyTags } from './statement-body.ts'
@@ -20,6 +20,15 @@ export function runsReleaseCommand({ ext }: Pick<Policy, 'ext'>): boolean {
 
 export function withReleaseCommand(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.releaseCommand)
+}
+
+/** Whether every node's turn is now. A plan can say so, and so can a `widen`. */
+export function isImmediate({ ext }: Pick<Policy, 'ext'>): boolean {
+  return ext.some(({ tag }) => tag === policyTags.immediate)
+}
+
+export function withImmediate(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.immediate)
 }
 
 function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {

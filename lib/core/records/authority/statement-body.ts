@@ -72,7 +72,8 @@ export const policyTags = {
   endorser: 17,
   analysis: 132,
   pace: 133,
-  releaseCommand: 134
+  releaseCommand: 134,
+  immediate: 135
 } as const
 
 /** The policy extensions that this version does not support. */

@@ -13,7 +13,9 @@ export function analysisOutcome(
   const state = ownState(context)
   if (state === 'passed') return 'measured'
   if (state === 'failed') return 'fail'
-  const hasNoData = state === null || state === 'not-measured'
+  // An immediate rollout does not wait for the analysis, whose result can still halt it.
+  const isSkipped = state === 'measuring' && context.facts.rollout.isImmediate
+  const hasNoData = state === null || state === 'not-measured' || isSkipped
   return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
 }
 
@@ -58,7 +60,7 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
 }
 
 export function requiresData({ facts }: RolloutContext): boolean {
-  return analysisSettings(facts.rollout.policy).policy === 'require'
+  return !facts.rollout.isImmediate && analysisSettings(facts.rollout.policy).policy === 'require'
 }
 
 function ownState({ input, facts }: RolloutContext): AnalysisState | null {

@@ -1,4 +1,4 @@
-import { equal, fromChars } from '../../base/bytes.ts'
+import { equal, fromChars, type Bytes } from '../../base/bytes.ts'
 import { rollbackDelayMs } from '../../evidence/draws.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
@@ -16,7 +16,7 @@ import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../stages/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
-import { hasFailedBeforeResume, mustWithdraw } from '../reporting/withdrawal.ts'
+import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
 import { evaluateConditions, listConditions } from './conditions.ts'
@@ -240,10 +240,9 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const run = recoverEnrolment(context, stored)
   if (run !== stored) builder.setRun(facts.hex, run)
   const position = rolloutPosition(context)
-  if (running !== null && equal(running, facts.id)) {
-    enrolRunning(context, builder, run, position)
-    return null
-  }
+  const isResumed = hasBegunBeforeResume(context, run)
+  if (isResumed) enrolAgain(context, builder, run, position)
+  if (isResumed || (running !== null && equal(running, facts.id))) return null
   const turn = evaluateTurn(context, run, position)
   if (isShadowTurn(context, run, position)) {
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
@@ -285,7 +284,6 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
   if (!mayEnrol) return false
   const { upgrade } = input.node
   if (upgrade === null || !equal(upgrade.release, facts.id)) return mustWithdraw(context)
-  if (hasFailedBeforeResume(context)) return true
   const hasFailed = upgrade.state === 'failed' && upgrade.resume === run.resume
   return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
 }
@@ -316,23 +314,29 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
 }
 
-/** After a resume without rollback, nodes already on the release enrol as canaries. */
-function enrolRunning(
+/** Whether the node runs the release, or is installing it, and a resume has discarded its reports. */
+function hasBegunBeforeResume(context: RolloutContext, run: Run): boolean {
+  const { facts, input } = context
+  const { upgrade, running, busy } = input.node
+  if (run.resume === 0 || isCanary(run) || includesId(facts.id, input.self.appliedNow)) return false
+  const isThis = (id: Bytes | null | undefined): boolean => !!id && equal(id, facts.id)
+  if (!isThis(running)) return isThis(busy) && run.phase === 'filling'
+  // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
+  return isThis(upgrade?.release) && upgrade?.state === 'running'
+}
+
+/** Enrols a node that is a canary already, so that no other starts beside it. */
+function enrolAgain(
   context: RolloutContext,
   builder: DecisionBuilder,
   run: Run,
   position: RolloutPosition
 ): void {
-  const { facts, input } = context
-  const { upgrade } = input.node
-  const isResumed = upgrade !== null && upgrade.resume < run.resume
-  if (!isResumed || !equal(upgrade.release, facts.id) || isCanary(run)) return
-  // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
-  if (upgrade.state !== 'running' || isExcludedFromArms(context)) return
-  if (run.phase !== 'filling' || run.stage < 1) return
-  const stage = facts.rollout.stagePlan.small ? 1 : position.stage
-  if (stage === null || isInQuietPeriod(context, run)) return
-  builder.update(facts.hex, enrol(context, run, { arm: 'canary', stage, position }))
+  const { hex, rollout } = context.facts
+  const stage = rollout.stagePlan.small ? 1 : position.stage
+  if (run.phase !== 'filling' || stage === null) return
+  if (isExcludedFromArms(context) || isInQuietPeriod(context, run)) return
+  builder.update(hex, enrol(context, run, { arm: 'canary', stage, position }))
 }
 
 function isCanary(run: Run): boolean {

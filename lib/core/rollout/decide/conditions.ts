@@ -118,7 +118,7 @@ const unsettled = {
   code: 'TRUST_UNSETTLED'
 } as const
 
-/** A `fleet` quarantine ends with a resume. An `own` one blocks unless the plan grants a retry. */
+/** A `fleet` quarantine ends with a resume. An `own` one blocks, except for the plan's one retry. */
 function isBlocking(
   entry: Quarantined,
   { input, facts, wakeup }: RolloutContext,

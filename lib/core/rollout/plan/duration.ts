@@ -1,9 +1,10 @@
 /** Estimates how long a plan takes if nothing holds it. */
 import { MINUTE } from '../../base/units.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isImmediate, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import { smallSteps } from './small-steps.ts'
+import { immediateTimes } from './immediate-plan.ts'
 
 /** The duration of each stage, or of each step of a small plan with `nodes` members. */
 export function stepDurationsMs(
@@ -11,6 +12,11 @@ export function stepDurationsMs(
   { hasTraffic, nodes = policy.plan.members }: { hasTraffic: boolean; nodes?: number }
 ): readonly number[] {
   const { plan, gate } = policy
+  if (isImmediate(policy)) {
+    const halfMs = immediateTimes.spreadMs + immediateTimes.provenMs
+    if (plan.small) return smallSteps(policy, { isMeasured: false, nodes }).map(() => halfMs)
+    return plan.stages.map((_, i, { length }) => (i === length - 1 ? 2 * halfMs : 0))
+  }
   const isMeasured = hasTraffic && canShortenWaits(policy)
   const { firstResults, laterResults, periodMs, followMs } = analysisSettings(policy)
   const measuredMs = (step: number): number =>
@@ -56,6 +62,6 @@ export function expectedDuration(policy: Policy): ExpectedDuration {
 /** The least time that a plan takes, for a node that has not seen any of its reports. */
 export function minPlanDurationMs(policy: Policy): number {
   const { withTrafficMs } = expectedDuration(policy)
-  const hasClosingWait = policy.plan.small && !isPaced(policy)
+  const hasClosingWait = policy.plan.small && !isPaced(policy) && !isImmediate(policy)
   return withTrafficMs + (hasClosingWait ? (policy.gate.checkpointsMs[1] ?? 0) : 0)
 }

@@ -1,6 +1,7 @@
 /** How many nodes of a small plan upgrade at a time. */
 import type { Policy } from '../../records/authority/policy.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isImmediate, isPaced } from '../../records/authority/pace-extension.ts'
+import { immediateWidth } from './immediate-plan.ts'
 
 /** The nodes that have succeeded so far, and those of them that measured real traffic. */
 export interface Successes {
@@ -33,7 +34,9 @@ export function smallSteps(
 ): readonly number[] {
   const steps: number[] = []
   for (let good = 0; good < nodes;) {
-    const width = smallWidth(policy, { good, measured: isMeasured ? good : 0 })
+    const width = isImmediate(policy)
+      ? immediateWidth(nodes)
+      : smallWidth(policy, { good, measured: isMeasured ? good : 0 })
     steps.push(Math.min(width, nodes - good))
     good += width
   }

@@ -20,18 +20,28 @@ export function hasHostFault({ input, facts }: RolloutContext): boolean {
   )
 }
 
+/** Whether the host has prevented a second attempt too, half an hour after the first. */
+export function hasLastingHostFault(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const isRepeated = input.node.quarantine.some(
+    ({ release, why, tries = 0 }) => why === 'host' && tries > 1 && equal(release, facts.id)
+  )
+  return isRepeated && hasHostFault(context)
+}
+
 /**
  * Whether to report neither success nor failure for now. Where two failures halt, a canary
  * first rules out a shared outage. Elsewhere the baseline nodes do that, so both arms report at once,
- * until a paced rollout has completed and has no baseline nodes left.
+ * unless none are left: in an immediate rollout, or a paced one that has completed.
  */
 export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment): boolean {
   const { isHostFault, isUndecided, isBad, loopedMs = null } = context.input.node.health ?? {}
   if (isHostFault === true) return true
   if (isUndecided !== true) return isBad !== true && loopedMs === null && mayCrashAgain(context)
   const { input, facts } = context
+  const { isImmediate, policy } = facts.rollout
   const isLate =
-    input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(facts.rollout.policy)
+    isImmediate || (input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(policy))
   return (
     (arm === 'canary' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
   )

@@ -18,10 +18,16 @@ import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import { isFirstNodeDone } from '../stages/pace.ts'
 import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
-import { allowsRetry, isOutcomeDeferred, reportedTries } from './fault-attribution.ts'
-import { hasFailedBeforeResume, mustWithdraw } from './withdrawal.ts'
+import {
+  allowsRetry,
+  hasLastingHostFault,
+  isOutcomeDeferred,
+  reportedTries
+} from './fault-attribution.ts'
+import { mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isPacedSmall } from '../stages/modes.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
@@ -204,7 +210,7 @@ function canaryOutcome(
   const { facts } = context
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
-  if (upgrade === null || toHex(upgrade.release) !== facts.hex || hasFailedBeforeResume(context)) {
+  if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context))
       return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
@@ -229,7 +235,11 @@ function failedUpgradeOutcome(
   const { input, facts } = context
   const { cause } = upgrade
   const tries = reportedTries(context, upgrade)
-  if (run.failedTries >= tries) return null
+  if (run.failedTries >= tries) {
+    // The others must not wait for a second attempt that this host keeps preventing.
+    const failure = { seq: enrolled.seq + 1, cause, tries }
+    return hasLastingHostFault(context) ? recordFailure(context, enrolled, failure) : null
+  }
   const ownKey = toHex(input.self.nodeKey)
   const others = input.pool
     .reporters(facts.hex)
@@ -416,7 +426,8 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
  * waits as long as the first while over a tenth of the upgraded nodes have failed.
  */
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
-  const { policy, stagePlan } = context.facts.rollout
+  const { policy, stagePlan, isImmediate } = context.facts.rollout
+  if (isImmediate) return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
   if (!stagePlan.small || !isFirstNodeDone(context)) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
   if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
@@ -425,7 +436,8 @@ function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
 
 /** The number that the node has earned, or 0. A paced plan takes an early result at once. */
 function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
-  const { policy, stagePlan } = facts.rollout
+  const { policy, stagePlan, isImmediate } = facts.rollout
+  if (isImmediate && hasResult) return Math.max(passed, reportSeq.closing)
   const isEarly = hasResult && isPaced(policy)
   if (!stagePlan.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
   if (!isEarly && passed < reportSeq.success) return 0

@@ -9,19 +9,8 @@ const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
 /** A withdrawn node takes part again as soon as this is no longer true. */
 export function mustWithdraw(context: RolloutContext): boolean {
   if (hasHostFault(context) || hasFailedFirstShadow(context)) return true
-  if (hasFailedBeforeResume(context)) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
   return context.facts.rollout.stagePlan.small && isIneligible(context)
-}
-
-/** A resume does not lift the node's own quarantine, so the node will not take its turn. */
-export function hasFailedBeforeResume({ input, facts }: RolloutContext): boolean {
-  const { upgrade, quarantine } = input.node
-  if (upgrade?.state !== 'failed' || !equal(upgrade.release, facts.id)) return false
-  const isQuarantined = quarantine.some(
-    ({ release, why }) => why === 'own' && equal(release, facts.id)
-  )
-  return isQuarantined && upgrade.resume < facts.rollout.resume
 }
 
 /** That failure was published as a shadow result, and must not count twice. */

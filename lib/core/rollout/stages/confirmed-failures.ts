@@ -1,12 +1,12 @@
 /**
- * The halt rules of paced plans, which widen before all evidence is in. They need no baseline nodes, so
- * they also apply after the rollout has completed.
+ * The halt rules of paced and immediate rollouts, which widen before all evidence is in. They need
+ * no baseline nodes, so they also apply after the rollout has completed.
  */
 import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext, isHaltConfirmed } from './context.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { followsPace } from './modes.ts'
+import { haltsLate } from './modes.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small
@@ -15,7 +15,7 @@ import { followsPace } from './modes.ts'
 export function hasConfirmedFailures(context: RolloutContext): boolean {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
-  if (!followsPace(context)) return false
+  if (!haltsLate(context)) return false
   const { confirmed, n } = input.pool.aggregate(facts.hex)
   return confirmed > (stagePlan.small ? 0 : Math.max(1, Math.floor(n / 100)))
 }
@@ -36,7 +36,7 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
-  if (run.phase !== 'completed' || !followsPace(context)) return run
+  if (run.phase !== 'completed' || !haltsLate(context)) return run
   const { nowMs } = input
   const halted: Run = {
     ...run,

@@ -34,6 +34,7 @@ import { aloneness, hasMajority } from './liveness.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../decide/outcome.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 
 /** One rollout as seen by one node at one point in time. */
 export interface RolloutContext {
@@ -87,11 +88,18 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   return hasWitness || scheduleRecheck(context)
 }
 
+/** Whether a node knows enough to take its turn. An immediate one waits for no dead peer. */
+export function isInformed(context: RolloutContext, sinceMs: number): boolean {
+  const { input, facts, wakeup } = context
+  if (isSettled(context, sinceMs)) return true
+  return facts.rollout.isImmediate && wakeup.synced(input.network, sinceMs, { anyPeer: true })
+}
+
 /** Whether a rollout may start. A plan for one node may be outdated, so its node asks any peer. */
 export function mayStart(context: RolloutContext, { seenMs }: Run): boolean {
   const { input, facts, wakeup } = context
   const { network, pool, nowMs } = input
-  if (facts.rollout.policy.plan.nodes > 1) return isSettled(context, seenMs)
+  if (facts.rollout.policy.plan.nodes > 1) return isInformed(context, seenMs)
   if (network.peers === 0 || pool.presence.size < 2) return true
   if (wakeup.synced(network, seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
     return true
@@ -100,7 +108,9 @@ export function mayStart(context: RolloutContext, { seenMs }: Run): boolean {
 
 /** Sync progress raises no event, so poll again within the settle period. */
 function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
-  wakeup.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
+  const everyMs = Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4))
+  const isUrgent = facts.rollout.isImmediate && input.network.peers > 0
+  wakeup.reached(input.nowMs + (isUrgent ? Math.min(SECOND, everyMs) : everyMs))
   return false
 }
 
@@ -124,7 +134,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
-  if (rollout.stagePlan.small) return true
+  if (rollout.stagePlan.small || rollout.isImmediate) return true
   // Where nodes come and go, the signed size says nothing about how many should have reported.
   if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
@@ -280,7 +290,7 @@ function versionBefore({ input, facts }: RolloutContext): number {
   return last !== undefined && equal(running, last.id) ? 1 : 0
 }
 
-/** The stage of a stage, numbered from 1. */
+/** A stage of the plan, numbered from 1. */
 export function stageAt({ facts }: RolloutContext, stage: number): PlannedStage | undefined {
   return facts.rollout.stagePlan.list[stage - 1]
 }
@@ -326,9 +336,9 @@ export function isActive({ phase }: Run): boolean {
 
 /** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
 export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
-  const { draw, policy } = context.facts.rollout
+  const { draw, policy, isImmediate } = context.facts.rollout
   const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
-  const windowMs = (bakeMs * policy.plan.jitter) / 1_000
+  const windowMs = isImmediate ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
   return startMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
 }
 

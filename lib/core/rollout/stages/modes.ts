@@ -8,13 +8,17 @@ export function isPacedSmall({ stagePlan, policy }: Rollout): boolean {
   return stagePlan.small && isPaced(policy)
 }
 
-/**
- * Whether the rules of a paced plan apply: early results widen it, and late failures halt it. In
- * an open network anyone can create keys, so reports do neither.
- */
-export function followsPace(context: {
+interface Context {
   readonly input: { readonly pool: Pick<PoolView, 'isOpen'> }
   readonly facts: { readonly rollout: Rollout }
-}): boolean {
+}
+
+/** Whether early results widen a rollout. In an open network anyone can create keys, so none do. */
+export function followsPace(context: Context): boolean {
   return isPaced(context.facts.rollout.policy) && !context.input.pool.isOpen
+}
+
+/** Whether a rollout completes before all evidence is in, so that later failures still halt it. */
+export function haltsLate(context: Context): boolean {
+  return followsPace(context) || (context.facts.rollout.isImmediate && !context.input.pool.isOpen)
 }

@@ -80,7 +80,8 @@ export function leaveShadow(
     if (!wakeup.reached(run.startMs + gate.openHoldMs)) return run
     return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
-  if (state === 'passed') return fill(run, 1, nowMs)
+  const isWaived = facts.rollout.isImmediate && approvals.shadow !== 'require'
+  if (state === 'passed' || isWaived) return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
   const isBegun = input.pool.aggregate(facts.hex).n > 0
   if (!isBegun && (state === 'open' || approvals.shadow === 'require')) return run

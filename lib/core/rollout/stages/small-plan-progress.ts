@@ -2,7 +2,7 @@
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
@@ -11,6 +11,7 @@ import { compareOrder } from '../../trust/state/release-order.ts'
 import { requiresData } from '../analysis/gate-input.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
+import { immediateWidth } from '../plan/immediate-plan.ts'
 import { smallWidth } from '../plan/small-steps.ts'
 import { channelReleases } from '../decide/release-facts.ts'
 import { channelMembers } from './channel-members.ts'
@@ -51,17 +52,28 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     tries += reporter.live.tries
     if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
   }
-  const { good, inFlight, retrying } = lists
-  // In an open network anyone can create keys, so its reports never speed a rollout up.
-  const measured = input.pool.isOpen ? 0 : input.pool.aggregate(facts.hex).measured
-  const successes = {
-    good: good.length,
-    measured: Math.min(measured, good.length),
-    isOpen: input.pool.isOpen
-  }
-  const width = run.small.doubled ? 1 : smallWidth(facts.rollout.policy, successes)
+  const queue = queueOf(context, run, reporters)
+  const { inFlight, retrying } = lists
+  const width = widthOf(context, run, { ...lists, ...queue })
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
-  return { ...lists, ...queueOf(context, run, reporters), tries, free }
+  return { ...lists, ...queue, tries, free }
+}
+
+/** How many nodes may upgrade at a time. */
+function widthOf(
+  { input, facts }: RolloutContext,
+  run: Run,
+  { good, inFlight, waiting }: Pick<SmallPlanProgress, 'good' | 'inFlight' | 'waiting'>
+): number {
+  const { policy, isImmediate } = facts.rollout
+  // Two release commands must not overlap.
+  if (isImmediate && (good.length > 0 || !runsReleaseCommand(policy)))
+    return immediateWidth(good.length + inFlight.length + waiting.length)
+  if (run.small.doubled) return 1
+  const { isOpen } = input.pool
+  // In an open network anyone can create keys, so its reports never speed a rollout up.
+  const measured = isOpen ? 0 : Math.min(good.length, input.pool.aggregate(facts.hex).measured)
+  return smallWidth(policy, { good: good.length, measured, isOpen })
 }
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
@@ -117,9 +129,10 @@ function queueOf(
       input.pool.memberOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
+  const { policy, isImmediate } = facts.rollout
   // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
   const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
-    withdrawn.has(hex) || (heldBack && isPaced(facts.rollout.policy))
+    withdrawn.has(hex) || (heldBack && (isImmediate || isPaced(policy)))
   // Older nodes know only the drawn order, and two orders would wait for each other.
   const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
   const rank = (member: CensusMember): number => {

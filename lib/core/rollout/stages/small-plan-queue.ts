@@ -5,6 +5,7 @@ import { checkpointMs, type RolloutContext } from './context.ts'
 import { isFirstNodeDone } from './pace.ts'
 import { withSmall, type Run } from '../decide/memory.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 
 /** The waiting nodes in order, and how many may start now. */
 interface Queue {
@@ -44,7 +45,8 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
  */
 function ownTurnMs(context: RolloutContext): number {
   const { input, facts } = context
-  return input.nowMs - (isFirstNodeDone(context) ? facts.rollout.policy.gate.settleMs : 0)
+  const isAgreed = !facts.rollout.isImmediate && isFirstNodeDone(context)
+  return input.nowMs - (isAgreed ? facts.rollout.policy.gate.settleMs : 0)
 }
 
 /** Whether a waiting node has let its turn pass. */
@@ -56,11 +58,13 @@ export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): b
 }
 
 /**
- * How long a node has to take its turn. It gives up two settle periods before its peers skip it, so
- * that they learn of a last-moment start in time.
+ * How long a node has to take its turn. It gives up before its peers skip it, so that they learn of
+ * a last-moment start in time.
  */
 function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
-  const { settleMs } = context.facts.rollout.policy.gate
+  const { policy, isImmediate } = context.facts.rollout
+  if (isImmediate) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
+  const { settleMs } = policy.gate
   return 2 * (checkpointMs(context, checkpoint.success) + (isSelf ? 0 : settleMs))
 }
 

@@ -16,6 +16,7 @@ import {
 } from './small-plan-progress.ts'
 import {
   checkpointMs,
+  isInformed,
   isSettled,
   suspensionReason,
   type RolloutContext,
@@ -79,6 +80,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
     return false
+  if (facts.rollout.isImmediate) return isInformed(context, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))

@@ -56,7 +56,8 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   if (!run.staged.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
   const isExpired = input.pool.isOpen && wakeup.reached(run.startMs + openHoldMs)
-  const mayOpen = isExpired || input.pool.reporters(facts.hex).some(hasBaked)
+  const isWaived = facts.rollout.isImmediate && !runsReleaseCommand(facts.rollout.policy)
+  const mayOpen = isExpired || isWaived || input.pool.reporters(facts.hex).some(hasBaked)
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
 }
 

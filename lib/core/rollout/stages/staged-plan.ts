@@ -39,9 +39,10 @@ import {
 } from './context.ts'
 import { NextWakeup } from '../decide/wakeup.ts'
 import { hasMajority } from './liveness.ts'
-import { hasConfirmedFailures } from './confirmed-failures.ts'
+import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { hasRepeatedSilence } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { hasImmediateSucceeded } from './immediate.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -118,12 +119,14 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const next = endSoloIfPassed(context, held === run.staged.held ? run : withStaged(run, { held }))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
+  const isOver = facts.rollout.isImmediate && hasImmediateSucceeded(context, next)
+  if (isOver && evidenceToHold(context, next).length === 0) return { ...next, phase: 'completed' }
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
 
 /**
- * Applies a signed `widen`. It skips waiting, but never the first bake or evidence for a halt, even
- * an unconfirmed one, and cannot exceed the signed stages.
+ * Applies a signed `widen`. It skips waiting, but never evidence for a halt, even an unconfirmed
+ * one, and cannot exceed the signed stages. Only `widen --all` skips the first bake.
  */
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
@@ -132,8 +135,8 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked =
     run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
-  if (baked || mayEndBakeEarly(context, run)) return startStage(run, facts.widenTo, input.nowMs)
-  return null
+  const mayWiden = baked || facts.rollout.isImmediate || mayEndBakeEarly(context, run)
+  return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null
 }
 
 function leaveFilling(context: RolloutContext, run: Run): Run {
@@ -329,7 +332,10 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
 function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
+  const aggregate = input.pool.aggregate(facts.hex)
+  // The gate needs baseline nodes, and an immediate rollout leaves none.
+  if (facts.rollout.isImmediate && isBeyondChance(aggregate.x, aggregate.n)) return true
+  const { haltLg } = evaluateGate(aggregate, facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
   if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)

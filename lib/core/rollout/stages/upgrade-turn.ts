@@ -30,6 +30,7 @@ import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { cached } from '../decide/memoize.ts'
 import { includesId } from '../decide/input.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { isImmediateTurn } from './immediate.ts'
 
 /** It is the node's turn when the first three fields are true. */
 export interface Turn {
@@ -65,9 +66,8 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
-  return facts.rollout.stagePlan.small
-    ? smallTurn(context, run)
-    : stagedTurn(context, run, position)
+  if (facts.rollout.stagePlan.small) return smallTurn(context, run)
+  return (facts.rollout.isImmediate ? immediateTurn : stagedTurn)(context, run, position)
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
@@ -122,6 +122,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
 /** A canary that was away has been replaced. Until one has passed, the two take turns. */
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
+  if (facts.rollout.isImmediate) return false
   const { good, inFlight } = smallPlanProgress(context, run)
   const ownKey = toHex(input.self.nodeKey)
   const runsIt = (hex: string): boolean =>
@@ -161,6 +162,21 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const turn = { isAdmitted, isSoloWaitOver, isJitterOver, text, isCounted, isAllowedUnderHold }
   const delay = waits ? describeQuietPeriod(context, run) : null
   return delay === null ? turn : { ...turn, delay }
+}
+
+/** Each node reports in its own stage, although the rollout has jumped to the last. */
+function immediateTurn(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): Turn {
+  const isAdmitted = isActive(run) && stage !== null
+  const isJitterOver = isAdmitted && isImmediateTurn(context, run, u)
+  const isCounted = isAdmitted && !run.isCatchingUp && !isInQuietPeriod(context, run)
+  return {
+    isAdmitted,
+    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, u),
+    isJitterOver,
+    text: () => (stage === null ? 'upgrades after all other nodes' : 'every node upgrades now'),
+    isCounted,
+    isAllowedUnderHold: isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
+  }
 }
 
 function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {

@@ -8,6 +8,7 @@ import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
 import { compareOrder } from '../state/release-order.ts'
 import { countSigners, hasQuorum } from '../state/quorum.ts'
 import { namedTrust, findHeldRelease } from '../state/derive-state.ts'
+import { isImmediate } from '../../records/authority/pace-extension.ts'
 
 export interface Permission {
   readonly have: number
@@ -96,12 +97,21 @@ export function excludedKeys(trustState: TrustState, releaseId: Bytes): readonly
 
 /** The highest stage a quorum has widened to under the current resume number, or null. */
 export function widenedTo(trustState: TrustState, releaseId: Bytes): number | null {
-  const number = resumeNumber(trustState, releaseId)
-  const stages = trustState.controls
-    .filter(({ body }) => body.action === 'widen' && equal(body.release, releaseId))
-    .filter(({ body }) => body.resume === number)
-    .map(({ body }) => body.stage)
+  const stages = widensOf(trustState, releaseId).map(({ body }) => body.stage)
   return stages.length === 0 ? null : Math.max(...stages)
+}
+
+/** Whether a quorum has told every node to upgrade now, under the current resume number. */
+export function isWidenedToAll(trustState: TrustState, releaseId: Bytes): boolean {
+  return widensOf(trustState, releaseId).some(({ body }) => isImmediate(body))
+}
+
+function widensOf(trustState: TrustState, releaseId: Bytes): TrustState['controls'] {
+  const number = resumeNumber(trustState, releaseId)
+  return trustState.controls.filter(
+    ({ body }) =>
+      body.action === 'widen' && body.resume === number && equal(body.release, releaseId)
+  )
 }
 
 /** Whether a resume has lifted this statement: a control, a floor, a brake, a dispute. */

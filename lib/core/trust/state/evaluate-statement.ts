@@ -25,6 +25,7 @@ import {
   type StatementStatus
 } from './statement-status.ts'
 import { unlinkedAncestors } from './unlinked-ancestors.ts'
+import { isImmediate } from '../../records/authority/pace-extension.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
 export function evaluateStatement(
@@ -168,13 +169,13 @@ function evaluateControl(
 /**
  * Whether a widen targets a valid stage, counting from 1. Stage 1 normally needs no approval and
  * its bake is never skipped, so it is a valid target only in a small plan, which has no other
- * stage, or if the plan requires quorum approval for it.
+ * stage, if the plan requires quorum approval for it, or if the widen finishes the rollout.
  */
 function isInPlan({ body }: KnownControl, { items }: EvaluationContext): boolean {
   const release = items.get(toHex(body.release))?.parsed
   if (release?.tag !== 'release') return body.stage > 0 && body.stage <= maxStages
   const { small, stages } = release.known.body.policy.plan
-  const minStage = small || stages[0]?.approve === 1 ? 1 : 2
+  const minStage = small || isImmediate(body) || stages[0]?.approve === 1 ? 1 : 2
   return body.stage >= minStage && body.stage <= stages.length
 }
 

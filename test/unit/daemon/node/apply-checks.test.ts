@@ -77,6 +77,7 @@ function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnaps
     persisted: {
       treatment: null,
       attempts: {},
+      failedUnder: {},
       cores: [],
       applied: [],
       checks: null,

@@ -21,6 +21,7 @@ import {
 const initial: PersistedState = {
   treatment: null,
   attempts: {},
+  failedUnder: {},
   cores: [],
   applied: [],
   checks: null,
