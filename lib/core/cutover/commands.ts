@@ -98,8 +98,8 @@ export interface Report extends OpCommand<'report'> {
   readonly result: 'committed' | 'failed' | 'undone' | 'dropped' | 'shadowed' | 'blocked'
   readonly why: QuarantineReason | null
   readonly reason: Reason | null
-  /** Rehearsal results; null if there was no rehearsal. */
+  /** Pre-install check results; null if there was no pre-install check. */
   readonly verdicts: Verdicts | null
-  /** Set if the op was a control restart rather than an upgrade. */
+  /** Set if the op was a baseline restart rather than an upgrade. */
   readonly again?: true
 }

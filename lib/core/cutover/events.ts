@@ -16,7 +16,7 @@ export type Event =
   | { readonly tag: 'failed'; readonly op: number; readonly reason: Reason }
   /** Install the release that is ready: this node's turn has come. */
   | { readonly tag: 'upgrade'; readonly release: ReleaseName }
-  /** Restart the running release as a rollout control. */
+  /** Restart the running release as a baseline node. */
   | { readonly tag: 'restart' }
   /** Run the release in a shadow without installing it. */
   | { readonly tag: 'shadow'; readonly release: ReleaseName }

@@ -23,7 +23,11 @@ const REASONS = {
   pause: ['own', 'service was interrupted for too long', 'HEALTH_FAILED'],
   'tree-rule': ['own', 'it contains files that are not allowed in a release', 'BAD_TREE'],
   unreproducible: ['own', 'its source does not reproduce the signed build', 'BUILD_MISMATCH'],
-  'rehearsal-loop': ['own', 'the machine went down three times during its rehearsal', 'CRASH_LOOP'],
+  'rehearsal-loop': [
+    'own',
+    'the machine went down three times during its pre-install check',
+    'CRASH_LOOP'
+  ],
   regression: ['own', 'it repeatedly measured worse than the previous version', 'HEALTH_FAILED'],
   validation: ['own', 'its validation command failed', 'HEALTH_FAILED'],
   activate: ['own', 'its activate command failed', 'HEALTH_FAILED'],

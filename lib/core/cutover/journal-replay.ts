@@ -1,7 +1,7 @@
 /** Converts between the cutover state and journal lines. */
 import { unreachable } from '../base/assert.ts'
 import type { EdgeLine, JournalDraft, VerdictsLine } from '../records/journal-line.ts'
-import { isControlRestart } from './edges/operation.ts'
+import { isRestartOp } from './edges/operation.ts'
 import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './failure-reasons.ts'
 import type { Op, CutoverState, ScheduledRollback } from './state.ts'
@@ -52,8 +52,8 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
       const lateFailure = isOver ? null : state.lateFailure
       const after = { ...state, op: readOp(line), lastOp, scheduledRollback, lateFailure }
       const { level, fromLevel, from, release } = line
-      // A control restart leaves the recorded levels unchanged.
-      if (release !== null && isControlRestart({ release, from })) return after
+      // A baseline restart leaves the recorded levels unchanged.
+      if (release !== null && isRestartOp({ release, from })) return after
       if (line.edge === rolledBackEdge) {
         return { ...after, level: fromLevel, prevLevel: 0, restarts: true }
       }

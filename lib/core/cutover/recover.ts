@@ -5,7 +5,7 @@ import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
 import { isCompleted } from './edges/late-failure.ts'
-import { isControlRestart, isBefore, rehearsalsMax } from './edges/operation.ts'
+import { isRestartOp, isBefore, interruptedChecksMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { commit, finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, SlotName, CutoverState } from './state.ts'
@@ -69,7 +69,7 @@ function resetStaleJournal(
   )
 }
 
-/** The active slot during a control restart, when both hold the same release; otherwise null. */
+/** The active slot during a baseline restart, when both hold the same release; otherwise null. */
 function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
   if (op === null || op.slot === null || pointer === null) return null
   const isFlipped = op.state !== 'back' && pointer.op === op.op
@@ -84,8 +84,8 @@ function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): Sl
 function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
   const { release } = op
   const isEarly = isBefore(op.state, 'trial') && step.state.pointer?.op !== op.op
-  if (isControlRestart(op) && isEarly) {
-    // An interrupted control restart is abandoned, and the old process kept.
+  if (isRestartOp(op) && isEarly) {
+    // An interrupted baseline restart is abandoned, and the old process kept.
     markIfReleased(step, op)
     step.drop(0, 'host-lost')
     return
@@ -150,7 +150,7 @@ function backToWaiting(step: StepBuilder, op: Op, alive: boolean): void {
   step.command({ tag: 'end-shadow', op: op.op })
   // Discard the unreferenced generation.
   if (op.state === 'cutover') step.command({ tag: 'discard', op: op.op })
-  if (rehearsals >= rehearsalsMax) step.drop(29, 'rehearsal-loop')
+  if (rehearsals >= interruptedChecksMax) step.drop(29, 'rehearsal-loop')
 }
 
 /** In an interrupted exclusive handover, the old process may have released its lock. */
@@ -180,14 +180,14 @@ function enterTrial(step: StepBuilder, op: Op): void {
   const warm = old?.release === op.from?.release && staysWarm(op, status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
   const trial: Op = { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs }
-  if (!isControlRestart(op)) step.set({ scheduledRollback: null, gcAt: null })
+  if (!isRestartOp(op)) step.set({ scheduledRollback: null, gcAt: null })
   step.edge(15, trial)
   resumeTrial(step, trial)
 }
 
 /** After a reboot, a trial could only blame a completed release for a dependency that is late. */
 function isTrialMoot({ state }: StepBuilder, op: Op, alive: boolean): boolean {
-  return !alive && isCompleted(state) && !isControlRestart(op)
+  return !alive && isCompleted(state) && !isRestartOp(op)
 }
 
 function resumeTrial(step: StepBuilder, op: Op): void {

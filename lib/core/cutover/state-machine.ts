@@ -1,6 +1,6 @@
 import { assert, unreachable } from '../base/assert.ts'
 import { onAnalysis } from './edges/analysis.ts'
-import { beginRestart } from './edges/control-restart.ts'
+import { beginRestart } from './edges/baseline-restart.ts'
 import {
   advanceStaging,
   dropBeforeHandover,
@@ -13,7 +13,7 @@ import {
 import { continueRollback } from './edges/rollback.ts'
 import { applySettings, retryWithNewSettings } from './edges/new-settings.ts'
 import { abortHandover } from './edges/handover.ts'
-import * as rehearsal from './edges/rehearsal.ts'
+import * as preInstall from './edges/pre-install-check.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
 import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
 import { beginTrial, finishCommit, scheduleFlipRetry } from './edges/trial.ts'
@@ -77,7 +77,7 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
     case 'failed':
       return onCommandFailed(builder, event.op, event.reason)
     case 'withhold':
-      return rehearsal.withhold(builder, event.release) || stopCutover(builder, event.release)
+      return preInstall.withhold(builder, event.release) || stopCutover(builder, event.release)
     case 'flipped':
       return onFlipped(builder, event.seq)
     case 'flip-failed':
@@ -86,25 +86,25 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
       return tick(builder)
     case 'upgrade':
     case 'shadow':
-      return rehearsal.beginTurn(builder, event.release, event.tag)
+      return preInstall.beginTurn(builder, event.release, event.tag)
     case 'restart':
       return beginRestart(builder)
     case 'confirmed':
-      return rehearsal.onConfirmed(builder, event)
+      return preInstall.onConfirmed(builder, event)
     case 'snapshot-taken':
-      return rehearsal.onSnapshotTaken(builder, event.op)
+      return preInstall.onSnapshotTaken(builder, event.op)
     case 'rehearsed':
-      return rehearsal.onRehearsed(builder, event.op, event.pauseMs)
+      return preInstall.onTestMigrated(builder, event.op, event.pauseMs)
     case 'retry-later':
-      return rehearsal.retryLater(builder, event.op)
+      return preInstall.retryLater(builder, event.op)
     case 'unavailable':
-      return rehearsal.onUnavailable(builder, event.op, event.what)
+      return preInstall.onUnavailable(builder, event.op, event.what)
     case 'shadow-ready':
-      return rehearsal.onShadowReady(builder, event.op)
+      return preInstall.onShadowReady(builder, event.op)
     case 'shadowed':
-      return rehearsal.onShadowed(builder, event)
+      return preInstall.onShadowed(builder, event)
     case 'release-command-done':
-      return rehearsal.onReleaseCommandDone(builder, event.op)
+      return preInstall.onReleaseCommandDone(builder, event.op)
     case 'sealed':
       return onSealed(builder, event.op, event.gen)
     case 'halted':
@@ -145,7 +145,7 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'hold': {
       if (builder.state.held === event.on) return false
       builder.line({ tag: 'hold', on: event.on })
-      if (event.on && !rehearsal.withhold(builder, null)) stopCutover(builder, null)
+      if (event.on && !preInstall.withhold(builder, null)) stopCutover(builder, null)
       return true
     }
     case 'floor':
@@ -160,7 +160,7 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'apply': {
       // The operator is assumed to have fixed the cause of a `host` quarantine.
       const isLifted = lift(builder, lifted(builder.state, event.release, 'host', 'operator'))
-      return rehearsal.unblock(builder, event.release) || isLifted
+      return preInstall.unblock(builder, event.release) || isLifted
     }
     case 'retry': {
       // A repair, such as freed disk space, lifts a `host` quarantine before its scheduled retry.

@@ -29,7 +29,7 @@ export type OpState = Exclude<OpStateName, 'idle'>
 export type CheckRequirement = 'off' | 'prefer' | 'require'
 export type Verdict = 'off' | 'unavailable' | 'pass' | 'fail'
 
-/** Rehearsal results. `unavailable` means that this host could not run the check. */
+/** Pre-install check results. `unavailable` means that this host could not run the check. */
 export interface Verdicts {
   readonly shadow: Verdict
   readonly egress: Verdict
@@ -83,7 +83,7 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly handover: 'overlap' | 'exclusive' | null
   /** Integration level of the version being replaced. */
   readonly fromLevel: 0 | 1 | 2
-  /** The new process's slot in a control restart. Otherwise null: the release identifies it. */
+  /** The new process's slot in a baseline restart. Otherwise null: the release identifies it. */
   readonly slot: SlotName | null
   /** In trial: the old version still runs and can take over at once. */
   readonly warm: boolean
@@ -101,7 +101,7 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
    */
   readonly reason: Reason | null
   readonly verdicts: Verdicts | null
-  /** Expected downtime, as measured by the rehearsal. */
+  /** Expected downtime, as measured by the pre-install check. */
   readonly pauseMs: number
   /** The operator accepted losing data written since the handover. */
   readonly loss: boolean

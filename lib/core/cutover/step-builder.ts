@@ -3,7 +3,7 @@ import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Edge } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
-import { isControlRestart, isSettingsHandover, needsRehearsal } from './edges/operation.ts'
+import { isRestartOp, isSettingsHandover, needsPreInstallCheck } from './edges/operation.ts'
 import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
@@ -145,8 +145,8 @@ export class StepBuilder {
     const { op } = this.state
     if (op === null) return
     this.edge(edge, null)
-    if (!isControlRestart(op)) this.quarantine(op.release, reason)
-    if (isRehearsing(op)) this.command({ tag: 'end-shadow', op: op.op })
+    if (!isRestartOp(op)) this.quarantine(op.release, reason)
+    if (isChecking(op)) this.command({ tag: 'end-shadow', op: op.op })
     this.command({ tag: 'discard', op: op.op })
     const isOwn = quarantineKind(reason) === 'own'
     // A node that only ran a shadow does not count as a canary.
@@ -167,14 +167,14 @@ export class StepBuilder {
     if (isSettingsHandover(op)) return
     const why = reason === null ? null : quarantineKind(reason)
     const { release, verdicts } = op
-    const again = isControlRestart(op) ? { again: true as const } : {}
+    const again = isRestartOp(op) ? { again: true as const } : {}
     this.command({ tag: 'report', op: op.op, release, result, why, reason, verdicts, ...again })
   }
 }
 
 /** Whether a shadow or state copy may exist and need cleanup. */
-function isRehearsing(op: Op): boolean {
-  return needsRehearsal(op) && op.turn !== 'no' && op.state !== 'cutover'
+function isChecking(op: Op): boolean {
+  return needsPreInstallCheck(op) && op.turn !== 'no' && op.state !== 'cutover'
 }
 
 /** Whether the process exists and is not being stopped. */

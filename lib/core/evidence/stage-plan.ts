@@ -105,7 +105,7 @@ export interface NodePosition {
 }
 
 /**
- * A node's arm in step s, given its position u and lag L: canary if T(s−1−L) ≤ u < T(s−L), control
+ * A node's arm in step s, given its position u and lag L: canary if T(s−1−L) ≤ u < T(s−L), baseline
  * if u ≥ T(s−L). Null if it was a canary earlier or is in another population.
  */
 export function armOf(
@@ -136,8 +136,8 @@ export function armShares(
   { population, step }: PlannedStage,
   tiers: Tiers
 ): { readonly canariesPpm: number; readonly baselinePpm: number } {
-  const populationBands = list.filter((planned) => planned.population === population)
-  const reach = (at: number) => (at <= 0 ? 0 : (populationBands[at - 1]?.reachPpm ?? PPM))
+  const populationStages = list.filter((planned) => planned.population === population)
+  const reach = (at: number) => (at <= 0 ? 0 : (populationStages[at - 1]?.reachPpm ?? PPM))
   const total = tiers.reduce((sum, count) => sum + count, 0)
   const mean = (share: (lag: number) => number) =>
     tiers.reduce((sum, count, lag) => sum + count * share(lag), 0) / Math.max(1, total)

@@ -1,6 +1,6 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { mayRestart } from '../../core/cutover/edges/control-restart.ts'
-import { isControlRestart, isBefore } from '../../core/cutover/edges/operation.ts'
+import { mayRestart } from '../../core/cutover/edges/baseline-restart.ts'
+import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import { isFastPlan } from '../../core/rollout/plan/presets.ts'
 import { isPaced } from '../../core/records/authority/pace-extension.ts'
@@ -76,7 +76,7 @@ function haltEvents(
   for (const id of halted) {
     const release = toZ32(id)
     const why = refusals(trustState, id).aborted.length > 0 ? 'aborted' : 'halted'
-    const isOp = state.op?.release === release && !isControlRestart(state.op)
+    const isOp = state.op?.release === release && !isRestartOp(state.op)
     const hasEffect = isOp
       ? isStoppable(state)
       : !isQuarantined(state, release, 'fleet') && state.pointer?.release !== release
@@ -111,7 +111,7 @@ function completionEvents(
       !isWanted &&
       state.op?.release === release &&
       isBeforeHandover(state) &&
-      !isControlRestart(state.op)
+      !isRestartOp(state.op)
     const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
     if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
   }

@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Command } from '../../core/cutover/commands.ts'
-import { isControlRestart } from '../../core/cutover/edges/operation.ts'
+import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import { loggedTag, type Event } from '../../core/cutover/events.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
@@ -35,7 +35,7 @@ export interface CutoverExecutorDeps {
   readonly nowMs: () => number
   /** Evaluates whether a release may proceed. */
   readonly checkRelease: (known: KnownRelease) => GuardResult
-  /** Evaluates whether a control restart may proceed. */
+  /** Evaluates whether a baseline restart may proceed. */
   readonly checkRestart: () => GuardResult
   /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
@@ -143,7 +143,7 @@ export class CutoverExecutor {
     this.#state = state
     this.#persisted = {
       ...before,
-      treatment: mapTimes(before.treatment, shift, ['startedMs']),
+      ownUpgrade: mapTimes(before.ownUpgrade, shift, ['startedMs']),
       restarted: mapTimes(before.restarted, shift, ['atMs'])
     }
     if (state.fault !== null) return
@@ -189,7 +189,7 @@ export class CutoverExecutor {
 
   #confirm({ op, release }: Extract<Command, { tag: 'confirm' }>): void {
     const { op: current } = this.#state
-    const isRestart = current !== null && isControlRestart(current)
+    const isRestart = current !== null && isRestartOp(current)
     const result = isRestart ? this.#deps.checkRestart() : this.#checkRelease(release)
     if (result.tag === 'confirmed') {
       const mayPause = this.#deps.mayPause(fromZ32(release))

@@ -1,5 +1,5 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { isControlRestart, isBefore } from '../../core/cutover/edges/operation.ts'
+import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
@@ -50,7 +50,7 @@ export function buildDecisionInput(
 ): DecideInput {
   const { state, persisted, trustState, memory, overrides } = current
   const { op, pointer } = state
-  const { treatment, shadowed, restarted } = persisted
+  const { ownUpgrade, shadowed, restarted } = persisted
   // A suspended node is not serving, so it takes the next release as a first install.
   const isSuspended = pointer !== null && state.suspended.includes(pointer.release)
   const { selfStartedMs = null } = options
@@ -89,7 +89,7 @@ export function buildDecisionInput(
       quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       busy: isBusy(state) ? toId(op?.release) : null,
-      upgrade: treatment && { ...treatment, release: fromZ32(treatment.release) },
+      upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
       sources: current.sources,
@@ -165,7 +165,7 @@ function toId(name: string | undefined): Bytes | null {
 /** Whether an upgrade is past the waiting state and must not be requested again. */
 function isBusy({ op }: CutoverState): boolean {
   if (op === null) return false
-  if (isControlRestart(op)) return true
+  if (isRestartOp(op)) return true
   if (op.state === 'stuck') return false
   return !isBefore(op.state, 'snapshot') || (op.state === 'waiting' && op.turn !== 'no')
 }

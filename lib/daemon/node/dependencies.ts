@@ -109,7 +109,7 @@ export interface NodeOptions {
   readonly urgentWaits?: boolean
   /** Before an upgrade: do nothing, notify the operator, or wait for `apply`. */
   readonly consent?: 'none' | 'notify' | 'ask'
-  /** Opts out of control restarts, even if a plan requests them. */
+  /** Opts out of baseline restarts, even if a plan requests them. */
   readonly refusesRestart?: boolean
   /** Maximum random delay before installing a release. */
   readonly jitterMs?: number

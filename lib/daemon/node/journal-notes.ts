@@ -10,7 +10,7 @@ import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
 import { noOverrides, type OperatorOverrides, type HoldOptions } from './operator/overrides.ts'
 import type {
-  RehearsalRecord,
+  PreInstallRecord,
   PersistedState,
   RestartRecord,
   ShadowRecord
@@ -52,7 +52,7 @@ const overrides = json.object<OperatorOverrides>({
   labels: ['labels', json.withDefault(json.record(json.string), {})]
 })
 
-const checks = json.object<RehearsalRecord>({
+const checks = json.object<PreInstallRecord>({
   release: ['release', json.string],
   shadow: ['shadow', verdict],
   egress: ['phoneHome', verdict]
@@ -77,7 +77,7 @@ export const erasNote = note('eras', eraMemoryFormat, noEras)
 export const overridesNote = note('words', overrides, noOverrides)
 
 const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]> } = {
-  treatment: note('treatment', json.nullable(ownUpgradeFormat), null),
+  ownUpgrade: note('treatment', json.nullable(ownUpgradeFormat), null),
   attempts: note('attempts', json.record(json.number), {}),
   failedUnder: note('failedUnder', json.record(json.number), {}),
   cores: note('cores', releases, []),
@@ -90,7 +90,7 @@ const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]
 /** Reads the notes that `changedNotes` produced. None of them authorizes anything. */
 export function readPersistedState(notes: ReadonlyMap<string, string>): PersistedState {
   return {
-    treatment: stateNotes.treatment.read(notes),
+    ownUpgrade: stateNotes.ownUpgrade.read(notes),
     attempts: stateNotes.attempts.read(notes),
     failedUnder: stateNotes.failedUnder.read(notes),
     cores: stateNotes.cores.read(notes),

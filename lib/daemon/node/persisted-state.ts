@@ -1,5 +1,5 @@
 /** The upgrade results that a node persists, and how each cutover step updates them. */
-import { isControlRestart, isSettingsHandover } from '../../core/cutover/edges/operation.ts'
+import { isRestartOp, isSettingsHandover } from '../../core/cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../../core/cutover/failure-reasons.ts'
 import type { Report } from '../../core/cutover/commands.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
@@ -15,11 +15,11 @@ import type {
 type Stored<T> = Omit<T, 'release'> & { readonly release: string }
 
 /** This node's result as a canary in a rollout. */
-export type TreatmentRecord = Stored<OwnUpgrade>
+export type UpgradeRecord = Stored<OwnUpgrade>
 
 /** State beyond the cutover state machine's own. Each field is stored as a journal note. */
 export interface PersistedState {
-  readonly treatment: TreatmentRecord | null
+  readonly ownUpgrade: UpgradeRecord | null
   /** Number of handovers for each of the last eight releases. */
   readonly attempts: Readonly<Record<string, number>>
   /** The resume number under which a resumed release last failed here, for the last eight. */
@@ -28,15 +28,15 @@ export interface PersistedState {
   readonly cores: readonly string[]
   /** Releases approved with `apply`. */
   readonly applied: readonly string[]
-  /** Results of the last finished rehearsal. */
-  readonly checks: RehearsalRecord | null
+  /** Results of the last finished pre-install check. */
+  readonly checks: PreInstallRecord | null
   /** Result of the last shadow-only turn. */
   readonly shadowed: ShadowRecord | null
-  /** The last control restart. */
+  /** The last baseline restart. */
   readonly restarted: RestartRecord | null
 }
 
-/** A control restart, identified by its op number. */
+/** A baseline restart, identified by its op number. */
 export interface RestartRecord extends BaselineRestart {
   readonly op: number
 }
@@ -44,8 +44,8 @@ export interface RestartRecord extends BaselineRestart {
 /** A shadow result to be published as evidence. */
 export type ShadowRecord = Stored<ShadowRunResult>
 
-/** Rehearsal results. `unavailable` means that the check could not run; it is not a pass. */
-export type RehearsalRecord = Stored<Verdicts>
+/** Pre-install check results. `unavailable` means that the check could not run; it is not a pass. */
+export type PreInstallRecord = Stored<Verdicts>
 
 /** Edge numbers of the cutover state machine. */
 const CUTOVER = 13
@@ -53,8 +53,8 @@ const TRIAL = 15
 const releasesKept = 8
 
 /**
- * Applies a cutover step: a handover counts as an attempt, a trial begins the treatment, and a
- * report records its result.
+ * Applies a cutover step: a handover counts as an attempt, a trial makes the node a canary, and
+ * a report records its result.
  */
 export function afterStep(
   before: PersistedState,
@@ -66,7 +66,7 @@ export function afterStep(
     after = afterQuarantine(after, line, now.resumeOf)
     if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue
     const { release, from } = line
-    if (isControlRestart({ release, from })) {
+    if (isRestartOp({ release, from })) {
       const running = { op: line.op, atMs: now.ms, state: 'running', cause: 'none' } as const
       if (line.edge === TRIAL) after = { ...after, restarted: running }
       continue
@@ -75,19 +75,19 @@ export function afterStep(
       const count = (after.attempts[release] ?? 0) + 1
       after = { ...after, attempts: withRecent(after.attempts, release, count) }
     }
-    // A first install is not a treatment, since it has no baseline.
+    // A first install makes no canary, since it has no baseline.
     if (line.edge === TRIAL && from !== null) {
       const resume = now.resumeOf(release)
       const tries = failedTries(after, release, resume)
       const started = { release, resume, startedMs: now.ms, tries }
-      after = { ...after, treatment: { ...started, state: 'running', cause: 'none' } }
+      after = { ...after, ownUpgrade: { ...started, state: 'running', cause: 'none' } }
     }
   }
   for (const command of commands) {
     if (command.tag !== 'report') continue
     if (command.again) after = afterRestart(after, command, now.ms)
     else {
-      after = afterRehearsal(after, command)
+      after = afterPreInstallCheck(after, command)
       after = afterShadow(after, command, now.resumeOf)
       if (state.pointer !== null) after = afterReport(after, command, now)
     }
@@ -96,7 +96,7 @@ export function afterStep(
   return applied.length === after.applied.length ? after : { ...after, applied }
 }
 
-/** Records an uncommitted control restart: `failed` if the app was at fault, otherwise `kept`. */
+/** Records an uncommitted baseline restart: `failed` if the app was at fault, otherwise `kept`. */
 function afterRestart(
   before: PersistedState,
   { op, result, reason }: Report,
@@ -117,19 +117,19 @@ function afterReport(
   { release, result, reason }: Report,
   now: { readonly ms: number; readonly resumeOf: (release: string) => number }
 ): PersistedState {
-  // A commit leaves the treatment running, and a shadow or block is not a treatment.
+  // A commit leaves the upgrade running, and a shadow or block is not an upgrade.
   if (result === 'committed' || result === 'shadowed' || result === 'blocked') return before
   const isOwn = result === 'failed' && reason !== null && quarantineKind(reason) === 'own'
-  const existing = before.treatment?.release === release ? before.treatment : null
+  const existing = before.ownUpgrade?.release === release ? before.ownUpgrade : null
   if (!isOwn) {
     if (existing === null) return before
     const keepsFailure = result !== 'undone' && existing.tries > 0
-    return { ...before, treatment: keepsFailure ? restoreFailure(existing, reason) : null }
+    return { ...before, ownUpgrade: keepsFailure ? restoreFailure(existing, reason) : null }
   }
   const resume = now.resumeOf(release)
   return {
     ...before,
-    treatment: {
+    ownUpgrade: {
       release,
       resume,
       startedMs: existing?.startedMs ?? now.ms,
@@ -141,7 +141,10 @@ function afterReport(
   }
 }
 
-function afterRehearsal(before: PersistedState, { release, verdicts }: Report): PersistedState {
+function afterPreInstallCheck(
+  before: PersistedState,
+  { release, verdicts }: Report
+): PersistedState {
   return verdicts === null ? before : { ...before, checks: { release, ...verdicts } }
 }
 
@@ -161,14 +164,14 @@ function afterShadow(
 }
 
 /** Restores the earlier failure when a retry ends through no fault of the release. */
-function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): TreatmentRecord {
+function restoreFailure(existing: UpgradeRecord, reason: Report['reason']): UpgradeRecord {
   if (existing.state === 'failed') return existing
   const cause = reason === null ? 'taken-back' : evidenceCause(reason)
   return { ...existing, state: 'failed', cause }
 }
 
-function failedTries({ treatment }: PersistedState, release: string, resume: number): number {
-  return treatment?.release === release && treatment.resume === resume ? treatment.tries : 0
+function failedTries({ ownUpgrade }: PersistedState, release: string, resume: number): number {
+  return ownUpgrade?.release === release && ownUpgrade.resume === resume ? ownUpgrade.tries : 0
 }
 
 /** Dates a failure by the resume number, and forgets the failures that a later resume has lifted. */
@@ -183,11 +186,11 @@ function afterQuarantine(
     return { ...before, failedUnder: withRecent(before.failedUnder, line.release, resume) }
   }
   if (line.tag !== 'unquarantine' || line.by !== 'resume') return before
-  const { treatment, shadowed } = before
-  const hasFailed = treatment?.release === line.release && treatment.state === 'failed'
+  const { ownUpgrade, shadowed } = before
+  const hasFailed = ownUpgrade?.release === line.release && ownUpgrade.state === 'failed'
   return {
     ...before,
-    treatment: hasFailed ? null : treatment,
+    ownUpgrade: hasFailed ? null : ownUpgrade,
     shadowed: shadowed?.release === line.release ? null : shadowed
   }
 }

@@ -124,7 +124,7 @@ export class RolloutController {
     return findOperatorBlock(this.#input(), release)
   }
 
-  /** The final check before a control restart. */
+  /** The final check before a baseline restart. */
   checkRestart(): GuardResult {
     const reason = findRestartBlock(this.#input())
     return reason === null ? { tag: 'confirmed' } : { tag: 'withhold', why: reason, code: 'HELD' }

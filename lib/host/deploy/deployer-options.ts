@@ -2,7 +2,7 @@ import type { AppUser } from '../sandbox/privileges/app-user.ts'
 import type { MetricListener } from './supervisor/process-executor.ts'
 import type { FileExecutorOptions } from './install/file-executor.ts'
 import type { TreeSource } from './repair/tree-repair.ts'
-import type { RehearsalOptions } from './shadow/options.ts'
+import type { PreInstallOptions } from './shadow/options.ts'
 
 export interface DeployerOptions extends Omit<FileExecutorOptions, 'renews' | 'log' | 'failures'> {
   /** Absolute path. */
@@ -14,7 +14,7 @@ export interface DeployerOptions extends Omit<FileExecutorOptions, 'renews' | 'l
   /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
   /** Overrides the detected sandbox capabilities. */
-  readonly capabilities?: Pick<RehearsalOptions, 'jail' | 'watches'>
+  readonly capabilities?: Pick<PreInstallOptions, 'jail' | 'watches'>
   /** Receives every metric that the app reports. */
   readonly onMetric?: MetricListener
   /** Returns those of `releases` that an era forbids, according to the journal notes. */

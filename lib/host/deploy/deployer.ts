@@ -40,11 +40,11 @@ import { SlotDispatcher } from './slot-dispatcher.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { SettingsHandover } from './settings-handover.ts'
-import { Rehearsal, type RehearsalCommand } from './shadow/rehearsal.ts'
+import { PreInstallCheck, type PreInstallCommand } from './shadow/pre-install-check.ts'
 import type { Freezer } from './snapshot/take-snapshot.ts'
 import { Migrator, type StateCommand } from './state/migrator.ts'
 import type { RunnerSet } from './runner/runner-set.ts'
-import type { RehearsalOptions } from './shadow/options.ts'
+import type { PreInstallOptions } from './shadow/options.ts'
 import type { HomeContext } from './spec/installation.ts'
 
 /**
@@ -281,7 +281,7 @@ export class Deployer extends Resource {
     const isUnstarted = op?.state === 'waiting' || (op?.from === null && !isRunning)
     if (isUnstarted && op.gen !== null) await this.#files.reapplyConfig(op.release)
     await this.home.sweep(op?.op ?? null)
-    // A rehearsal does not survive its daemon.
+    // A pre-install check does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
     await this.services.start()
     await this.own(this.folders).open()
@@ -431,9 +431,9 @@ function freezerOf({ state, control }: JobParts): Freezer | null {
  * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is
  * retried, because its cause may have been fixed.
  */
-export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail' | 'watches'> {
+export function shadowCapabilities(path?: string): Pick<PreInstallOptions, 'jail' | 'watches'> {
   let jail: Promise<JailLookup> | null = null
-  let mode: ReturnType<RehearsalOptions['watches']> | null = null
+  let mode: ReturnType<PreInstallOptions['watches']> | null = null
   return {
     async jail() {
       jail ??= findJail({ kinds: ['unshare'], ...(path === undefined ? {} : { path }) })
@@ -451,17 +451,17 @@ export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail'
   }
 }
 
-type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
+type BackgroundCommand = PreInstallCommand | StateCommand | Extract<Command, { tag: 'discard' }>
 
 /**
- * Runs rehearsals and migrations, which can take minutes and must not delay a start or a rollback.
+ * Runs pre-install checks and migrations, which can take minutes and must not delay a start or a rollback.
  * Migrations and discards share one queue.
  */
 class BackgroundJobs {
   readonly #parts: JobParts
   readonly #migrator: Migrator
-  readonly #rehearsal: Rehearsal
-  /** Incremented when a rehearsal ends, so that late results are dropped. */
+  readonly #preInstallCheck: PreInstallCheck
+  /** Incremented when a pre-install check ends, so that late results are dropped. */
   #round = 0
   readonly #queue = new SerialQueue()
 
@@ -470,7 +470,7 @@ class BackgroundJobs {
     const common = { ...parts, ...(parts.capabilities ?? shadowCapabilities()) }
     this.#parts = parts
     this.#migrator = new Migrator({ ...common, sandboxOf: (spec) => runners.programOf(spec) })
-    this.#rehearsal = new Rehearsal({
+    this.#preInstallCheck = new PreInstallCheck({
       ...common,
       state: this.#migrator,
       sandboxOf: (spec) => runners.find(spec)?.program,
@@ -492,13 +492,13 @@ class BackgroundJobs {
         break
       case 'end-shadow':
         this.#round++
-        await this.#rehearsal.perform(command)
+        await this.#preInstallCheck.perform(command)
         break
       case 'snapshot':
       case 'rehearse':
       case 'shadow': {
         const round = this.#round
-        const answer = await this.#rehearsal.perform(command)
+        const answer = await this.#preInstallCheck.perform(command)
         if (answer !== null && round === this.#round) emit(answer)
         break
       }
@@ -509,6 +509,6 @@ class BackgroundJobs {
 
   async close(): Promise<void> {
     this.#round++
-    await this.#rehearsal.end(null)
+    await this.#preInstallCheck.end(null)
   }
 }

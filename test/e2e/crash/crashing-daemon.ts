@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { mayRestart } from '../../../lib/core/cutover/edges/control-restart.ts'
+import { mayRestart } from '../../../lib/core/cutover/edges/baseline-restart.ts'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'

@@ -25,7 +25,7 @@ test(
 )
 
 test(
-  'a daemon killed throughout a control restart keeps its version',
+  'a daemon killed throughout a baseline restart keeps its version',
   { timeout: 180_000 },
   async (t) => {
     const kills = [6, 13, 14, 15, 16, 17].map((edge) => `${edge}:1`)

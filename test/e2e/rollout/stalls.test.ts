@@ -92,7 +92,7 @@ for (const [plan, nodes] of shapes) {
     const release = fleet.id
     for (const node of fleet.nodes) {
       const failure = { state: 'failed', cause: 'taken-back', tries: 1 } as const
-      node.treatment = { release, resume: 0, startedMs: fleet.nowMs, ...failure }
+      node.ownUpgrade = { release, resume: 0, startedMs: fleet.nowMs, ...failure }
       node.quarantine = [{ release, why: 'own', retryAtMs: null }]
     }
     t.is(fleet.after(20 * MINUTE).phase, 'halted')
@@ -154,7 +154,7 @@ test('a stage whose nodes withdraw during the bake is filled again', (t) => {
   const first = fleet.nodes[0]!.running
   fleet.run(HOUR, () => fleet.nodes.every(({ decision }) => decision?.view.phase === 'baking'))
   fleet.run(10 * SECOND)
-  for (const node of fleet.nodes) Object.assign(node, { running: first, treatment: null })
+  for (const node of fleet.nodes) Object.assign(node, { running: first, ownUpgrade: null })
   fleet.breakHosts()
   fleet.wake()
   t.is(fleet.after(2 * HOUR).phase, 'stalled')

@@ -12,13 +12,16 @@ import {
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
-import { Rehearsal, type RehearsalCommand } from '../../../lib/host/deploy/shadow/rehearsal.ts'
+import {
+  PreInstallCheck,
+  type PreInstallCommand
+} from '../../../lib/host/deploy/shadow/pre-install-check.ts'
 import { readShadowReport, type ShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
 import { Home } from '../../../lib/host/deploy/home/home.ts'
 import { writeParams } from '../../../lib/host/deploy/spec/params.ts'
 import type { Event } from '../../../lib/core/cutover/events.ts'
 import type { Pair } from '../../../lib/core/records/current-pointer.ts'
-import type { RehearsalOptions } from '../../../lib/host/deploy/shadow/options.ts'
+import type { PreInstallOptions } from '../../../lib/host/deploy/shadow/options.ts'
 import { runners } from '../../../lib/host/deploy/runners/registry.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
@@ -59,7 +62,7 @@ interface App {
   readonly local?: Partial<LocalApp>
 }
 
-type Options = Partial<RehearsalOptions>
+type Options = Partial<PreInstallOptions>
 
 /** A home in which tests install releases and run shadows. */
 export class ShadowFixture {
@@ -107,10 +110,10 @@ export class ShadowFixture {
     return { release, gen }
   }
 
-  rehearsal(options: Options = {}): Rehearsal {
+  rehearsal(options: Options = {}): PreInstallCheck {
     const log = (event: string, facts: LogFacts = {}): void =>
       void this.logged.push({ event, facts })
-    return new Rehearsal({
+    return new PreInstallCheck({
       clock: realClock(),
       disk: this.disk,
       log,
@@ -129,7 +132,7 @@ export class ShadowFixture {
   /** Runs snapshot, rehearsal and shadow for one operation, then cleans up. */
   async shadow(
     release: string,
-    overrides: Partial<RehearsalCommand & { tag: 'shadow' }> = {},
+    overrides: Partial<PreInstallCommand & { tag: 'shadow' }> = {},
     options: Options = {}
   ): Promise<{ readonly event: Event | null; readonly report: ShadowReport | null }> {
     const op = ++this.#op

@@ -2,7 +2,7 @@
 import type { Event } from '../events.ts'
 import type { CutoverState } from '../state.ts'
 import { StepBuilder } from '../step-builder.ts'
-import { isBefore, isControlRestart, opDefaults } from './operation.ts'
+import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { beginRollback, findRollbackTarget } from './rollback.ts'
 
@@ -42,7 +42,6 @@ export function onAnalysis(step: StepBuilder, event: Extract<Event, { tag: 'anal
 export function canRollBackRegression(state: CutoverState): boolean {
   const { op } = state
   const isFree =
-    op === null ||
-    (!isControlRestart(op) && (op.state === 'trial' || isBefore(op.state, 'cutover')))
+    op === null || (!isRestartOp(op) && (op.state === 'trial' || isBefore(op.state, 'cutover')))
   return isFree && findRollbackTarget(new StepBuilder(state, 0), suspected) !== null
 }

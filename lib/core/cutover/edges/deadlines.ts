@@ -4,9 +4,9 @@ import { retriesDue, previousRetentionMs } from '../quarantine.ts'
 import type { Op, CutoverState } from '../state.ts'
 import { nextSeq, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { releaseOldProcess } from './handover.ts'
-import { onRehearsalDeadline } from './rehearsal.ts'
+import { onCheckDeadline } from './pre-install-check.ts'
 import { onGapDeadline, onRecoveryDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
-import { isControlRestart } from './operation.ts'
+import { isRestartOp } from './operation.ts'
 import { rollBackNow } from './rollback-requests.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
 import { stopTest } from './previous-version-test.ts'
@@ -61,7 +61,7 @@ export function tick(step: StepBuilder): boolean {
 }
 
 function allowsRollback(op: Op | null): boolean {
-  return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isControlRestart(op))
+  return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isRestartOp(op))
 }
 
 /** The service gap's deadline, which is suspended while the pointer is being written. */
@@ -73,7 +73,7 @@ function onOpDeadline(step: StepBuilder): boolean {
   const { op } = step.state
   if (op === null) return false
   if (op.state === 'trial') onTrialDeadline(step)
-  else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
+  else if (op.state === 'waiting' || op.state === 'snapshot') onCheckDeadline(step, op)
   else if (op.state === 'cutover' && op.next === null) releaseOldProcess(step)
   else if (op.state === 'stuck' && op.from === null) onRecoveryDeadline(step, op)
   else if (op.state === 'stuck') onOutageDeadline(step, op)

@@ -1,5 +1,5 @@
 import type { ReleaseName } from '../../records/current-pointer.ts'
-import { cancelRestart } from './control-restart.ts'
+import { cancelRestart } from './baseline-restart.ts'
 import { ensureServing } from './handover.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { isUp, type StepBuilder } from '../step-builder.ts'

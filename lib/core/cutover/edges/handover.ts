@@ -5,7 +5,7 @@ import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
 import type { Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
-import { isControlRestart, isSettingsHandover } from './operation.ts'
+import { isRestartOp, isSettingsHandover } from './operation.ts'
 import { nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
@@ -40,7 +40,7 @@ export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boo
   const baselineBad = status === 'bad' || status === 'down'
   const reason = baselineBad ? 'baseline-bad' : null
   const fresh = { restarts: true, boots: 0, deadline: null, quiet: false }
-  const slot = isControlRestart(op) ? otherSlot(live) : null
+  const slot = isRestartOp(op) ? otherSlot(live) : null
   const started: Op = { ...op, ...fresh, state: 'cutover', reason, slot }
   step.edge(13, started)
   if (op.from === null || op.handover === 'overlap') {
@@ -104,7 +104,7 @@ export function proposePointer(step: StepBuilder): void {
   const prev = from === null ? null : { ...from, back: op.back }
   const seq = nextSeq(step.state)
   const trial: Pointer = { v: 1, seq, op: op.op, release, gen, phase: 'trial', prev }
-  const next = isControlRestart(op) ? restartPointer(step, op) : trial
+  const next = isRestartOp(op) ? restartPointer(step, op) : trial
   step.edge(14, { ...op, next, deadline: null, quiet: false })
   step.flip(next)
 }

@@ -6,7 +6,7 @@ import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState, Quarantine } from '../state.ts'
 import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { beginHandover } from './handover.ts'
-import { isBefore, isControlRestart, opDefaults } from './operation.ts'
+import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
 import { isHealthyTrial, keepInstalled } from './rollback-requests.ts'
 
@@ -20,7 +20,7 @@ export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
   if (suspended.includes(pointer.release) || rollbackDueMs(state) !== null) return false
   if (op !== null && isHealthyTrial(state)) {
     const isObserving = !op.warm && (op.deadline ?? nowMs) - nowMs <= op.observeMs
-    return isObserving || op.from === null || isControlRestart(op)
+    return isObserving || op.from === null || isRestartOp(op)
   }
   if (op !== null && (op.turn !== 'no' || !isBefore(op.state, 'cutover'))) return false
   const slot = slots[live]

@@ -2,11 +2,11 @@
 import { OP_STATES } from '../../records/journal-line.ts'
 import { defaultHandoverPlan, type Op, type OpState } from '../state.ts'
 
-/** A release is abandoned after this many rehearsals during which the host went down. */
-export const rehearsalsMax = 3
+/** A release is abandoned after this many pre-install checks during which the host went down. */
+export const interruptedChecksMax = 3
 
 /** Whether the op restarts the running release instead of installing another. */
-export function isControlRestart({ release, from }: Pick<Op, 'release' | 'from'>): boolean {
+export function isRestartOp({ release, from }: Pick<Op, 'release' | 'from'>): boolean {
   return from !== null && from.release === release
 }
 
@@ -51,6 +51,6 @@ export const opDefaults: Omit<Op, 'op' | 'release' | 'from'> = {
   next: null
 }
 
-export function needsRehearsal({ transition, shadow, egress }: Op): boolean {
+export function needsPreInstallCheck({ transition, shadow, egress }: Op): boolean {
   return transition || shadow !== 'off' || egress !== 'off'
 }

@@ -5,7 +5,7 @@ import type { SlotEvent } from '../events.ts'
 import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
 import type { Op, Slot, SlotName } from '../state.ts'
 import { restartPointer } from './handover.ts'
-import { isControlRestart } from './operation.ts'
+import { isRestartOp } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 
@@ -41,14 +41,14 @@ export function findRollbackTarget(
   return loss ? { pair, how: 'loss' } : null
 }
 
-/** Like `findRollbackTarget`, except that a control restart returns to its old process. */
+/** Like `findRollbackTarget`, except that a baseline restart returns to its old process. */
 export function rollbackTargetForOp(
   step: StepBuilder,
   op: Op,
   reason: Reason
 ): RollbackTarget | null {
   const { from } = op
-  return from !== null && isControlRestart(op)
+  return from !== null && isRestartOp(op)
     ? { pair: from, how: 'code' }
     : findRollbackTarget(step, reason, op.loss)
 }
@@ -78,7 +78,7 @@ export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Rea
   step.set({
     restartAt: null,
     gap: null,
-    ...(isControlRestart(op) ? {} : { scheduledRollback: null })
+    ...(isRestartOp(op) ? {} : { scheduledRollback: null })
   })
   const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
   step.edge(edge, { ...op, ...changes })
@@ -200,7 +200,7 @@ function onOldVersionFailed(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'back', 'expected a rollback in progress')
   const slot = outgoingSlot(step, op)
-  if (isControlRestart(op)) {
+  if (isRestartOp(op)) {
     // The release did not change, so ordinary restart supervision applies.
     finishRollback(step, otherSlot(slot))
     step.route(null)
@@ -235,12 +235,12 @@ export function finishRollback(step: StepBuilder, slot: SlotName): void {
   assert(op !== null, 'finishing a rollback requires an op')
   const reason = wasOutage(step, op) ? 'baseline-bad' : (op.reason ?? 'operator')
   const outgoing = step.state.slots[otherSlot(slot)]
-  step.set({ live: slot, ...(isControlRestart(op) ? {} : { scheduledRollback: null }) })
+  step.set({ live: slot, ...(isRestartOp(op) ? {} : { scheduledRollback: null }) })
   step.route(slot)
   step.edge(33, null)
   step.command({ tag: 'keep', slot, restart: true })
   step.end(otherSlot(slot), outgoing?.status === 'healthy')
-  if (!isControlRestart(op)) step.quarantine(op.release, reason)
+  if (!isRestartOp(op)) step.quarantine(op.release, reason)
   // A failure that was reported when the op got stuck must not count twice.
   if (op.state === 'stuck' && op.deadline === null && !isRequested(reason)) return
   step.report(op, isRequested(reason) ? 'undone' : 'failed', reason)
@@ -278,7 +278,7 @@ function outgoingSlot({ state }: StepBuilder, op: Op): SlotName {
 }
 
 function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {
-  if (isControlRestart(op)) return restartPointer(step, op)
+  if (isRestartOp(op)) return restartPointer(step, op)
   const seq = nextSeq(step.state)
   return { v: 1, seq, op: op.op, ...pair, phase: 'committed', prev: null }
 }

@@ -5,11 +5,11 @@ import { backoffMs } from '../restart-backoff.ts'
 import { isQuarantined } from '../quarantine.ts'
 import { quarantineKind, type Reason } from '../failure-reasons.ts'
 import type { HandoverPlan } from '../state.ts'
-import { onRestartPrepared } from './control-restart.ts'
-import { opDefaults, isControlRestart, isBefore } from './operation.ts'
+import { onRestartPrepared } from './baseline-restart.ts'
+import { opDefaults, isRestartOp, isBefore } from './operation.ts'
 import { onDownMigrated, onDownMigrationFailed } from './rollback.ts'
 import { abortHandover, proposePointer } from './handover.ts'
-import { onCheckFailed, isPreparingHandover } from './rehearsal.ts'
+import { onCheckFailed, isPreparingHandover } from './pre-install-check.ts'
 import { versionsInUse, type StepBuilder } from '../step-builder.ts'
 
 const KINDS: readonly string[] = ['params', 'code', 'stateful']
@@ -59,7 +59,7 @@ export function advanceStaging(
     case 'unpacked prepared':
     case 'built prepared':
       if (plan === undefined) return false
-      if (isControlRestart(op)) {
+      if (isRestartOp(op)) {
         onRestartPrepared(step, op, plan)
         return true
       }
@@ -81,7 +81,7 @@ export function retryFetch(step: StepBuilder, opNumber: number, hashDiffers: boo
   return true
 }
 
-/** Handles a failed command: edge 20 or 22 in staging, 28 in rehearsal, 30 in handover. */
+/** Handles a failed command: edge 20 or 22 in staging, 28 in pre-install check, 30 in handover. */
 export function onCommandFailed(step: StepBuilder, opNumber: number, reason: Reason): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber) return false
@@ -115,8 +115,8 @@ export function dropBeforeHandover(
 ): boolean {
   const { op } = step.state
   if (op === null || op.release !== release || !isBefore(op.state, 'cutover')) return false
-  // Rollout events about the running release do not affect a control restart.
-  if (isControlRestart(op)) return false
+  // Rollout events about the running release do not affect a baseline restart.
+  if (isRestartOp(op)) return false
   step.drop(reason === 'superseded' ? 24 : 25, reason)
   return true
 }
@@ -128,7 +128,7 @@ export function onHalted(
   reason: 'halted' | 'aborted'
 ): boolean {
   const { op, pointer } = step.state
-  if (op?.release === release && !isControlRestart(op)) {
+  if (op?.release === release && !isRestartOp(op)) {
     if (isBefore(op.state, 'cutover')) return dropBeforeHandover(step, release, reason)
     if (op.state !== 'cutover' || op.next !== null) return false
     abortHandover(step, reason)

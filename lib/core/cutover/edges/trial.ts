@@ -7,7 +7,7 @@ import type { Op, SlotName } from '../state.ts'
 import { beginRollback, rollbackTargetForOp } from './rollback.ts'
 import { failureReason } from './failure-reason.ts'
 import { newSlot, abortHandover } from './handover.ts'
-import { isControlRestart } from './operation.ts'
+import { isRestartOp } from './operation.ts'
 import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
 
@@ -20,8 +20,8 @@ export function beginTrial(step: StepBuilder): void {
   assert(op?.state === 'cutover' && op.next !== null, 'expected a handover with a proposed pointer')
   const slot = newSlot(step, op)
   step.set({ pointer: op.next, live: slot })
-  // A control restart keeps the previous version and its retention time.
-  if (!isControlRestart(op)) step.set({ gcAt: null, scheduledRollback: null })
+  // A baseline restart keeps the previous version and its retention time.
+  if (!isRestartOp(op)) step.set({ gcAt: null, scheduledRollback: null })
   const old = step.state.slots[otherSlot(slot)]
   const warm = staysWarm(op, old?.status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
@@ -126,7 +126,7 @@ export function finishCommit(step: StepBuilder): void {
   step.edge(18, null)
   step.command({ tag: 'keep', slot: live, restart: true })
   step.report(op, 'committed', null)
-  if (!isControlRestart(op)) step.command({ tag: 'gc', keep: versionsInUse(step.state) })
+  if (!isRestartOp(op)) step.command({ tag: 'gc', keep: versionsInUse(step.state) })
 }
 
 /** Handles the end of the warm period or of the observation period. */

@@ -126,7 +126,7 @@ export interface Aggregate {
   readonly stages: readonly StageCount[]
   /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
   readings(metric: number): readonly MetricReadings[]
-  /** Control counts, with each node counted once across all stages. */
+  /** Baseline counts, with each node counted once across all stages. */
   distinctBaseline(): { readonly failed: number; readonly enrolled: number }
   silence(nowMs: number): OverdueCounts
 }

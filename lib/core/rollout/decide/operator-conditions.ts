@@ -85,7 +85,7 @@ const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
 
 /**
  * The first unmet operator condition for a release, or null. Checked again just before cutover,
- * because a window may have closed during the rehearsal.
+ * because a window may have closed during the pre-install check.
  */
 export function findOperatorBlock(input: DecideInput, release: Bytes): Condition | null {
   const releases = channelReleases(input.trustState, input.self.channel)

@@ -215,13 +215,13 @@ export function standardShares(): readonly number[] {
 
 function standardStages(nodes: number): readonly StageDraft[] {
   // Below 3,000 nodes, more baseline nodes compensate for fewer canaries.
-  const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
+  const baselineNodes = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
   return standardShares().map((sharePpm, i) => ({
     population: 0,
     sharePpm,
     bakeMs: i === 0 ? 6 * HOUR : HOUR,
     maxCanaries: 200,
-    maxBaseline: controls(i),
+    maxBaseline: baselineNodes(i),
     approve: 0
   }))
 }

@@ -180,10 +180,10 @@ export class AnalysisController {
 
   #installation(): Installation {
     const { executor, services } = this.#deps
-    const { treatment, attempts } = executor.persisted
+    const { ownUpgrade, attempts } = executor.persisted
     const release = executor.state.pointer?.release ?? null
     const previous = executor.state.pointer?.prev?.release
-    const isCanary = treatment?.state === 'running' && treatment.release === release
+    const isCanary = ownUpgrade?.state === 'running' && ownUpgrade.release === release
     const settings = isCanary ? this.#settings(release) : null
     const isUpgrade = release !== null && previous !== undefined && settings !== null
     return {

@@ -63,7 +63,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     wayBack: pointer?.prev?.back ?? null,
     rehearsal: verdictsLine(op),
     app: appView(launcher, state, authorityInput.nowMs),
-    treatment: treatmentView(persisted),
+    treatment: ownUpgradeView(persisted),
     ...(snapshot.analysis && { analysis: snapshot.analysis }),
     restarted: restartedView(persisted),
     rollout: decision === null ? null : rolloutView(snapshot, decision),
@@ -104,9 +104,9 @@ function releaseView(trustState: TrustState, name: string | null): ReleaseView |
   return { release: name, label, epoch, seq }
 }
 
-function treatmentView({ treatment }: PersistedState): StatusView['treatment'] {
-  if (treatment === null) return null
-  const { release, startedMs, state, tries } = treatment
+function ownUpgradeView({ ownUpgrade }: PersistedState): StatusView['treatment'] {
+  if (ownUpgrade === null) return null
+  const { release, startedMs, state, tries } = ownUpgrade
   return { release, startedMs, state, tries }
 }
 

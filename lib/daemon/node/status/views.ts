@@ -46,14 +46,14 @@ export interface StatusView {
    * newer data must be left behind.
    */
   readonly wayBack: 'code' | 'snapshot' | 'none' | null
-  /** Rehearsal results of the upgrade in progress. `unavailable` is not a pass. */
+  /** Pre-install check results of the upgrade in progress. `unavailable` is not a pass. */
   readonly rehearsal: { readonly shadow: string; readonly phoneHome: string } | null
   readonly app: AppView | null
   /** When the new version became active on this node, and its result. */
-  readonly treatment: TreatmentView | null
+  readonly treatment: OwnUpgradeView | null
   /** The latest canary analysis on this node. Absent if there is none. */
   readonly analysis?: AnalysisView
-  /** The last control restart. State `kept` means that it was abandoned. */
+  /** The last baseline restart. State `kept` means that it was abandoned. */
   readonly restarted: RestartedView | null
   readonly rollout: RolloutStatus | null
   /** The release queued behind that rollout, or null. Omitted by older daemons. */
@@ -165,7 +165,7 @@ export interface RestartedView {
   readonly state: 'running' | 'failed' | 'kept'
 }
 
-export interface TreatmentView {
+export interface OwnUpgradeView {
   readonly release: string
   readonly startedMs: number
   readonly state: 'running' | 'failed'

@@ -78,7 +78,7 @@ const PROGRESS_TEXT: Readonly<Partial<Record<string, string>>> = {
   snapshot: 'testing the migration on a copy of the state',
   migrated: 'testing it in a shadow alongside the running version',
   shadow: 'testing it in a shadow alongside the running version',
-  checked: 'it passed its rehearsal',
+  checked: 'it passed its pre-install check',
   cutover: 'it is taking over'
 }
 
@@ -144,7 +144,7 @@ function withBlockReason(
     op.shadow === 'require' && op.verdicts?.shadow !== 'pass' ? 'a shadow' : null,
     op.egress === 'require' && op.verdicts?.egress !== 'pass' ? 'a network check' : null
   ].filter((item) => item !== null)
-  const checks = missing.length === 0 ? 'a rehearsal' : missing.join(' and ')
+  const checks = missing.length === 0 ? 'a pre-install check' : missing.join(' and ')
   const text = `${checks} is required, but was skipped or inconclusive: see ota-node doctor`
   return conditions.map((item) =>
     item.id === 'shadow' ? { id: item.id, ok: false, text, code: 'NOT_ELIGIBLE' } : item

@@ -124,7 +124,7 @@ export class Home {
     return join(this.path, 'snapshots', String(op))
   }
 
-  /** The state that a rehearsal made. */
+  /** The state that a pre-install check made. */
   rehearsed(op: number): string {
     return join(this.snapshots(op), 'made')
   }

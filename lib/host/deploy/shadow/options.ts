@@ -32,7 +32,7 @@ export interface ShadowSandbox {
   readonly hiddenDependency?: (app: Installation, end: JailRunResult) => Promise<string | null>
 }
 
-export interface RehearsalOptions extends HomeContext {
+export interface PreInstallOptions extends HomeContext {
   /** Undefined for a release that has no program. */
   readonly sandboxOf: (spec: RunSpec) => ShadowSandbox | undefined
   readonly failures?: FailureRecorder

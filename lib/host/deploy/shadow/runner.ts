@@ -15,7 +15,7 @@ import { skippedShadow, type JailRunResult } from './jail-run.ts'
 import type { Staging } from './jail-layout.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
-import type { RehearsalOptions } from './options.ts'
+import type { PreInstallOptions } from './options.ts'
 import { installationOf } from '../spec/installation.ts'
 
 export interface ShadowResult {
@@ -28,11 +28,11 @@ type ShadowCommand = Extract<Command, { tag: 'shadow' }>
 
 /** Runs a release in the jail and, if it fails there, the running version as a baseline. */
 export class ShadowRunner {
-  readonly #deps: RehearsalOptions
+  readonly #deps: PreInstallOptions
   readonly #command: ShadowCommand
   readonly #signal: AbortSignal
 
-  constructor(deps: RehearsalOptions, command: ShadowCommand, signal: AbortSignal) {
+  constructor(deps: PreInstallOptions, command: ShadowCommand, signal: AbortSignal) {
     this.#deps = deps
     this.#command = command
     this.#signal = signal

@@ -7,7 +7,7 @@ import { onDisk } from '../../system/system-errors.ts'
 import type { AppPaths } from '../home/home.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import { readInstallation } from '../spec/installation.ts'
-import type { RehearsalOptions, SnapshotHookJob } from './options.ts'
+import type { PreInstallOptions, SnapshotHookJob } from './options.ts'
 import type { Jail } from '../../sandbox/jail/jail.ts'
 import { nodeMounts } from '../../sandbox/jail/node-mounts.ts'
 import { runJailSession } from '../../sandbox/jail/session.ts'
@@ -18,7 +18,7 @@ import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { ShadowStateInfo } from './report.ts'
 import type { StateMount } from './jail-layout.ts'
 
-/** The state prepared for a shadow and a migration rehearsal. */
+/** The state prepared for a shadow and a migration pre-install check. */
 export interface PreparedState {
   readonly state: StateMount
   /** The folder to rehearse on; null if the state is not migrated. */
@@ -42,7 +42,7 @@ const hookMs = 600_000
 
 /** Prepares the state according to its class, or explains why that is impossible. */
 export async function prepareShadowState(
-  deps: RehearsalOptions,
+  deps: PreInstallOptions,
   request: ShadowStateRequest
 ): Promise<StateResult> {
   const { disk, home } = deps
@@ -105,7 +105,7 @@ async function emptyState(folder: string): Promise<StateResult> {
  * copy to `OTA_STATE_COPY`.
  */
 async function snapshotWithHook(
-  deps: RehearsalOptions,
+  deps: PreInstallOptions,
   from: Pair,
   run: SnapshotHookJob['run'],
   path: string

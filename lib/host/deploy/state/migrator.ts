@@ -42,7 +42,7 @@ interface MigrationRequest {
 type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
 
 /**
- * Creates new state generations by running a release's hooks in a jail, for real or as a rehearsal.
+ * Creates new state generations by running a release's hooks in a jail, for real or as a pre-install check.
  * It never modifies the generation that `current` names.
  */
 export class Migrator {
@@ -69,7 +69,7 @@ export class Migrator {
   }
 
   /**
-   * Runs the transition twice on a private copy. The results must be identical, or the rehearsal
+   * Runs the transition twice on a private copy. The results must be identical, or the pre-install check
    * would not predict the real run. Any output is left in `home.rehearsed(op)`.
    */
   async rehearse(op: number, release: string, from: Pair | null, copy: string): Promise<Event> {

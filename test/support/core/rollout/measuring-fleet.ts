@@ -38,10 +38,10 @@ export class MeasuringFleet extends SimulatedFleet {
 
   override inputOf(node: SimulatedNode): DecideInput {
     const input = super.inputOf(node)
-    const { treatment } = node
-    if (treatment?.state !== 'running') return input
-    const finding = this.analyse(node, this.nowMs - treatment.startedMs)
-    const analysis = { release: treatment.release, ...finding }
+    const { ownUpgrade } = node
+    if (ownUpgrade?.state !== 'running') return input
+    const finding = this.analyse(node, this.nowMs - ownUpgrade.startedMs)
+    const analysis = { release: ownUpgrade.release, ...finding }
     return { ...input, node: { ...input.node, analysis } }
   }
 
@@ -72,10 +72,10 @@ export class MeasuringFleet extends SimulatedFleet {
 
   /** The node has rolled back for good after `tries` failed attempts; two confirm a regression. */
   fail(node: SimulatedNode | undefined, tries: number): void {
-    if (!node?.treatment) throw new Error('the node has not upgraded')
+    if (!node?.ownUpgrade) throw new Error('the node has not upgraded')
     node.running = this.first
     node.previous = null
-    node.treatment = { ...node.treatment, state: 'failed', cause: 'health', tries }
+    node.ownUpgrade = { ...node.ownUpgrade, state: 'failed', cause: 'health', tries }
     node.quarantine = [{ release: this.id, why: 'own', retryAtMs: null }]
     this.wake()
   }

@@ -59,7 +59,7 @@ export interface SimulatedNode {
   busyUntilMs: number
   goingTo: Bytes | null
   failsAtMs: number
-  treatment: OwnUpgrade | null
+  ownUpgrade: OwnUpgrade | null
   /** The shadow run in progress and its end time; `shadowed` is the last result. */
   shadowing: { readonly release: Bytes; readonly atMs: number } | null
   shadowed: DecideInput['node']['shadowed']
@@ -151,7 +151,7 @@ export class SimulatedFleet {
       busyUntilMs: 0,
       goingTo: null,
       failsAtMs: Infinity,
-      treatment: null,
+      ownUpgrade: null,
       shadowing: null,
       shadowed: null,
       quarantine: [],
@@ -269,7 +269,7 @@ export class SimulatedFleet {
     if (act.tag === 'rollback' && act.atMs <= this.nowMs) {
       node.running = node.previous
       node.previous = null
-      node.treatment = null
+      node.ownUpgrade = null
       nextMs = this.nowMs + 10
     }
     if (node.shadowing !== null) nextMs = Math.min(nextMs, node.shadowing.atMs)
@@ -286,7 +286,7 @@ export class SimulatedFleet {
   }
 
   inputOf(node: SimulatedNode): DecideInput {
-    const { treatment } = node
+    const { ownUpgrade } = node
     return {
       nowMs: this.nowMs,
       trustState: this.trustState,
@@ -313,7 +313,7 @@ export class SimulatedFleet {
         busy: node.restartMs < Infinity ? node.running : (node.shadowing?.release ?? node.goingTo),
         restarted: node.restarted,
         health: node.health,
-        upgrade: treatment,
+        upgrade: ownUpgrade,
         shadowed: node.shadowed ?? null
       },
       network: {
@@ -356,12 +356,12 @@ export class SimulatedFleet {
     const { goingTo } = node
     if (goingTo !== null && this.nowMs >= node.busyUntilMs) {
       const known = this.pool.rollout(toHex(goingTo))
-      const previous = node.treatment
+      const previous = node.ownUpgrade
       const tries = previous !== null && equal(previous.release, goingTo) ? previous.tries : 0
       node.previous = node.running
       node.running = goingTo
       node.goingTo = null
-      node.treatment = {
+      node.ownUpgrade = {
         release: goingTo,
         resume: known?.resume ?? 0,
         startedMs: this.nowMs,
@@ -372,20 +372,20 @@ export class SimulatedFleet {
       const behaves = this.options.behaves?.(node, toHex(goingTo), tries) ?? 'good'
       node.failsAtMs = this.nowMs + failsAfterMs[behaves]
     }
-    if (this.nowMs < node.failsAtMs || node.treatment === null) return
+    if (this.nowMs < node.failsAtMs || node.ownUpgrade === null) return
     node.failsAtMs = Infinity
     node.running = node.previous
     node.previous = null
-    const { treatment } = node
-    node.treatment = {
-      ...treatment,
+    const { ownUpgrade } = node
+    node.ownUpgrade = {
+      ...ownUpgrade,
       state: 'failed',
       cause: 'crash-loop',
-      tries: treatment.tries + 1
+      tries: ownUpgrade.tries + 1
     }
     node.quarantine = [
       ...node.quarantine,
-      { release: treatment.release, why: 'own', retryAtMs: null }
+      { release: ownUpgrade.release, why: 'own', retryAtMs: null }
     ]
   }
 

@@ -4,7 +4,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Report } from '../../../../lib/core/cutover/commands.ts'
-import { mayRestart } from '../../../../lib/core/cutover/edges/control-restart.ts'
+import { mayRestart } from '../../../../lib/core/cutover/edges/baseline-restart.ts'
 import {
   releaseA,
   releaseB,

@@ -67,7 +67,7 @@ test('a halt or hold during the command prevents the handover', (t) => {
   }
 })
 
-test('a shadow alone and a control restart do not run it', (t) => {
+test('a shadow alone and a baseline restart do not run it', (t) => {
   const host = installed(releaseA, { plan: { shadow: 'prefer' }, releaseCommand: 'done' })
   host.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   host.dispatch({ tag: 'shadow', release: releaseB })

@@ -170,7 +170,7 @@ for (const hold of [null, 'memory']) {
     fleet.advance(HOUR)
     const [node] = fleet.upgraded
     // The analysis rolls back to confirm a regression, which is no failed attempt yet.
-    Object.assign(node!, { running: fleet.first, previous: null, treatment: null })
+    Object.assign(node!, { running: fleet.first, previous: null, ownUpgrade: null })
     fleet.analyse = passesInThreeMinutes
     fleet.advance(HOUR, () => fleet.phases === 'completed')
     t.is(node?.attempts.length, 2)
@@ -184,7 +184,7 @@ test('a brake also stops a second attempt', (t) => {
   fleet.advance(HOUR)
   const [node] = fleet.upgraded
   t.is(fleet.brake(fleet.id, HOUR), 'accepted')
-  Object.assign(node!, { running: fleet.first, previous: null, treatment: null })
+  Object.assign(node!, { running: fleet.first, previous: null, ownUpgrade: null })
   fleet.advance(30 * MINUTE)
   t.is(fleet.phases, 'hold')
   t.is(node?.attempts.length, 1)

@@ -65,7 +65,7 @@ test('a control enrols, restarts and times its checkpoints from the restart', (t
   )
 })
 
-test('a control restarts once per stage and the rollout completes', (t) => {
+test('a baseline restarts once per stage and the rollout completes', (t) => {
   const { fleet, release } = startRollout()
   let restarts = 0
   const seen = new Map<SimulatedNode, BaselineRestart | null>()

@@ -49,7 +49,7 @@ test('a failure on the first node halts the rollout without a second attempt', (
     for (const node of started()) {
       const failure = { state: 'failed', cause: 'migration', tries: 1 } as const
       node.goingTo = null
-      node.treatment = { release, resume: 0, startedMs: fleet.nowMs, ...failure }
+      node.ownUpgrade = { release, resume: 0, startedMs: fleet.nowMs, ...failure }
       node.quarantine = [{ release, why: 'own', retryAtMs: null }]
     }
     const isHalted = () => fleet.nodes.every(({ decision }) => decision?.halted.length === 1)

@@ -19,7 +19,7 @@ for (const self of [{}, { hold: true }, { level: 'stage' }] satisfies Partial<Se
     t.is(fleet.running(second), 5)
     const third = fleet.release(3, policy)
     const node = fleet.nodes[0]!
-    Object.assign(node, { running: first, previous: null, treatment: null, self })
+    Object.assign(node, { running: first, previous: null, ownUpgrade: null, self })
     const unstable: string[] = []
     for (let minute = 0; minute < 90; minute++) {
       const input = fleet.inputOf(node)

@@ -75,7 +75,7 @@ function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnaps
     // Only these two pointer fields are read.
     state: { ...emptyState, pointer, held: self.hold, ...overrides.state } as CutoverState,
     persisted: {
-      treatment: null,
+      ownUpgrade: null,
       attempts: {},
       failedUnder: {},
       cores: [],

@@ -19,7 +19,7 @@ import {
 } from '../../../support/core/cutover/simulated-host.ts'
 
 const initial: PersistedState = {
-  treatment: null,
+  ownUpgrade: null,
   attempts: {},
   failedUnder: {},
   cores: [],
@@ -69,11 +69,11 @@ class Scenario {
     this.tell({ tag: 'upgrade', release })
   }
 
-  /** Release, state, tries and cause of the treatment, as one line. */
-  get treatment(): string {
-    const { treatment } = this.remembered
-    if (treatment === null) return 'none'
-    const { release, state, tries, cause } = treatment
+  /** Release, state, tries and cause of the upgrade, as one line. */
+  get ownUpgrade(): string {
+    const { ownUpgrade } = this.remembered
+    if (ownUpgrade === null) return 'none'
+    const { release, state, tries, cause } = ownUpgrade
     return `${release.slice(0, 1)} ${state} ${tries} ${cause}`
   }
 }
@@ -131,26 +131,26 @@ function respond(command: Command, rules: HostBehavior): readonly Event[] {
   }
 }
 
-test('the treatment of a successful upgrade continues after the commit', (t) => {
+test('the record of a successful upgrade continues after the commit', (t) => {
   const scenario = new Scenario()
   scenario.resume = 3
   scenario.upgrade(releaseB)
   const { nowMs } = scenario.host
-  t.is(scenario.treatment, 'b running 0 none')
-  t.is(scenario.remembered.treatment?.startedMs, nowMs)
-  t.is(scenario.remembered.treatment?.resume, 3)
+  t.is(scenario.ownUpgrade, 'b running 0 none')
+  t.is(scenario.remembered.ownUpgrade?.startedMs, nowMs)
+  t.is(scenario.remembered.ownUpgrade?.resume, 3)
   scenario.pass(HOUR)
   t.is(scenario.host.state.op, null, 'committed')
-  t.is(scenario.treatment, 'b running 0 none')
-  t.is(scenario.remembered.treatment?.startedMs, nowMs, 'its age counts from the start')
+  t.is(scenario.ownUpgrade, 'b running 0 none')
+  t.is(scenario.remembered.ownUpgrade?.startedMs, nowMs, 'its age counts from the start')
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
 })
 
 test('an exit before serving is recorded as a failed treatment', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.upgrade(releaseB)
-  t.is(scenario.treatment, 'b failed 1 crash-loop')
-  t.is(scenario.remembered.treatment?.startedMs, scenario.host.nowMs)
+  t.is(scenario.ownUpgrade, 'b failed 1 crash-loop')
+  t.is(scenario.remembered.ownUpgrade?.startedMs, scenario.host.nowMs)
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
   t.is(scenario.host.state.pointer?.release, releaseA)
 })
@@ -161,19 +161,19 @@ test('a rollback during the trial keeps the activation time', (t) => {
   const startedMs = scenario.host.nowMs
   scenario.pass(20_000)
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(scenario.treatment, 'b failed 1 health')
-  t.is(scenario.remembered.treatment?.startedMs, startedMs)
+  t.is(scenario.ownUpgrade, 'b failed 1 health')
+  t.is(scenario.remembered.ownUpgrade?.startedMs, startedMs)
   t.is(scenario.host.state.pointer?.release, releaseA)
 })
 
 test('a start timeout has cause health, and an early exit has cause crash-loop', (t) => {
   const slow = new Scenario({ start: { [releaseB]: 'timeout' } })
   slow.upgrade(releaseB)
-  t.is(slow.treatment, 'b failed 1 health')
+  t.is(slow.ownUpgrade, 'b failed 1 health')
   const short = new Scenario()
   short.upgrade(releaseB)
   short.tell({ tag: 'exited', slot: 'b', restarting: false })
-  t.is(short.treatment, 'b failed 1 crash-loop')
+  t.is(short.ownUpgrade, 'b failed 1 crash-loop')
 })
 
 test('a retry continues the failure count', (t) => {
@@ -182,10 +182,10 @@ test('a retry continues the failure count', (t) => {
   scenario.host.rules = {}
   scenario.tell({ tag: 'retry', release: releaseB })
   scenario.upgrade(releaseB)
-  t.is(scenario.treatment, 'b running 1 none', 'the first failure is retained')
+  t.is(scenario.ownUpgrade, 'b running 1 none', 'the first failure is retained')
   t.alike(scenario.remembered.attempts, { [releaseB]: 2 })
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(scenario.treatment, 'b failed 2 health')
+  t.is(scenario.ownUpgrade, 'b failed 2 health')
 })
 
 test('a host failure is not recorded against the release', (t) => {
@@ -193,26 +193,26 @@ test('a host failure is not recorded against the release', (t) => {
   scenario.tell({ tag: 'set-target', release: releaseB, kind: 'code' })
   const { op } = scenario.host.state
   scenario.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
-  t.is(scenario.treatment, 'none')
+  t.is(scenario.ownUpgrade, 'none')
   t.alike(scenario.remembered.attempts, {}, 'it was never started')
   const bad = new Scenario({ start: { [releaseB]: 'exit' } })
   bad.tell({ tag: 'unhealthy', slot: 'a' })
   bad.upgrade(releaseB)
-  t.is(bad.treatment, 'none', 'the old version was already failing (S76)')
+  t.is(bad.ownUpgrade, 'none', 'the old version was already failing (S76)')
   t.alike(bad.remembered.attempts, { [releaseB]: 1 })
 })
 
 test('a retry that fails because of the host keeps the first failure', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.upgrade(releaseB)
-  const first = scenario.remembered.treatment
+  const first = scenario.remembered.ownUpgrade
   scenario.tell({ tag: 'retry', release: releaseB })
   scenario.tell({ tag: 'set-target', release: releaseB, kind: 'code' })
   scenario.tell({ tag: 'failed', op: scenario.host.state.op!.op, reason: 'disk' })
-  t.alike(scenario.remembered.treatment, first)
+  t.alike(scenario.remembered.ownUpgrade, first)
   scenario.pass(HOUR)
   scenario.upgrade(releaseB)
-  t.is(scenario.treatment, 'b failed 2 crash-loop', 'the count continues')
+  t.is(scenario.ownUpgrade, 'b failed 2 crash-loop', 'the count continues')
 })
 
 test('a retry rolled back for a host reason is no longer running', (t) => {
@@ -226,10 +226,10 @@ test('a retry rolled back for a host reason is no longer running', (t) => {
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
   t.is(scenario.host.state.op?.state, 'back', 'the old version is still unhealthy')
   scenario.tell({ tag: 'healthy', slot: 'a' })
-  t.is(scenario.treatment, 'b failed 1 taken-back')
+  t.is(scenario.ownUpgrade, 'b failed 1 taken-back')
 })
 
-test('a fleet rollback ends the treatment without counting as a failure', (t) => {
+test('a fleet rollback ends the upgrade without counting as a failure', (t) => {
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
   scenario.pass(HOUR)
@@ -237,14 +237,14 @@ test('a fleet rollback ends the treatment without counting as a failure', (t) =>
   scenario.tell({ tag: 'fleet-rollback', release: releaseB, atMs, why: 'halted' })
   scenario.tell({ tag: 'tick' })
   t.is(scenario.host.state.pointer?.release, releaseA)
-  t.is(scenario.treatment, 'none')
+  t.is(scenario.ownUpgrade, 'none')
 })
 
 test('an operator rollback ends the treatment', (t) => {
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
   scenario.tell({ tag: 'rollback' })
-  t.is(scenario.treatment, 'none')
+  t.is(scenario.ownUpgrade, 'none')
 })
 
 test('the next release replaces the treatment', (t) => {
@@ -252,7 +252,7 @@ test('the next release replaces the treatment', (t) => {
   scenario.upgrade(releaseB)
   scenario.pass(HOUR)
   scenario.upgrade(releaseC)
-  t.is(scenario.treatment, 'c running 0 none')
+  t.is(scenario.ownUpgrade, 'c running 0 none')
   t.alike(scenario.remembered.attempts, { [releaseB]: 1, [releaseC]: 1 })
 })
 
@@ -261,7 +261,7 @@ test('a first install counts as an attempt but not as a treatment', (t) => {
   scenario.host.state = { ...scenario.host.state, pointer: null, slots: { a: null, b: null } }
   scenario.upgrade(releaseB)
   t.is(scenario.host.state.op?.state, 'trial')
-  t.is(scenario.treatment, 'none')
+  t.is(scenario.ownUpgrade, 'none')
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
 })
 

@@ -13,16 +13,16 @@ import {
 import { skippedShadow } from './jail-run.ts'
 import { ShadowRunner, type ShadowResult } from './runner.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
-import type { RehearsalOptions } from './options.ts'
+import type { PreInstallOptions } from './options.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import { orNull } from '../../../core/base/errors.ts'
 
 /** Commands that precede a hand-over. `from` is the running version, if any. */
-export type RehearsalCommand = Extract<
+export type PreInstallCommand = Extract<
   Command,
   { tag: 'snapshot' | 'rehearse' | 'shadow' | 'end-shadow' }
 >
-type CommandOf<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag: T }>
+type CommandOf<T extends PreInstallCommand['tag']> = Extract<PreInstallCommand, { tag: T }>
 
 interface RunningShadow {
   readonly op: number
@@ -34,13 +34,13 @@ interface RunningShadow {
  * Tests a release without touching anything live: copies the state, rehearses the migration and
  * runs the shadow. Every command can be repeated, and `end-shadow` cleans up.
  */
-export class Rehearsal {
-  readonly #deps: RehearsalOptions
+export class PreInstallCheck {
+  readonly #deps: PreInstallOptions
   #snapshotState: (PreparedState & { readonly op: number }) | null = null
   #shadowing: RunningShadow | null = null
   readonly #queue = new SerialQueue()
 
-  constructor(deps: RehearsalOptions) {
+  constructor(deps: PreInstallOptions) {
     this.#deps = deps
   }
 
@@ -48,7 +48,7 @@ export class Rehearsal {
    * Returns the result event; null for `end-shadow` and a cancelled shadow. Calls may overlap:
    * copies are serialized, while a shadow runs outside the queue.
    */
-  async perform(command: RehearsalCommand): Promise<Event | null> {
+  async perform(command: PreInstallCommand): Promise<Event | null> {
     if (command.tag === 'shadow') {
       await this.#queue.idle()
       return await this.#execute(command)
@@ -61,7 +61,7 @@ export class Rehearsal {
     await this.#queue.run(async () => await this.#drop(op))
   }
 
-  async #execute(command: RehearsalCommand): Promise<Event | null> {
+  async #execute(command: PreInstallCommand): Promise<Event | null> {
     try {
       switch (command.tag) {
         case 'snapshot':
@@ -171,7 +171,7 @@ export class Rehearsal {
     })
   }
 
-  /** Null after a daemon restart, when the rehearsal starts over. */
+  /** Null after a daemon restart, when the pre-install check starts over. */
   #stateFor(op: number): (PreparedState & { readonly op: number }) | null {
     return this.#snapshotState?.op === op ? this.#snapshotState : null
   }

@@ -1,11 +1,11 @@
-/** Transitions of the rehearsal before a handover: snapshot, test migration and shadow run. */
+/** Transitions of the pre-install check before a handover: snapshot, test migration and shadow run. */
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { isRepairable, type Reason } from '../failure-reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'
 import { bothUseControlStream, beginHandover } from './handover.ts'
-import { isControlRestart, needsRehearsal } from './operation.ts'
+import { isRestartOp, needsPreInstallCheck } from './operation.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** Delay before a blocked release is retried. */
@@ -32,7 +32,7 @@ export function beginTurn(
   return true
 }
 
-/** The guards passed: starts the rehearsal, or the handover if none remains to be done. */
+/** The guards passed: starts the pre-install check, or the handover if none remains to be done. */
 export function onConfirmed(
   step: StepBuilder,
   event: Extract<Event, { tag: 'confirmed' }>
@@ -49,12 +49,12 @@ export function onConfirmed(
     block(step, op, 'pause')
     return true
   }
-  if (needsRehearsal(op)) {
+  if (needsPreInstallCheck(op)) {
     step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
     return true
   }
   if (op.turn === 'upgrade') return proceedToHandover(step, op, event)
-  finishRehearsal(step, { shadow: 'off', egress: 'off' })
+  finishPreInstallCheck(step, { shadow: 'off', egress: 'off' })
   return true
 }
 
@@ -72,7 +72,7 @@ function proceedToHandover(
   { isMemoryLow = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
   const { release, gen, restarts } = op
-  if (!needsReleaseCommand || !restarts || gen === null || isControlRestart(op)) {
+  if (!needsReleaseCommand || !restarts || gen === null || isRestartOp(op)) {
     return beginHandover(step, op, isMemoryLow)
   }
   step.command({ tag: 'release-command', op: op.op, release, gen })
@@ -96,13 +96,13 @@ export function onSnapshotTaken(step: StepBuilder, opNumber: number): boolean {
   return true
 }
 
-export function onRehearsed(step: StepBuilder, opNumber: number, tookMs = 0): boolean {
+export function onTestMigrated(step: StepBuilder, opNumber: number, tookMs = 0): boolean {
   const op = matchingOp(step, opNumber, ['snapshot'])
   if (op === null) return false
   const pauseMs = op.transition ? tookMs : 0
   step.edge(9, { ...op, state: 'migrated', deadline: null, pauseMs })
   const { release, from, shadow, egress } = op
-  if (shadow === 'off' && egress === 'off') finishRehearsal(step, { shadow, egress })
+  if (shadow === 'off' && egress === 'off') finishPreInstallCheck(step, { shadow, egress })
   else step.command({ tag: 'shadow', op: op.op, release, from, shadow, egress })
   return true
 }
@@ -125,8 +125,8 @@ export function onUnavailable(
   // Never migrate live state without a successful test on a copy.
   if (isRequired || (kind === 'rehearse' && op.transition)) {
     block(step, { ...op, verdicts }, 'unavailable')
-  } else if (kind === 'rehearse') onRehearsed(step, opNumber)
-  else finishRehearsal(step, verdicts)
+  } else if (kind === 'rehearse') onTestMigrated(step, opNumber)
+  else finishPreInstallCheck(step, verdicts)
   return true
 }
 
@@ -163,11 +163,11 @@ export function onShadowed(
     (check) => op[check] === 'require' && verdicts[check] !== 'pass'
   )
   if (isMissingCheck) block(step, { ...op, verdicts }, 'unavailable')
-  else finishRehearsal(step, verdicts)
+  else finishPreInstallCheck(step, verdicts)
   return true
 }
 
-/** Edge 28: a rehearsal check failed. */
+/** Edge 28: a pre-install check failed. */
 export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolean {
   const inShadow = op.state === 'migrated' || op.state === 'shadow'
   const isEgress = reason === 'phone-home'
@@ -180,12 +180,12 @@ export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolea
   return true
 }
 
-/** Edge 26: returns to waiting. The enrolment stays; the rehearsal is repeated on fresh state. */
+/** Edge 26: returns to waiting. The enrolment stays; the pre-install check is repeated on fresh state. */
 export function withhold(step: StepBuilder, release: ReleaseName | null): boolean {
   const { op } = step.state
   if (op === null || (release !== null && op.release !== release)) return false
   if (!isPreparingHandover(op)) return false
-  if (isControlRestart(op)) {
+  if (isRestartOp(op)) {
     step.drop(26, 'held')
     return true
   }
@@ -201,20 +201,20 @@ export function isPreparingHandover({ state, turn: rolloutTurn }: Op): boolean {
 }
 
 /** Handles the deadline of a hook retry or of a block. */
-export function onRehearsalDeadline(step: StepBuilder, op: Op): void {
+export function onCheckDeadline(step: StepBuilder, op: Op): void {
   step.set({ op: { ...op, deadline: null } })
   if (op.state !== 'snapshot') return
   step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
 }
 
-/** Resets the op to wait for another turn. A clean stop does not count towards `rehearsalsMax`. */
+/** Resets the op to wait for another turn. A clean stop does not count towards `interruptedChecksMax`. */
 function resetToWaiting(op: Op): Op {
   const rehearsals = Math.max(0, op.rehearsals - 1)
   return { ...op, state: 'waiting', turn: 'no', rehearsals, deadline: null }
 }
 
 /** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */
-function finishRehearsal(step: StepBuilder, verdicts: Verdicts): void {
+function finishPreInstallCheck(step: StepBuilder, verdicts: Verdicts): void {
   const edges = { waiting: 8, snapshot: 9, migrated: 10, shadow: 11 } as const
   const states = { 8: 'snapshot', 9: 'migrated', 10: 'shadow', 11: 'checked' } as const
   for (let { op } = step.state; op !== null && op.state !== 'checked'; op = step.state.op) {
@@ -253,7 +253,7 @@ export function unblock(step: StepBuilder, release: ReleaseName): boolean {
 
 /** Edge 27: retries in an hour or at the next start. Does not count against the release. */
 function block(step: StepBuilder, op: Op, reason: 'unavailable' | 'pause'): void {
-  if (isControlRestart(op)) {
+  if (isRestartOp(op)) {
     step.drop(27, 'unavailable')
     return
   }
@@ -265,7 +265,7 @@ function block(step: StepBuilder, op: Op, reason: 'unavailable' | 'pause'): void
 }
 
 function endShadow(step: StepBuilder, op: Op): void {
-  if (needsRehearsal(op)) step.command({ tag: 'end-shadow', op: op.op })
+  if (needsPreInstallCheck(op)) step.command({ tag: 'end-shadow', op: op.op })
 }
 
 function matchingOp(step: StepBuilder, opNumber: number, states: readonly OpState[]): Op | null {

@@ -1,10 +1,10 @@
 import type { HandoverPlan, Op, CutoverState } from '../state.ts'
-import { opDefaults, isControlRestart, isBefore } from './operation.ts'
-import { beginTurn } from './rehearsal.ts'
+import { opDefaults, isRestartOp, isBefore } from './operation.ts'
+import { beginTurn } from './pre-install-check.ts'
 import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 
 /**
- * Control restarts. A rollout can ask control nodes to restart their old version while canary
+ * Baseline restarts. A rollout can ask baseline nodes to restart their old version while canary
  * nodes start the new one, so that the effects of restarting are not blamed on the release. The
  * edges are those of an upgrade, but the pointer keeps its release and nothing is quarantined.
  */
@@ -43,7 +43,7 @@ export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan)
 /** Cancels a pending restart. Returns false if its handover has begun and must finish. */
 export function cancelRestart(step: StepBuilder): boolean {
   const { op } = step.state
-  if (op === null || !isControlRestart(op)) return true
+  if (op === null || !isRestartOp(op)) return true
   if (!isBefore(op.state, 'cutover')) return false
   step.drop(24, 'superseded')
   return true

@@ -101,7 +101,7 @@ test('a daemon crash at any edge of a restart leaves the app unchanged', async (
   }
 })
 
-test('refusing restarts or holding the node prevents a control restart', async (t) => {
+test('refusing restarts or holding the node prevents a baseline restart', async (t) => {
   const refusing = await control(t, { wants: { refusesRestart: true } })
   await refusing.run(HOUR)
   t.is(refusing.actions.filter((action) => action === 'do start').length, 0)
