@@ -16,7 +16,7 @@ export const EXIT = {
   HOST_UNSUPPORTED: 2, // Node, a library or a tool is unsuitable.
   POLICY_INVALID: 2, // Invalid plan field. Nodes hold the release.
   SPLIT_QUORUM: 2, // Disjoint groups could both sign. Raise the threshold or pass `--allow-split`.
-  CONTROL_OUT_OF_BOUNDS: 3, // A widen exceeds the plan or skips the first bake.
+  CONTROL_OUT_OF_BOUNDS: 3, // A widen names a stage that the plan does not allow.
   DRAW_INVALID: 3, // A draw value does not match its Merkle root.
   DRAW_REUSED: 3, // The draw number was already used. Propose with a new one.
   NOTHING_TO_DO: 4, // Nothing to check, apply or clear.

@@ -138,8 +138,9 @@ channel. It needs the usual signatures and continues like "release".`,
     name: 'rollback',
     synopsis: ['[RELEASE]'],
     description: `Publishes the files of an earlier release as a new one, which ends the current
-rollout. It needs the usual signatures and continues like "release". The default plan is urgent, or
-fast if the current release used a fast one. To roll back a state migration, use "abort".`,
+rollout. It needs the usual signatures and continues like "release". Files that were in service in the
+last 30 days go to half of the nodes at a time, without stages. Others, and any with --plan, go in
+stages: by default urgent, or fast if the current release used that. To roll back a state migration, use "abort".`,
     flags: {
       to: option('RELEASE', 'default the last good release before the current one'),
       ...republishFlags

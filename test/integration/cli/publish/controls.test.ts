@@ -109,3 +109,47 @@ test('a home with too few keys adds its signature to the request and exits 10', 
   await signers.must('a', 'commit', 't2.req', 'b.sig', '--alone')
   t.is((await signers.must('a', 'trust', 'show'))['version'], 2)
 })
+
+test('widen --all is signed for any plan, and a widen that moves nothing says so', async (t) => {
+  const signers = await soloWithRelease(await t.tmp())
+  const widen = async (...args: string[]) =>
+    await signers.run('a', 'widen', ...args, '-y', ...signing)
+  for (const [label, nodes] of [
+    ['2.0.0', '3'],
+    ['3.0.0', '100']
+  ] as const) {
+    signers.writeBuild('build', label)
+    await signers.must('a', 'release', 'build', '--nodes', nodes, ...signing)
+    const plain = await widen(label)
+    t.is(plain.exit, nodes === '3' ? 0 : EXIT.USAGE)
+    t.ok(plain.stderr.includes('--all'), plain.stderr)
+    const all = await widen(label, '--all')
+    t.is(all.exit, 0)
+    t.ok(`${all.stdout}${all.stderr}`.includes('every node upgrades now'))
+    t.absent(/moves no node|unknown field/.test(`${all.stdout}${all.stderr}`))
+    t.ok((await widen(label, '--all')).stderr.includes('moves no node: every node may already'))
+  }
+  t.is((await widen('3.0.0', '--all', '--to', '2')).exit, EXIT.USAGE)
+  await signers.must('a', 'abort', '3.0.0', ...signing)
+  t.ok((await widen('3.0.0', '--all')).stderr.includes('moves no node: the release was aborted'))
+})
+
+test('a rollback takes no stages, unless asked to or its files never served', async (t) => {
+  const signers = await soloWithRelease(await t.tmp())
+  for (const label of ['2.0.0', '3.0.0']) {
+    signers.writeBuild('build', label)
+    await signers.must('a', 'release', 'build', ...signing)
+  }
+  const review = async (...args: string[]): Promise<string> => {
+    const { stdout, stderr } = await signers.run('a', 'rollback', ...args, '--dry-run', '--alone')
+    return stdout + stderr
+  }
+  for (const nodes of ['3', '100']) {
+    const text = await review('--to', '1.0.0', '--nodes', nodes)
+    t.ok(text.includes(`${nodes} nodes, half at a time`), text)
+  }
+  t.ok((await review('--to', '1.0.0', '--nodes', '3', '--plan', 'urgent')).includes('one first'))
+  const unproven = await review('--to', '2.0.0', '--nodes', '3')
+  t.ok(unproven.includes('goes in stages, because it is not known to have been in service'))
+  t.ok(unproven.includes('one first'))
+})
