@@ -1,6 +1,7 @@
 import { fromText, toText } from '../core/base/bytes.ts'
 import { HOUR } from '../core/base/units.ts'
 import type { PublisherContext } from './context.ts'
+import { readKnownNodes } from './fleet/known-nodes.ts'
 import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { pluralize } from '../core/base/format-text.ts'
 import { formatDuration } from '../core/base/quantities.ts'
@@ -18,31 +19,51 @@ export interface FleetSize {
 }
 
 /**
- * Returns the last census, or else the size in the newest release's plan. Underestimating is
- * unsafe: a one-node plan has no canaries.
+ * Returns the channel's part of the last census, or else the size in its newest release's plan.
+ * Underestimating is unsafe: a one-node plan has no canaries. A null channel means the whole fleet.
  */
 export async function estimateFleetSize(
-  { disk, clock, paths }: PublisherContext,
-  { releases }: TrustState
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string | null
 ): Promise<FleetSize> {
+  const { disk, clock, paths } = publisher
+  const releases = trustState.releases.filter(
+    ({ body }) => body.channel === (channel ?? body.channel)
+  )
   const bytes = await disk.read(`${paths.home}/census`)
   const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
   const ageMs = clock.wallMs() - Number(match?.[2] ?? 0)
   const remedy = 'pass --nodes, or count them: ota-publish watch --once'
-  if (match !== null) {
-    const nodes = Number(match[1])
+  const nodes =
+    match && (await channelShare(publisher, Number(match[1]), Number(match[2]), channel))
+  if (nodes !== null && nodes > 0) {
     if (ageMs <= FRESH_MS) return { nodes, warning: null, ageMs }
     const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
     return { nodes, warning: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
   }
   const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
   if (newest === undefined) return { nodes: 0, warning: null }
-  const { nodes } = newest.body.policy.plan
-  const size = `${pluralize(nodes, 'node')}, like the last one`
+  const planned = newest.body.policy.plan.nodes
+  const size = `${pluralize(planned, 'node')}, like the last one`
   return {
-    nodes,
+    nodes: planned,
     warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}`
   }
+}
+
+/** The census covers all channels. The nodes that were seen at its time tell how it divides. */
+async function channelShare(
+  publisher: PublisherContext,
+  total: number,
+  countedMs: number,
+  channel: string | null
+): Promise<number> {
+  const seen = (await readKnownNodes(publisher)).filter(
+    ({ slots, seenMs }) => slots.length > 0 && seenMs >= countedMs - FRESH_MS
+  )
+  const own = seen.filter((node) => channel === null || (node.channel ?? channel) === channel)
+  return seen.length === 0 ? total : Math.ceil((total * own.length) / seen.length)
 }
 
 /** Saves the count for `propose`, which runs offline. */

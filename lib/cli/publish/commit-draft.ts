@@ -133,14 +133,16 @@ function report(
     if (isPrivate(draft.body.trust) && draft.body.trust.version > 1) noteRekey(context, trustState)
     return { data }
   }
-  const live = `appended to ${pluralize(feeds, 'feed')}, live`
-  const seedHint = 'keep `ota-publish seed` running until nodes hold it'
-  const noun = draft.body.tag === 'release' ? 'full copies' : 'copies'
-  const text =
-    whole === 0 ? `${live}; 0 ${noun} elsewhere: ${seedHint}` : `${live}; ${whole} ${noun}`
+  const where =
+    whole === 0
+      ? 'only this machine has it: keep `ota-publish seed` running until nodes hold it'
+      : `${pluralize(whole, 'other machine')} received it`
+  const text = `committed ${draftName({ ...draft, id })}; ${where}`
   context.out.result('commit', data, context.out.completeHints(text))
   if (whole > 0 && patches === 0) {
-    context.out.note('no peer has all its patches: run `ota-publish seed` to keep downloads small')
+    context.out.detail(
+      'no peer has all its patches: run `ota-publish seed` to keep downloads small'
+    )
   }
   return { data }
 }

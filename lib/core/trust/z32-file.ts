@@ -16,13 +16,20 @@ export function toLine(bytes: Bytes): Bytes {
 
 /** Throws `NOT_CANONICAL` for invalid text. */
 export function fromLine(line: Bytes, fileName: string): Bytes {
+  const name = fileName === '-' ? 'standard input' : fileName
   if (line.byteLength > LINE_BYTES_MAX) {
-    throw new OtaError('OVER_LIMIT', `${fileName} is larger than ${LINE_BYTES_MAX} bytes`)
+    throw new OtaError('OVER_LIMIT', `${name} is larger than ${LINE_BYTES_MAX} bytes`)
   }
-  const bytes = tryDecodeZ32(decodeLossy(line))
+  const text = decodeLossy(line)
+  const bytes = tryDecodeZ32(text)
   if (bytes !== null) return bytes
-  throw new OtaError('NOT_CANONICAL', `${fileName} is not a line of z-base-32`, {
-    hint: 'it was truncated or modified in transit, or is another kind of file'
+  if (text.trim() === '') {
+    throw new OtaError('NOT_CANONICAL', `${name} is empty`, {
+      hint: 'if it comes from a variable or a CI secret, check that this is set'
+    })
+  }
+  throw new OtaError('NOT_CANONICAL', `${name} is damaged, or was not written by Upswell`, {
+    hint: 'copy the whole file again: it is one line of letters and digits'
   })
 }
 

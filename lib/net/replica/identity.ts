@@ -121,7 +121,7 @@ async function readMembership(disk: Disk, path: string, format: Format): Promise
 function decodeLine(text: string, source: string): Bytes {
   const bytes = tryDecodeZ32(text)
   if (bytes !== null) return bytes
-  throw new OtaError('NOT_CANONICAL', `${source} is not a line of z-base-32`, {
-    hint: 'it is truncated, modified or another kind of file'
+  throw new OtaError('NOT_CANONICAL', `${source} is damaged, or was not written by Upswell`, {
+    hint: 'it should be one line of letters and digits'
   })
 }

@@ -158,7 +158,7 @@ export function explainTrust(trust: Trust): readonly string[] {
   const risks = [
     describeKeyLoss(release, root),
     ...describeAttestation(trust),
-    describeBeacons(trust)
+    ...describeBeacons(trust)
   ]
   return [
     sentences.join(', '),
@@ -210,11 +210,11 @@ function describeAttestation(trust: Trust): readonly string[] {
   return [`${build.threshold} of ${pluralize(all, 'organisation')} must attest`]
 }
 
-function describeBeacons(trust: Trust): string {
+function describeBeacons(trust: Trust): readonly string[] {
   const beacon = trust.roles.find(({ role }) => role === ROLE.beacon)
-  if (beacon === undefined) return 'no beacon: only trust expiry limits staleness'
+  if (beacon === undefined) return []
   const { threshold, members } = beacon
-  return `freshness needs ${threshold} of ${pluralize(members.length, 'beacon')}`
+  return [`upgrades need ${threshold} of ${pluralize(members.length, 'beacon')} to be running`]
 }
 
 type Quorum = { readonly need: number; readonly size: number }
@@ -229,8 +229,11 @@ function quorumOf(trust: Trust, name: RoleName): Quorum {
 function describeKeyLoss(release: Quorum, root: Quorum): string {
   const signers = release.size - release.need
   const roots = root.size - root.need
-  const text = `you may lose ${pluralize(signers, 'signer')}`
-  return signers === roots ? text : `${text}, ${roots} of root`
+  const survives = (spare: number, action: string): string =>
+    spare === 0
+      ? `${action} needs every one of its keys`
+      : `${action} survives the loss of ${pluralize(spare, 'key')}`
+  return `${survives(signers, 'releasing')}, and ${survives(roots, 'changing keys')}`
 }
 
 /** Returns the first four distinct feeds; any one is enough to publish. */

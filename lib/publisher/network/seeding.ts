@@ -44,7 +44,7 @@ export async function buildCores(
   }
   for (const artifact of draft.body.release.artifacts) {
     const { platform } = artifact
-    context.out.progress('building cores', platform)
+    context.out.progress('preparing the download', platform)
     // Adding signatures to a published release does not need its folder to be unchanged.
     if (isSettled && (await isTreeAvailable(publisher, peer, artifact)))
       await tryBuildTree(publisher, peer, artifact)

@@ -3,7 +3,7 @@ import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { OtaError, orNull } from '../../core/base/errors.ts'
 import { needsUpswell } from '../../core/base/package-version.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
-import { clientAddressWarning } from '../../core/records/ota-json/client-address.ts'
+import { clientAddressWarnings } from '../../core/records/ota-json/client-address.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import { showHidden } from '../../core/base/user-text.ts'
@@ -13,11 +13,12 @@ import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
 import type { Operation } from '../operation.ts'
-import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
+import { cachedOtaJson, cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
   defaultPatchBases,
   namedBases,
+  type BaseFilter,
   type PatchBase,
   type PatchBaseQuery
 } from '../patches/bases.ts'
@@ -48,6 +49,8 @@ export interface PatchSettings {
   readonly compression: 'fast' | 'best'
   /** Replaces the search for base trees in this home. */
   readonly findTrees?: PatchCoreRequest['findTrees']
+  /** Filters the default bases. By default, those known to be of another app are left out. */
+  readonly mayBeBase?: BaseFilter
 }
 
 export interface PackResult {
@@ -66,6 +69,8 @@ export async function scanFolder(
     readonly exclude: readonly string[]
     /** The caller asks the nodes for their versions, and warns only of older ones. */
     readonly checksNodes?: boolean
+    /** The caller warns of hidden client addresses, unless the last release had them too. */
+    readonly isCompared?: boolean
   }
 ): Promise<ScannedFolder> {
   const { out, signal } = operation
@@ -89,10 +94,8 @@ export async function scanFolder(
   const tree = { folder, platform: target, manifest: program.manifest, otaJson: packed.otaJson }
   const foreign = image === null ? await foreignBinaryWarning(publisher.disk, tree) : null
   if (foreign !== null) out.warn(foreign)
-  const { handover, listen } = packed.otaJson
-  for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
-    if (warning !== null) out.warn(warning)
-  }
+  if (input.isCompared !== true)
+    for (const warning of clientAddressWarnings(packed.otaJson)) out.warn(warning)
   for (const warning of image?.warnings ?? []) out.warn(warning)
   const { required } = packed
   if (required !== null && input.checksNodes !== true) {
@@ -158,7 +161,7 @@ export async function finishPack(
 async function buildPatchCore(
   operation: Operation,
   publisher: PublisherContext,
-  { file, pack }: Packed,
+  { file, pack, otaJson }: Packed,
   settings: PatchSettings & { readonly missing: MissingTree[] }
 ): Promise<PatchCoreResult> {
   const { from: baseArgs, missing } = settings
@@ -166,12 +169,19 @@ async function buildPatchCore(
     if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
     throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
   }
+  const isSameApp: BaseFilter = async ({ artifact }) =>
+    ((await cachedOtaJson(publisher, artifact.treeDigest)) ?? otaJson).name === otaJson.name
   return await makePatchCore(operation, publisher, {
     ...settings,
     folder: file.folder,
     platform: file.artifact.platform,
     pack,
-    bases: await selectPatchBases(publisher, baseArgs, file.artifact),
+    bases: await selectPatchBases(
+      publisher,
+      baseArgs,
+      file.artifact,
+      settings.mayBeBase ?? isSameApp
+    ),
     onMissing: (trees) => {
       const [first] = trees
       if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)
@@ -184,7 +194,8 @@ async function buildPatchCore(
 async function selectPatchBases(
   publisher: PublisherContext,
   baseArgs: readonly string[],
-  tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>
+  tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>,
+  mayBeBase: BaseFilter
 ): Promise<readonly PatchBase[]> {
   if (baseArgs.length > 0) {
     const { trustState } = await requireAuthority(publisher)
@@ -192,7 +203,9 @@ async function selectPatchBases(
     return namedBases({ trustState, ...tree }, ids)
   }
   const authority = await openAuthority(publisher)
-  return authority === null ? [] : defaultPatchBases({ trustState: authority.trustState, ...tree })
+  return authority === null
+    ? []
+    : await defaultPatchBases({ trustState: authority.trustState, ...tree }, mayBeBase)
 }
 
 const STORE_BUSY = 'another command is using the store with the earlier trees; retry when it ends'

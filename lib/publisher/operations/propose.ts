@@ -2,11 +2,11 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { formatAge, formatDuration } from '../../core/base/quantities.ts'
-import { SECOND } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { withFixes } from '../../core/rollout/plan/presets.ts'
+import { presets, withFixes } from '../../core/rollout/plan/presets.ts'
 import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
@@ -78,7 +78,10 @@ export async function draftRelease(
   request: DraftRequest
 ): Promise<ProposedRelease> {
   const given = request.nodes === null ? null : { nodes: request.nodes, warning: null }
-  const size: FleetSize = given ?? (await estimateFleetSize(publisher, trustState))
+  // A plan file may name the channel, but is compiled for the size.
+  const hasPlanFile = request.plan !== null && !presets.some((name) => name === request.plan)
+  const channel = request.channel ?? (hasPlanFile ? null : 'stable')
+  const size: FleetSize = given ?? (await estimateFleetSize(publisher, trustState, channel))
   const { nodes, warning, ageMs = 0 } = size
   const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
   const release = releaseOf(plain)
@@ -97,7 +100,7 @@ export async function draftRelease(
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
-  if (ageMs > 0 && policy.plan.nodes === nodes)
+  if (ageMs >= MINUTE && policy.plan.nodes === nodes)
     operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
   warnOfExpiry(operation, publisher, trustState)

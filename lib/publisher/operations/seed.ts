@@ -86,18 +86,19 @@ async function serveCores(
   for (const { body } of releasesFor(trustState, wanted)) {
     await recoverKeys(publisher, peer, body)
     if (!(await buildSourceCore(publisher, peer, body.source))) {
-      out.note(`the source of ${escapeText(body.label)} is not on this machine`)
+      out.detail(`the source of ${escapeText(body.label)} is not on this machine`)
     }
     for (const artifact of body.artifacts) {
       if (wanted.length === 0 && !(await isTreeAvailable(publisher, peer, artifact))) continue
       if (!(await peer.store.hasWhole(artifact.tree)))
-        out.progress('building cores', artifact.platform)
+        out.progress('preparing the download', artifact.platform)
       if (!(await tryBuildTree(publisher, peer, artifact))) {
         out.note(`the tree of ${escapeText(body.label)} is not on this machine: asking peers`)
         continue
       }
       if (!(await buildPatches(publisher, peer, artifact))) {
-        out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
+        // Nodes take them from each other, or download the changed chunks instead.
+        out.detail(`the patches of ${escapeText(body.label)} are not on this machine`)
       }
       cores += 1
     }

@@ -19,6 +19,8 @@ export interface PatchBase {
   readonly artifact: Artifact
 }
 
+export type BaseFilter = (base: PatchBase) => Promise<boolean>
+
 export interface PatchBaseQuery {
   readonly trustState: TrustState
   readonly platform: string
@@ -28,16 +30,21 @@ export interface PatchBaseQuery {
 
 /**
  * Selects the releases that nodes most likely run: the last three of each channel for this
- * platform. Returns at most eight distinct trees, newest first.
+ * platform, if `accepts` takes the newest of them. Returns at most eight distinct trees, newest first.
  */
-export function defaultPatchBases(query: PatchBaseQuery): readonly PatchBase[] {
+export async function defaultPatchBases(
+  query: PatchBaseQuery,
+  accepts: BaseFilter
+): Promise<readonly PatchBase[]> {
   const { trustState, platform, treeDigest } = query
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
-  const found = channels.flatMap((channel) =>
-    onPlatform(admittedReleases(trustState, channel), platform)
+  const found: PatchBase[] = []
+  for (const channel of channels) {
+    const bases = onPlatform(admittedReleases(trustState, channel), platform)
       .filter(({ artifact }) => !equal(artifact.treeDigest, treeDigest))
       .slice(0, BASES_PER_CHANNEL)
-  )
+    if (bases[0] !== undefined && (await accepts(bases[0]))) found.push(...bases)
+  }
   return distinct(newestFirst(found)).slice(0, maxPatchBases)
 }
 

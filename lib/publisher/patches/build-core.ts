@@ -57,7 +57,7 @@ export async function makePatchCore(
     const { trees, missing } = await findTrees(publisher, bases, { scratch: work, to, signal })
     request.onMissing(missing)
     const costs: BaseCost[] = []
-    const phase = trees.length === 0 ? 'making the solid stream' : 'making patches'
+    const phase = trees.length === 0 ? 'compressing' : 'making patches'
     const patches = await makePatches(disk, {
       to: { folder, pack },
       bases: trees.map(({ tree }) => tree),

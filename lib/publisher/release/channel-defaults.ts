@@ -1,6 +1,7 @@
 /** Completes a release's settings, and fetches what it replaces. */
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
+import { clientAddressWarnings } from '../../core/records/ota-json/client-address.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
@@ -9,6 +10,7 @@ import { currentRelease } from '../guards/app-name.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../operation.ts'
 import type { ReleaseContent, ReleaseSettings } from '../operations/propose.ts'
+import type { PatchBase } from '../patches/bases.ts'
 import { matchingArtifact } from '../previous-release.ts'
 import { readPlanHead } from '../read-plan.ts'
 import { publishedOtaJson } from './published-trees.ts'
@@ -67,4 +69,30 @@ export async function fetchReplaced(
     const artifacts = matching.length > 0 ? matching : (release?.body.artifacts.slice(0, 1) ?? [])
     for (const artifact of artifacts) await publishedOtaJson(operation, session, artifact)
   }
+}
+
+/** Warns once, at the release that begins to hide them, since nothing in `ota.json` accepts it. */
+export async function warnOfHiddenClients(
+  operation: Operation,
+  session: PeerSession,
+  channel: string,
+  content: ReleaseContent
+): Promise<void> {
+  const warnings = new Set(content.packs.flatMap(({ otaJson }) => clientAddressWarnings(otaJson)))
+  if (warnings.size === 0) return
+  const before = await replacedOtaJson(operation, session, channel, content)
+  const known = before === null ? [] : clientAddressWarnings(before)
+  for (const warning of warnings) if (!known.includes(warning)) operation.out.warn(warning)
+}
+
+/** Accepts the releases whose nodes may get this app: those of its channel, or after a promotion. */
+export function sameAppFilter(
+  operation: Operation,
+  session: PeerSession,
+  channel: string,
+  { name }: OtaJson
+): (base: PatchBase) => Promise<boolean> {
+  return async ({ release, artifact }) =>
+    release.body.channel === channel ||
+    ((await publishedOtaJson(operation, session, artifact))?.name ?? name) === name
 }

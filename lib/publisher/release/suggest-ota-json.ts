@@ -66,11 +66,13 @@ function programFields({ start, release, env, port, data, persist, assets }: Gue
   const number = 'number' in port ? (port.number ?? defaultPort) : null
   // Two versions must not write to one folder at the same time.
   const kind = data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
+  // Behind the byte proxy, the app would take remote clients for local ones.
+  const host = port.tag === 'proxied' && !port.isHttp ? '127.0.0.1' : '0.0.0.0'
   return {
     start,
     ...(release && { release: { run: release } }),
     ...(Object.keys(env).length > 0 && { env }),
-    ...(number !== null && { listen: [{ name: 'http', default: `0.0.0.0:${number}` }] }),
+    ...(number !== null && { listen: [{ name: 'http', default: `${host}:${number}` }] }),
     ...(port.tag === 'proxied' && {
       handover: { class: kind, proxy: port.isHttp ? 'hold' : 'bytes' }
     }),
@@ -85,8 +87,13 @@ function notesOf({ port, data, notes }: Guess): readonly string[] {
     'Which port does it listen on? Add "listen", or nodes only check that it stays up.'
   const dataNote =
     'Does it have a data folder? The release folder is read-only: list it under "persist".'
+  const localNote =
+    'Only the node itself can reach this port. Require a password before you change that to 0.0.0.0, or choose the proxy "hold" if the app speaks plain HTTP.'
+  const httpNote = 'The proxy "hold" is for plain HTTP. For any other protocol, choose "bytes".'
   return [
     ...notes,
+    ...(port.tag === 'proxied' && !port.isHttp ? [localNote] : []),
+    ...(port.tag === 'proxied' && port.isHttp && port.isAssumed === true ? [httpNote] : []),
     ...(port.tag === 'unknown' ? [portNote] : []),
     ...(data === 'unknown' ? [dataNote] : [])
   ]

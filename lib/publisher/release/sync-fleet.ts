@@ -72,7 +72,7 @@ export async function countChannel(
     if (clock.steadyMs() >= changedMs + STABLE_MS && isSure && peer.isSettled(startMs)) break
     // Memberships and the census that depends on them take separate rounds.
     if (tick % 2 === 0 && tick <= 4) peer.gossip?.startSyncRound()
-    out.progress('counting', pluralize(count, 'node'))
+    out.progress('counting nodes', pluralize(count, 'node'))
     await sleep(clock, SECOND / 2, signal)
   }
   await peer.saveCensus()

@@ -47,7 +47,7 @@ export async function withAssets(folder: AppFolder, guess: Guess): Promise<Guess
   if (first === undefined) return { ...rest, port }
   if (port.tag === 'proxied') {
     const notes = [...guess.notes, publicAssetsNote]
-    return { ...rest, assets, port: { ...port, isHttp: true }, notes }
+    return { ...rest, assets, port: { ...port, isHttp: true, isAssumed: false }, notes }
   }
   const note = `Pages can lose the assets in ${first} during a rollout. Let the app take its port from PORT, then set "assets" and the proxy "hold".`
   return { ...rest, port, notes: [...guess.notes, note] }

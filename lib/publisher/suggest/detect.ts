@@ -4,7 +4,7 @@ import * as consumers from 'node:stream/consumers'
 import { KIB } from '../../core/base/units.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { filterAsync, type AppFolder } from './app-folder.ts'
-import { guessOf, type Guess, type Port } from './guess.ts'
+import { guessOf, isLikelyHttp, type Guess, type Port } from './guess.ts'
 
 const entryFiles = ['server', 'app', 'main', 'index'].flatMap((name) =>
   ['js', 'mjs', 'cjs', 'py'].map((extension) => `${name}.${extension}`)
@@ -14,6 +14,10 @@ const programFile = /^(?:bin|package\.json)$|\.(?:[cm]?[jt]s|py|sh|rb|pl|php|jar
 const notProgram = /\.(?:so(?:\.\d+)*|node|html?|md|txt)$/
 /** What a script for Node has and one for a browser does not. */
 const serverCode = /\brequire\(|['"]node:|\bprocess\.|\.listen\(/
+/** Signs of a plain HTTP server, and of one for TLS or another protocol, in a script. */
+const httpServer = /\bhttp['")]*\.createServer\(|\bHTTPServer\(/
+const otherServer =
+  /\b(?:net|tls|https|http2)['")]*\.create\w*Server\(|\bcreate\w*Server\b[^\n]{0,60}['"](?:node:)?(?:net|tls|https|http2)['"]|\bsocket\.(?:socket|create_server)\(|\b(?:socketserver|start_server|grpc)\b/
 
 /**
  * Returns `data` for a folder without a program, and null if no program was recognised. `copied`
@@ -88,8 +92,9 @@ async function guessScript(
 function portInSource(source: string): Port {
   // Only a program that takes its port from the environment can run behind the proxy.
   if (/env[^\n]{0,16}\bPORT\b|\$\{?PORT\b|^(?:next start|react-router-serve)\s*$/m.test(source)) {
-    const number = /\bPORT\b[^\n\d;]{1,12}(\d{2,5})\b/.exec(source)?.[1]
-    return { tag: 'proxied', number: number === undefined ? null : Number(number), isHttp: false }
+    const number = Number(/\bPORT\b[^\n\d;]{1,12}(\d{2,5})\b/.exec(source)?.[1] ?? 0) || null
+    const isHttp = httpServer.test(source) || (!otherServer.test(source) && isLikelyHttp(number))
+    return { tag: 'proxied', number, isHttp, isAssumed: !httpServer.test(source) }
   }
   const fixed = /\.listen\(\s*(\d{2,5})\b/.exec(source)?.[1]
   return fixed === undefined ? { tag: 'unknown' } : { tag: 'fixed', number: Number(fixed) }

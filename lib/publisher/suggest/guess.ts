@@ -19,17 +19,33 @@ export interface Guess {
 
 /**
  * `proxied`: the app is given a private port, and `number` is the public one. `fixed`: the app
- * binds `number` itself.
+ * binds `number` itself. `isAssumed`: nothing but the port suggests HTTP.
  */
 export type Port =
   | { readonly tag: 'unknown' | 'none' }
   | { readonly tag: 'fixed'; readonly number: number }
-  | { readonly tag: 'proxied'; readonly number: number | null; readonly isHttp: boolean }
+  | {
+      readonly tag: 'proxied'
+      readonly number: number | null
+      readonly isHttp: boolean
+      readonly isAssumed?: boolean
+    }
 
 /** `state`: in the node's state folder. `folder`: elsewhere on the node. `remote`: in a database. */
 export type Data = 'unknown' | 'none' | 'state' | 'folder' | 'remote'
 
 export const defaultPort = 8080
+
+/** Mail, DNS, TLS, SSH, databases, caches, message brokers and gRPC. */
+const otherProtocolPorts = new Set([
+  22, 25, 53, 443, 465, 587, 993, 1883, 2222, 3306, 4222, 5432, 5672, 6379, 8443, 8883, 9092,
+  11_211, 27_017, 50_051
+])
+
+/** A program that lets its port be set is taken for a web server, unless that port says otherwise. */
+export function isLikelyHttp(port: number | null): boolean {
+  return !otherProtocolPorts.has(port ?? defaultPort)
+}
 
 export function guessOf(start: readonly string[], known: Partial<Guess> = {}): Guess {
   const port = { tag: 'unknown' } as const

@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
-import { defaultPort, shellCommand, type Guess } from './guess.ts'
+import { defaultPort, isLikelyHttp, shellCommand, type Guess } from './guess.ts'
 
 /** Shows a question and returns the line that the user typed. */
 export type Ask = (question: string) => Promise<string>
@@ -35,7 +35,10 @@ async function askPort(guess: Guess, ask: Ask): Promise<Guess> {
     'for upgrades without downtime, the option or variable that changes it (PORT, --port, --listen :$PORT) [none]'
   return await askUntilValid(ask, question, (answer): Guess | null => {
     if (nothing.test(answer)) return { ...guess, port: { tag: 'fixed', number } }
-    const proxied = { ...guess, port: { tag: 'proxied', number, isHttp: false } } as const
+    const proxied = {
+      ...guess,
+      port: { tag: 'proxied', number, isHttp: isLikelyHttp(number), isAssumed: true }
+    } as const
     if (/^\$?PORT$/.test(answer)) return proxied
     return withSetting(proxied, answer.replaceAll(/\$PORT\b/g, '${PORT}'), '${PORT}')
   })

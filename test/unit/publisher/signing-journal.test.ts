@@ -134,7 +134,7 @@ test('a line must be z-base-32', async (t) => {
   const bytes = new Uint8Array([1, 2, 3, 250])
   t.alike([...fromLine(toLine(bytes), 'x')], [...bytes])
   for (const text of ['', ' ', 'a b', 'ABC', 'yyyyyyl', '{}']) {
-    await t.exception(() => fromLine(new TextEncoder().encode(text), 'x'), /not a line/)
+    await t.exception(() => fromLine(new TextEncoder().encode(text), 'x'), /is empty|is damaged/)
   }
 })
 
@@ -164,8 +164,8 @@ test('thresholds that two disjoint groups can meet need an override (S95)', asyn
 })
 
 test('the trust summary says how many signers may be lost', (t) => {
-  t.ok(explainTrust(trustOf(1, 3, 2))[1]?.startsWith('you may lose 1 signer;'))
-  t.ok(explainTrust(trustOf(1, 5, 3))[1]?.startsWith('you may lose 2 signers;'))
+  t.ok(explainTrust(trustOf(1, 3, 2))[1]?.startsWith('releasing survives the loss of 1 key,'))
+  t.ok(explainTrust(trustOf(1, 5, 3))[1]?.startsWith('releasing survives the loss of 2 keys,'))
   t.is(trustWarnings(trustOf(1, 3, 2)).length, 0)
   t.is(trustWarnings(trustOf(1, 3, 3)).length, 2)
   t.ok(trustWarnings(trustOf(1, 1, 1))[0]?.includes('can sign alone'))

@@ -124,28 +124,28 @@ test('a jar is started as its manifest says', async (t) => {
     asked.start,
     `sh|-c|cd "$OTA_STATE_DIR" && mkdir -p data && exec java -Dport=\${PORT} -jar '{tree}/b.jar'`
   )
-  t.is(asked.service, '9000 bytes exclusive append-only')
+  t.is(asked.service, '9000 hold exclusive append-only')
 })
 
 test('the port and the data folder of a binary are asked for', async (t) => {
   const cases: readonly (readonly [string[], string, string, object?])[] = [
     [['', ''], './relay', 'no port off exclusive none'],
     [['http', '70000', '81', '', '/srv/a'], './relay', '81 off exclusive external'],
-    [['81', 'PORT', 'no'], './relay', '81 bytes overlap none'],
+    [['81', 'PORT', 'no'], './relay', '81 hold overlap none'],
     [
       ['81', '--port', '--dir='],
       './relay|--port|${PORT}|--dir={state}',
-      '81 bytes exclusive append-only'
+      '81 hold exclusive append-only'
     ],
     [
       ['81', 'serve -l :$PORT', '~/.a'],
       './relay|serve|-l|:${PORT}',
-      '81 bytes exclusive append-only'
+      '81 hold exclusive append-only'
     ],
     [
       ['81', 'ADDR=:$PORT', 'DIR'],
       './relay',
-      '81 bytes exclusive append-only',
+      '81 hold exclusive append-only',
       { ADDR: ':${PORT}', DIR: '{state}' }
     ]
   ]
@@ -160,6 +160,12 @@ test('the port and the data folder of a binary are asked for', async (t) => {
 
 test('the port of a script is read from its source', async (t) => {
   const service = async (source: string) => (await suggest(t, { 'server.js': source })).service
-  t.is(await service('a.listen(process.env.PORT || 3000)'), '3000 bytes overlap none')
+  t.is(await service('a.listen(process.env.PORT || 3000)'), '3000 hold overlap none')
+  for (const source of [
+    "require('node:net').createServer().listen(process.env.PORT || 3000)",
+    "import { createServer } from 'node:https'\ncreateServer().listen(process.env.PORT || 3000)"
+  ])
+    t.is(await service(source), '3000 bytes overlap none', source)
+  t.is(await service('a.listen(process.env.PORT || 6379)'), '6379 bytes overlap none')
   t.is(await service('a.listen(3001)'), '3001 off exclusive none')
 })

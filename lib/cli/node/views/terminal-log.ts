@@ -17,7 +17,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'not-built': ({ release, message }) =>
     `${shortId(release)} was not built locally; using the signed build: ${message}`,
   shadowed: ({ release, shadow, inconclusive, why }) =>
-    `${shortId(release)} shadow ${shadowOutcome(String(shadow), inconclusive === true)}${why ? `: ${why}` : ''}`,
+    `${shortId(release)} shadow ${inconclusive === true ? 'run cannot test it' : shadowOutcome(String(shadow), false)}${why ? `: ${why}` : ''}`,
   analysis: ({ release, text }) => `${shortId(release)} analysis: ${text}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
   over: ({ code }) => `${code} cleared`,

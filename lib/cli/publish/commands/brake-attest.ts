@@ -111,8 +111,7 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const builder = `${escapeText(organisation)} (${label})`
   const tree = `for ${artifact.platform}: tree ${out.id(treeDigest)}`
   const text = `${builder} ${verb} ${subject} ${tree}`
-  const feedLines = appended === 0 ? [] : [`appended to ${pluralize(appended, 'feed')}`]
-  const lines = [text, ...feedLines, deliveryMessage(peers)]
+  const lines = [text, deliveryMessage(peers)]
   return out.conclude('attest', { ...data, attest: id, peers, feeds: appended }, lines)
 }
 

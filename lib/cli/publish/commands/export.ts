@@ -64,7 +64,7 @@ async function buildMissingCores(
 ): Promise<void> {
   for (const artifact of releases.flatMap(({ body }) => body.artifacts)) {
     if (!(await isTreeAvailable(publisher, peer, artifact))) continue
-    context.out.progress('building cores', artifact.platform)
+    context.out.progress('preparing the download', artifact.platform)
     await tryBuildTree(publisher, peer, artifact)
     await buildPatches(publisher, peer, artifact)
   }

@@ -42,6 +42,7 @@ import {
   withEntries,
   type PendingRelease
 } from '../../../publisher/release/pending.ts'
+import { sameAppFilter } from '../../../publisher/release/channel-defaults.ts'
 import { baseTreeFinder } from '../../../publisher/release/published-trees.ts'
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
@@ -82,7 +83,11 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     for (const need of needs.values())
       await warnOfOlderNodes(context, session, settings.channel, need)
     for (const tree of all) {
-      const { file } = await finishPack(context, publisher, tree, { ...patches, findTrees })
+      const { file } = await finishPack(context, publisher, tree, {
+        ...patches,
+        findTrees,
+        mayBeBase: sameAppFilter(context, session, settings.channel, tree.otaJson)
+      })
       packs.push({ file, otaJson: tree.otaJson })
     }
     return packs
@@ -205,7 +210,7 @@ async function scanInput(
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
   const exclude = [...flags.list('exclude'), ...own]
-  const input = { folder, platform, exclude, checksNodes: true }
+  const input = { folder, platform, exclude, checksNodes: true, isCompared: true }
   const scanned = await scanFolder(context, publisher, input)
   noteExcluded(out, scanned.excluded)
   return scanned

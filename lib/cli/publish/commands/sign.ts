@@ -59,7 +59,9 @@ export async function sign(context: CommandContext) {
   if (flags.has('append')) {
     const { appendAnswer } = await import('../../../publisher/network/local-feeds.ts')
     const feeds = await appendAnswer(context, publisher, draft, entries)
-    context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
+    context.out.detail(`appended to ${pluralize(feeds, 'local feed')}`)
+    if (feeds === 0) context.out.warn('this home cannot send signatures: pass on the file instead')
+    else context.out.note('to send the signature to peers, keep ota-publish seed running')
   } else if (loaded.trustState?.held.has(toHex(draft.id)) !== true) {
     const args = shellJoin([request, ...files])
     context.out.note(`not published yet; with enough signatures, run: ota-publish commit ${args}`)

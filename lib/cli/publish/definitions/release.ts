@@ -19,8 +19,8 @@ const packFlags = {
   ),
   'patch-from': repeatable(
     'RELEASE',
-    `create a patch from RELEASE, at most 8; default the last three releases of each channel that
-    are available locally`
+    `create a patch from RELEASE, at most 8; default the last three releases of this app in
+    each channel that are available locally`
   ),
   'patch-memory': option(
     'SIZE',

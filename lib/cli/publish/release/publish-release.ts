@@ -29,6 +29,7 @@ import { findClash, type Clash } from '../../../publisher/release/clash.ts'
 import { describeClash } from '../../../publisher/release/clash-result.ts'
 import {
   fetchReplaced,
+  warnOfHiddenClients,
   withChannel,
   type ChannelSettings
 } from '../../../publisher/release/channel-defaults.ts'
@@ -253,6 +254,7 @@ export async function draftCandidate(
   const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
   const content = await prepare()
   await fetchReplaced(context, session, settings.channel, content)
+  await warnOfHiddenClients(context, session, settings.channel, content)
   await reloadStatements(publisher, authority)
   const blocked = findBlockedRollout(session, settings.channel)
   const request = { ...settings, ...content, nodes, blocked, defaultKind: 'code' as const }

@@ -134,7 +134,8 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
   const before = matchingArtifact(last, artifact)
   const { firstInstall, updates } = downloadData(artifact, downloads)
   const update =
-    updates.find(({ treeDigest }) => before && equal(treeDigest, before.treeDigest)) ?? updates[0]
+    updates.find(({ treeDigest }) => before && equal(treeDigest, before.treeDigest)) ??
+    (last && updates[0])
   const first = `${formatSize(firstInstall.bytes)} for a new node`
   const from = update?.label ? `"${escapeText(update.label)}"` : 'an earlier release'
   return [

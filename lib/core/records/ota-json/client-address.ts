@@ -1,3 +1,5 @@
+import type { OtaJson } from './types.ts'
+
 const loopback = /^(?:localhost|127(?:\.\d+){3}|::1|\[::1\])$/i
 
 /** The warning for a listen entry behind the byte proxy; null if remote clients are not hidden. */
@@ -12,4 +14,8 @@ export function clientAddressWarning(listen: {
     'defeats address checks such as Redis protected mode: require a password, listen on ' +
     'loopback, or set "proxyProtocol" on the listen entry if the app supports it'
   )
+}
+
+export function clientAddressWarnings({ handover, listen }: OtaJson): readonly string[] {
+  return handover.proxy === 'bytes' ? listen.flatMap((one) => clientAddressWarning(one) ?? []) : []
 }

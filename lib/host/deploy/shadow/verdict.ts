@@ -36,7 +36,7 @@ export interface ShadowRules {
   readonly baseline?: JailRunResult
 }
 
-const needsService = 'the app tried to reach a service outside the jail'
+const needsService = 'the app needs a service outside the jail, such as its database'
 
 /**
  * Derives the shadow and egress verdicts. A write to the live state outranks undeclared
@@ -49,13 +49,14 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
   const inconclusiveReason = hasFailed ? whyInconclusive(end, rules) : null
   const outcome = inconclusiveReason === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
   const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
-  // The way in which an app gives up on its database would read like a fault of the release.
-  const isIsolated = inconclusiveReason === needsService && rules.shadow !== 'require'
+  // The way in which an app gives up in the jail would read like a fault of the release.
+  const isExpected = inconclusiveReason !== null && rules.shadow !== 'require'
+  const isCutShort = isExpected && network.answer === 'unavailable' && rules.egress !== 'require'
   const why = [
     ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
-    ...(end.why === '' || isIsolated ? [] : [end.why]),
+    ...(end.why === '' || isExpected ? [] : [end.why]),
     ...(inconclusiveReason === null ? [] : [inconclusiveReason]),
-    ...(network.why === '' ? [] : [network.why])
+    ...(network.why === '' || isCutShort ? [] : [network.why])
   ]
   const reasons: readonly (ShadowReason | null)[] = [
     isWritten && inconclusiveReason === null ? 'shadow-write' : null,
@@ -76,7 +77,10 @@ function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null 
     return isUsual ? 'the running version writes to the live state path too' : null
   }
   if (baseline?.answer === 'fail') {
-    return `the running version fails in the same jail too: ${baseline.why}`
+    if (end.reason !== 'over-limit' && triedToConnect(end) && triedToConnect(baseline))
+      return needsService
+    const cause = rules.shadow === 'require' ? `: ${baseline.why}` : ''
+    return `the running version fails in the same jail too${cause}`
   }
   if (baseline?.answer === 'unavailable') {
     return `the running version could not be tried for comparison: ${baseline.why}`

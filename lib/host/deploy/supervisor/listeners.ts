@@ -18,6 +18,8 @@ export class Listeners {
   readonly #log: Log
   /** Bound addresses by listen name, with port 0 resolved. */
   readonly #addresses = new Map<string, string>()
+  /** The listen names whose hidden client addresses have been logged. */
+  readonly #hidingClients = new Set<string>()
   readonly #warnings = new Map<string, readonly string[]>()
 
   constructor(client: Pick<LauncherClient, 'request'>, log: Log) {
@@ -48,7 +50,11 @@ export class Listeners {
       this.#log('listening', { name, address: bound })
       const host = bound.slice(0, bound.lastIndexOf(':'))
       const text = how === 'relay' ? clientAddressWarning({ name, host, proxyProtocol }) : null
-      if (text !== null) this.#log('client-address-hidden', { name, text })
+      if (text === null) this.#hidingClients.delete(name)
+      else if (!this.#hidingClients.has(name)) {
+        this.#hidingClients.add(name)
+        this.#log('client-address-hidden', { name, text })
+      }
     }
   }
 

@@ -49,7 +49,7 @@ test('two of three signers create a network and publish a release', async (t) =>
     '-y'
   )
   t.is(committed.exit, 0)
-  t.ok(committed.stdout.startsWith('appended to 1 feed, live; 0 full copies elsewhere: keep'))
+  t.ok(/^committed release \w{8}; only this machine has it: keep/.test(committed.stdout))
   const log = await signers.run('a', 'log')
   t.ok(/release .* admitted {2}2 signatures {2}stable epoch 1 seq 1 "1\.0\.0"/.test(log.stdout))
 

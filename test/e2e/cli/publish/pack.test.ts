@@ -247,7 +247,7 @@ test('SIGINT stops pack and removes its temporary files', async (t) => {
   await new Promise<void>((resolve) => {
     child.stderr.on('data', (part) => {
       output += String(part)
-      if (output.includes('making the solid stream')) resolve()
+      if (output.includes('compressing')) resolve()
     })
   })
   t.is(readdirSync(signers.file('home/work')).length, 1, 'the work folder exists')
