@@ -227,13 +227,12 @@ function quorumOf(trust: Trust, name: RoleName): Quorum {
 }
 
 function describeKeyLoss(release: Quorum, root: Quorum): string {
-  const signers = release.size - release.need
-  const roots = root.size - root.need
-  const survives = (spare: number, action: string): string =>
-    spare === 0
-      ? `${action} needs every one of its keys`
-      : `${action} survives the loss of ${pluralize(spare, 'key')}`
-  return `${survives(signers, 'releasing')}, and ${survives(roots, 'changing keys')}`
+  return `releasing ${describeSpareKeys(release)}, and changing keys ${describeSpareKeys(root)}`
+}
+
+function describeSpareKeys({ size, need }: Quorum): string {
+  if (size === need) return 'needs every one of its keys'
+  return `survives the loss of ${pluralize(size - need, 'key')}`
 }
 
 /** Returns the first four distinct feeds; any one is enough to publish. */
