@@ -4,7 +4,15 @@ import { readFlags } from './flags.ts'
 import { distPath, repoRoot } from './paths.ts'
 import { optInCommands, shellCommandOf, type Command } from './run/commands.ts'
 import { killAll, runCommand, runFiles, type Outcome, type Settings } from './run/file.ts'
-import { batchesOf, longestFirst, selectFiles, shardOf, suites, type Suite } from './run/files.ts'
+import {
+  batchesOf,
+  isOptIn,
+  longestFirst,
+  selectFiles,
+  shardOf,
+  suites,
+  type Suite
+} from './run/files.ts'
 import { readDurations, saveDurations, saveLog } from './run/history.ts'
 import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
@@ -82,7 +90,8 @@ async function runTests({ suite, parts, seed, shard }: Selection): Promise<void>
     lane,
     run: async () => {
       const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
-      const results = await runFiles(compiled, settingsOf(lane))
+      const limit = files.some(isOptIn) ? { limitMs: optInLimitMs } : {}
+      const results = await runFiles(compiled, { ...settingsOf(lane), ...limit })
       for (const [index, outcome] of results.entries()) record(files[index] ?? '', outcome)
     }
   }))

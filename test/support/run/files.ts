@@ -23,7 +23,7 @@ export const endToEndSample: readonly string[] = [
   'test/integration/daemon/node/histories.test.ts'
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
-const optIn = /\/(?:long|acceptance)\//
+export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
 const computing = /^test\/(?:unit|e2e\/rollout|e2e\/sim)\//
 /** Larger batches save little more loading, and leave a core idle at the end of a run. */
 const batchFiles = 16
@@ -44,7 +44,7 @@ export function selectFiles(
 ): string[] {
   return files.filter((file) => {
     if (parts.length > 0) return parts.some((part) => file.includes(part))
-    if (optIn.test(file) || suite === 'opt-in') return false
+    if (isOptIn(file) || suite === 'opt-in') return false
     const isDefault = /^test\/(?:unit|repo)\//.test(file) || endToEndSample.includes(file)
     if (suite === 'default') return isDefault
     if (suite === 'rest') return !isDefault
@@ -77,9 +77,7 @@ function laneOf(file: string): Lane {
   const imported = new Set([file])
   for (const path of imported) for (const next of testImportsOf(path)) imported.add(next)
   const startsDaemons = fleetHarnesses.some((harness) => imported.has(harness))
-  return optIn.test(file) || (startsDaemons && !imported.has(singleNodeHarness))
-    ? 'fleet'
-    : 'service'
+  return isOptIn(file) || (startsDaemons && !imported.has(singleNodeHarness)) ? 'fleet' : 'service'
 }
 
 function testImportsOf(file: string): string[] {
