@@ -71,7 +71,7 @@ export const manifestBytesMax = 128 * MIB
 export const bundleBytesMax = 256 * MIB
 /** Block size of a git bundle's core. The last block may be shorter. */
 export const bundleBlockBytes = 64 * KIB
-/** Dependencies in a recipe. Larger sets can be listed by folder. */
+/** Dependencies in a recipe, if its size allows. Larger sets can be listed by folder. */
 export const dependenciesMax = 512
 
 // Peers
@@ -80,9 +80,10 @@ export const openCoresMax = 3 // Static cores open at once.
 export const fetchPeersMax = 8 // Peers queried for one core.
 /** Inbound connections, which hyperswarm does not limit itself. */
 export const peersInMax = 32
-export const peersOutMax = 16 // Outbound connections.
+/** Outbound connections. Configured peers are all dialled, even if there are more. */
+export const peersOutMax = 16
 export const verifyPerSecondMax = 500 // Evidence signature checks per second.
-export const verifyPerPeerPerSecondMax = 100 // The same for one connection.
+export const verifyPerPeerPerSecondMax = 100 // The same for one connection. Twice as many at once.
 
 // Files
 
@@ -90,7 +91,7 @@ export const verifyPerPeerPerSecondMax = 100 // The same for one connection.
 export const journalLineBytesMax = 4 * KIB
 /** The journal is compacted when idle and above this. */
 export const journalBytesMax = 256 * KIB
-/** `ota.json` or `params.json` at the top of a tree. */
+/** `ota.json` or `params.json` at the top of a tree, or the recipe `ota-build.json`. */
 export const otaJsonBytesMax = 64 * KIB
 /** A plan, configuration, environment file, pack file, `.otaignore` or `.otaexec`. */
 export const userFileBytesMax = MIB
@@ -98,7 +99,7 @@ export const userFileBytesMax = MIB
 export const socketLineBytesMax = 64 * KIB
 /** A line on the launcher's socket. Fits the largest environment, however it is escaped. */
 export const launcherLineBytesMax = 16 * MIB
-/** Free space required in addition to the size of an install. */
+/** Free space required beyond twice the size of a release and 1.2 times any state to copy. */
 export const diskMarginBytes = 64 * MIB
 
 // A node's variables and commands
