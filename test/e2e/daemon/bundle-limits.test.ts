@@ -1,21 +1,11 @@
 // A running node gets statements and bundles at each limit, and just above it.
 import test from 'brittle'
-import { CoreHasher } from '../../../lib/core/artifact/core-hasher.ts'
-import { alloc, compare, concat, u32le, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { alloc, concat, u32le, type Bytes } from '../../../lib/core/base/bytes.ts'
 import * as limits from '../../../lib/core/base/limits.ts'
 import { STATEMENT } from '../../../lib/core/records/authority/statement.ts'
-import { bundleTag, coreRef, encodeFrameHead } from '../../../lib/core/records/bundle.ts'
-import { Writer } from '../../../lib/core/records/codec/writer.ts'
 import { parseJoin } from '../../../lib/core/trust/join-string.ts'
-import { realDisk } from '../../../lib/host/system/disk.ts'
-import { writeAtomically } from '../../../lib/net/feed/bundle/file-io.ts'
 import { Site } from '../../support/daemon/damage/site.ts'
-
-/** What a bundle holds. Each block is a core of its own. */
-interface Contents {
-  readonly records?: readonly Bytes[]
-  readonly blocks?: readonly Bytes[]
-}
+import { rawStatement, writeBundle, type Contents } from '../../support/daemon/raw-bundle.ts'
 
 /** A type that nodes relay without reading its body. */
 const unknownType = 200
@@ -28,56 +18,17 @@ function numbered(index: number, size: number): Bytes {
   return concat([u32le(index), alloc(size - 4)])
 }
 
-/** The product's encoders refuse to exceed a limit. `entries` are the sizes of the signatures. */
-function statement(network: Bytes, type: number, body: Bytes, entries: readonly number[] = []) {
-  const writer = new Writer('statement')
-  writer.tag('upswell/statement/1')
-  writer.raw(network)
-  writer.u8(type)
-  writer.uint(body.length)
-  writer.raw(body)
-  writer.uint(entries.length)
-  for (const size of entries) {
-    writer.u8(9)
-    writer.uint(size)
-    writer.raw(alloc(size))
-  }
-  return writer.finish()
-}
-
-async function writeBundle(path: string, network: Bytes, contents: Contents): Promise<void> {
-  const { records = [], blocks = [] } = contents
-  const cores = blocks
-    .map((block) => {
-      const hasher = new CoreHasher()
-      hasher.push(block)
-      return { block, core: hasher.core() }
-    })
-    .toSorted((a, b) => compare(a.core.key, b.core.key))
-  const head = new Writer('bundle')
-  head.raw(network)
-  head.uint(records.length)
-  head.uint(cores.length)
-  for (const { core } of cores) coreRef.write(head, core)
-  const frames = [head.finish(), ...records.toSorted(compare), ...cores.map(({ block }) => block)]
-  await writeAtomically(realDisk(), path, async (file) => {
-    await file.write(bundleTag)
-    for (const frame of frames) await file.write(concat([encodeFrameHead(frame.length), frame]))
-    await file.writeChecksum()
-  })
-}
-
 /** By limit: contents that are `over` above it. */
 function contentsFor(network: Bytes, over: number): Readonly<Record<string, Contents>> {
   const one = (type: number, bytes: number, entries: readonly number[] = []): Contents => ({
-    records: [statement(network, type, alloc(bytes - envelopeBytes), entries)]
+    records: [rawStatement(network, type, alloc(bytes - envelopeBytes), entries)]
   })
   const sized = (index: number, bytes: number): Bytes => {
     const entries = times(98, limits.entryBytesMax)
-    const base = statement(network, unknownType, alloc(1_000), entries).length - 1_000
-    return statement(network, unknownType, numbered(index, bytes - base), entries)
+    const base = rawStatement(network, unknownType, alloc(1_000), entries).length - 1_000
+    return rawStatement(network, unknownType, numbered(index, bytes - base), entries)
   }
-  const small = (index: number): Bytes => statement(network, unknownType, numbered(index, 4))
+  const small = (index: number): Bytes => rawStatement(network, unknownType, numbered(index, 4))
   const count = Math.ceil(limits.offlineRecordsBytesMax / limits.statementBytesMax)
   const each = Math.floor(limits.offlineRecordsBytesMax / count)
   const rest = limits.offlineRecordsBytesMax - count * each + over

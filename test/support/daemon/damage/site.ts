@@ -53,7 +53,7 @@ export class SiteNode {
     const file = join(home, 'ota-node.toml')
     const read = async () => await readConfig({ file, named: false, env: {}, flags })
     const log = (event: string, facts: Facts = {}) => void this.events.push({ event, facts })
-    const launcher = new Launcher({ home, daemon: ['sleep', '600'] }, log)
+    const launcher = new Launcher({ home, daemon: ['sleep', '600'], allowContainer: [] }, log)
     await launcher.start()
     const abort = new AbortController()
     const { signal } = abort
@@ -116,14 +116,14 @@ export class SiteNode {
   }
 
   /** Throws the daemon's error if it has failed. */
-  async until(what: string, isMet: () => unknown): Promise<void> {
+  async until(what: string, isMet: () => unknown, timeoutMs = 120_000): Promise<void> {
     const poll = async (): Promise<boolean> => {
       if (await isMet()) return true
       if (this.#failure !== null) throw this.#failure
       return false
     }
     const details = (): string => JSON.stringify(this.events.slice(-8))
-    await waitFor(what, poll, { timeoutMs: 120_000, everyMs: 100, details })
+    await waitFor(what, poll, { timeoutMs, everyMs: 100, details })
   }
 }
 
