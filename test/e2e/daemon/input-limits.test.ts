@@ -8,13 +8,16 @@ import * as limits from '../../../lib/core/base/limits.ts'
 import { callDaemon } from '../../../lib/net/control/client.ts'
 import { Site, type SiteNode } from '../../support/daemon/damage/site.ts'
 import {
+  buildingNodeWith,
   digestOf,
   nodeWith,
   otaJsonOf,
   packError,
+  packSource,
   writeApp,
   type Variables
 } from '../../support/daemon/limit-releases.ts'
+import { hasGit, jail } from '../../support/host/source-fixtures.ts'
 
 const slow = { timeout: 400_000 }
 const x = (count: number): string => 'x'.repeat(count)
@@ -83,6 +86,20 @@ test('a large params.json is refused before anything is packed', slow, async (t)
   // Packing would refuse this name first.
   writeFileSync(join(folder, 'a:b'), '')
   t.ok((await packError(site, folder)).includes('params.json: at most'))
+})
+
+const withGit = { ...slow, skip: jail === null || !hasGit }
+
+test('a node builds the most dependencies, and one more is refused', withGit, async (t) => {
+  const site = await Site.create(t)
+  const error = await packSource(site, writeApp(site, 'over'), limits.dependenciesMax + 1)
+  t.ok(error.includes('at most 512'), error)
+  const folder = writeApp(site, '1')
+  t.is(await packSource(site, folder, limits.dependenciesMax), '')
+  const node = await buildingNodeWith(site, folder)
+  await node.start()
+  await node.serves(digestOf(['1']))
+  t.ok(node.logged('built'))
 })
 
 interface Settings {

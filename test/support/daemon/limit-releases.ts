@@ -2,6 +2,10 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { fromText, toHex } from '../../../lib/core/base/bytes.ts'
+import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
+import { createRepository, recipe } from '../host/source-fixtures.ts'
 import type { Site, SiteNode } from './damage/site.ts'
 
 /** Responds with a digest of its arguments and of the variables whose names begin with `V`. */
@@ -47,9 +51,13 @@ export function writeApp(site: Site, name: string, files: Variables = {}): strin
 }
 
 /** Publishes a folder, and gives it to a new node that has not started yet. */
-export async function nodeWith(site: Site, folder: string): Promise<SiteNode> {
+export async function nodeWith(
+  site: Site,
+  folder: string,
+  source: string | null = null
+): Promise<SiteNode> {
   const node = site.node()
-  await site.publisher.commit('limits', folder)
+  await site.publisher.commit('limits', folder, source)
   await site.publisher.signers.must('a', 'export', '-o', `${folder}.bundle`)
   await node.must('join', site.invite, '--slot', '1')
   await node.must('import', `${folder}.bundle`)
@@ -60,4 +68,24 @@ export async function nodeWith(site: Site, folder: string): Promise<SiteNode> {
 export async function packError({ publisher }: Site, folder: string): Promise<string> {
   const { exit, stderr } = await publisher.signers.run('a', 'pack', folder, '-o', `${folder}.pack`)
   return exit === 0 ? '' : stderr
+}
+
+/** Commits the app in `folder` with a recipe, and packs it. Returns the error, or "". */
+export async function packSource(site: Site, folder: string, dependencyCount = 0): Promise<string> {
+  const paths = Array.from({ length: dependencyCount }, (_, index) => `vendor/${index}`)
+  const dependencies = paths.map((path) => ({ path, hash: toHex(hash([fromText(path)])) }))
+  const steps = [['sh', '-c', 'mkdir dist; cp server.cjs ota.json dist']]
+  const vendored = Object.fromEntries(paths.map((path) => [path, path]))
+  createRepository(folder, { ...vendored, [recipeFile]: recipe({ steps, dependencies }) })
+  const flags = ['--git', folder, '--tag', 'v1', '--into', `${folder}.tree`]
+  const packed = await site.publisher.signers.run('a', 'pack', ...flags, '-o', `${folder}.source`)
+  return packed.exit === 0 ? '' : packed.stderr
+}
+
+/** After `packSource`: a node that will build the release itself, and has not started yet. */
+export async function buildingNodeWith(site: Site, folder: string): Promise<SiteNode> {
+  const node = await nodeWith(site, `${folder}.tree`, `${folder}.source`)
+  mkdirSync(join(node.home, 'ota-node.toml.d'))
+  writeFileSync(join(node.home, 'ota-node.toml.d/10-build.toml'), '[policy]\nbuild = true\n')
+  return node
 }
