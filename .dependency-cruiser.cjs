@@ -10,7 +10,8 @@ const modules = {
     ['records'],
     ['trust'],
     ['evidence'],
-    ['rollout', 'cutover', 'authority', 'artifact']
+    ['rollout', 'cutover', 'authority', 'artifact'],
+    ['problems']
   ],
   net: [['feed', 'gossip', 'control'], ['replica'], ['offline']],
   host: [

@@ -43,6 +43,7 @@ import { readDeploymentView } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
 import type { SelfUpdateView } from './self-update/status.ts'
 import { findInviteCopies } from './identity/invite-copies.ts'
+import { createDiskCheck } from './status/disk-check.ts'
 import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
@@ -94,6 +95,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       readings,
       ...deployerDeps(deployer),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
+      checkDisk: createDiskCheck(context),
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,

@@ -1,4 +1,5 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/error-codes.ts'
 import { isOtaError, OtaError, attempt, type Facts } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import type { AuthId } from '../records/frames/authority.ts'
@@ -52,6 +53,7 @@ export class Authority {
   #trustState: TrustState
   readonly #queue: QueuedStatement[] = []
   #isBusy = false
+  #writeError: Code | null = null
   #inUse: () => readonly Bytes[] = () => []
 
   private constructor(files: StatementStore, log: Log, state: InitialState) {
@@ -111,6 +113,11 @@ export class Authority {
   /** Whether received statements are still being validated or written. */
   get isBusy(): boolean {
     return this.#isBusy
+  }
+
+  /** Why the last new statement could not be stored; null if it was. */
+  get writeError(): Code | null {
+    return this.#writeError
   }
 
   /** The highest (epoch, seq) ever admitted in a channel. Never decreases. */
@@ -204,7 +211,9 @@ export class Authority {
     const before = this.#trustState
     const changes = diffStates(before, after)
     if (changes === null) return
-    await this.#persist(after, changes)
+    const result = await attempt(() => this.#persist(after, changes))
+    this.#writeError = isOtaError(result) ? result.code : null
+    if (isOtaError(result)) throw result
     this.#trustState = after
     this.#logChanges(before, batch)
     for (const listener of this.#listeners) listener(after)

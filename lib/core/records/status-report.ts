@@ -1,9 +1,11 @@
 /** What a node tells the fleet about itself. For display only; no rollout decision uses it. */
 import { alloc, fromText, type Bytes } from '../base/bytes.ts'
+import { orNull } from '../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
-import { ext, inOrder, opt } from './codec/collections.ts'
+import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
 import { id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
+import type { NodeFaults } from './node-faults.ts'
 
 const labelsMax = 32
 const sharesFailuresTag = 129
@@ -16,6 +18,14 @@ export const hostFaultPrefix = 'host fault: '
 /** Released nodes mark a host fault only in the text, so this is the one place that reads it. */
 export function isHostFaultReason(reason: StatusReason): boolean {
   return reason.text.startsWith(hostFaultPrefix)
+}
+
+export function describeReason({ code, text: why, exitCode, signal }: StatusReason): string {
+  // Condition ids are lower case and add nothing to their text.
+  const facts = code === code.toUpperCase() ? [code] : []
+  if (exitCode !== null) facts.push(`exit status ${exitCode}`)
+  if (signal !== null) facts.push(signal)
+  return facts.length === 0 ? why : `${why} (${facts.join(', ')})`
 }
 
 /** The codes with which a node that serves a release qualifies its canary analysis. */
@@ -77,6 +87,43 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
   readonly hasInvite?: boolean | undefined
+  /** Absent if it has none. Older nodes omit them. */
+  readonly faults?: NodeFaults | undefined
+}
+
+type Faults = Required<NodeFaults>
+
+/** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
+const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
+  errors: [
+    140,
+    struct({ outcome: clipped(16), count: uint, requests: uint, spanMs: uint, usualPpm: opt(uint) })
+  ],
+  disk: [141, struct({ code: clipped(32), freeBytes: opt(uint) })],
+  app: [142, struct({ health: clipped(16), forMs: uint })],
+  behind: [143, struct({ forMs: uint })],
+  regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })]
+}
+const faultNames = Object.keys(faultFields) as readonly (keyof Faults)[]
+
+function encodeFault<Name extends keyof Faults>(
+  name: Name,
+  fault: Faults[Name] | undefined
+): Ext[] {
+  const [tag, codec] = faultFields[name]
+  return fault === undefined ? [] : [{ tag, bytes: encodeWhole(codec, fault, 'status') }]
+}
+
+/** Skips a fault that cannot be read, so that the rest of the report still counts. */
+function decodeFaults(extensions: readonly Ext[]): NodeFaults | null {
+  const options = { what: 'status', bytesMax: statusBodyBytesMax }
+  const entries = faultNames.flatMap((name) => {
+    const [tag, codec] = faultFields[name]
+    const field = extensions.find((other) => other.tag === tag)
+    const fault = field && orNull(() => decodeWhole<object>(codec, field.bytes, options))
+    return fault ? [[name, fault] as const] : []
+  })
+  return entries.length === 0 ? null : Object.fromEntries(entries)
 }
 
 const report = struct({
@@ -104,6 +151,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
+  flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
     if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
@@ -117,8 +165,10 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
   const invite = extensions.find(({ tag }) => tag === hasInviteTag)
   const version = extensions.find(({ tag }) => tag === versionTag)
+  const faults = decodeFaults(extensions)
   return {
     ...value,
+    ...(faults && { faults }),
     ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
     ...(isSharing && { sharesFailures: true }),
     ...(invite && { hasInvite: invite.bytes[0] === 1 })

@@ -23,6 +23,7 @@ export interface ControlDeps {
     'peers' | 'search' | 'searchStep' | 'behind' | 'relayAddress'
   > & {
     readonly reachesDht?: () => boolean | null | undefined
+    readonly names?: Pick<GossipNetwork['names'], 'list'>
     readonly status?: { readonly hasClone: boolean }
   }
   readonly mirrors: Pick<MirrorSet, 'views'>

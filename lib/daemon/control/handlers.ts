@@ -1,6 +1,7 @@
 import { OtaError } from '../../core/base/errors.ts'
 import type { ControlApi } from '../../net/control/api.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+import { nameNodes } from '../../core/problems/name-nodes.ts'
 import { withoutRoutes } from '../../core/records/measurement.ts'
 import { parseChoice } from '../../core/rollout/approval/draft-vote.ts'
 import { fromZ32, toShortZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -10,9 +11,11 @@ import { SECOND } from '../../core/base/units.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import { pluralize } from '../../core/base/format-text.ts'
-import type { StatusView } from '../node/status/views.ts'
+import type { StatusView, WhyView } from '../node/status/views.ts'
 import type { Node } from '../node/node.ts'
 import { findNewerFleetRelease } from '../status/newer-release.ts'
+import { ownProblems } from '../status/own-problems.ts'
+import { buildFleetReport } from '../status/publish-status.ts'
 import type { BundleService } from '../bundles/bundle-service.ts'
 import { fleetView } from '../status/fleet-versions.ts'
 import { inviteSlotStatus, type SlotView } from '../status/invite-slot.ts'
@@ -125,8 +128,14 @@ export function createControlHandlers(
       const behind = findNewerFleetRelease(deps)
       const self = await deps.self()
       const measurements = await deps.traffic?.read()
+      const isServiceFailing = machine.service?.health === 'bad'
+      const why = await node.why(null)
+      const report = buildFleetReport({ status, why, failures: all, isServiceFailing, name: null })
+      const { authority, pool, clock } = deps
+      const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
       return {
         ...status,
+        problems: ownProblems(status, report, fleet),
         slot: await ownSlot(deps),
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
@@ -140,7 +149,7 @@ export function createControlHandlers(
       }
     },
     why: async (release) => {
-      const view = await node.why(release)
+      const view = withNames(await node.why(release), deps)
       const running = node.runs()
       const { shadow, failures: all = [] } = await deps.machine({ running, next: view.release })
       const current = release ? [] : currentFailures(all, await node.status())
@@ -162,6 +171,13 @@ export function createControlHandlers(
       return await handler(node, args)
     }
   }
+}
+
+function withNames(view: WhyView, { gossip }: ControlDeps): WhyView {
+  const known = gossip.names?.list() ?? []
+  const names = new Map(known.map(({ key, report }) => [toShortZ32(key), report.name]))
+  const conditions = view.conditions.map((one) => ({ ...one, text: nameNodes(one.text, names) }))
+  return { ...view, sentence: nameNodes(view.sentence, names), conditions }
 }
 
 /** Failures of the running release, the next one, and the quarantined one that failed last. */

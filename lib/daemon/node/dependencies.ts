@@ -11,6 +11,7 @@ import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { SourceBuilder } from '../../host/builder/source-builder.ts'
 import type { Window } from '../../core/records/authority/policy.ts'
 import type { Pointer } from '../../core/records/current-pointer.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { TrafficPort } from '../../core/records/measurement.ts'
 import type { ZoneOffset } from '../../core/rollout/decide/maintenance-windows.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
@@ -60,6 +61,8 @@ export interface NodeDeps {
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly describeDiskShortfall?: (release: string) => Promise<string>
+  /** Why the home cannot be written, or null. */
+  readonly checkDisk?: () => Promise<NonNullable<NodeFaults['disk']> | null>
   /** Alarms that the host and the network currently raise. */
   readonly alarms?: () => readonly Code[]
   /** Verifies an installed tree. Returns a reason if it differs from the signed one. */

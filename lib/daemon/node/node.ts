@@ -30,6 +30,7 @@ import { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import { FailStopQueue } from './fail-stop-queue.ts'
 import { NodeTime } from './node-time.ts'
+import { FaultMonitor, regressionFault } from './status/fault-monitor.ts'
 import type { NodeSnapshot } from './status/snapshot.ts'
 import { buildStatus } from './status/status.ts'
 import { EventPublisher, type Listener } from './event-publisher.ts'
@@ -58,6 +59,7 @@ export class Node extends Resource {
   readonly #queue: FailStopQueue
   readonly #events: EventPublisher
   readonly #alarms: AlarmMonitor
+  readonly #faults: FaultMonitor
   readonly #executor: CutoverExecutor
   readonly #controller: RolloutController
   readonly #operator: OperatorSettings
@@ -83,7 +85,17 @@ export class Node extends Resource {
       queue,
       onJump: async (shift) => await this.#controller.shiftTimes(shift)
     }))
-    const onChange = () => this.#controller.scheduleReconcile()
+    const faults = (this.#faults = new FaultMonitor({
+      clock: ports.clock,
+      authority: services.authority,
+      channel: options.channel,
+      state: () => this.#executor.state
+    }))
+    events.onEvent((event, { release }) => faults.onEvent(event, release))
+    const onChange = (): void => {
+      faults.update()
+      this.#controller.scheduleReconcile()
+    }
     const common = { ports, services, options, queue, events, onChange }
     const alarms = (this.#alarms = new AlarmMonitor(common))
     const executor = (this.#executor = new CutoverExecutor({
@@ -126,6 +138,8 @@ export class Node extends Resource {
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
     await this.#executor.recover()
+    this.#faults.update()
+    this.own({ close: authority.onChange(() => this.#faults.update()) })
     await this.#queue.add(async () => await this.#time.sync())
     await this.#controller.analysis.open()
     // An era may have begun while the daemon was down.
@@ -171,13 +185,23 @@ export class Node extends Resource {
   }
 
   async status(): Promise<StatusView> {
+    const disk = await this.#services.checkDisk?.()
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen
     const { gens } = this.#services.deployer.home
-    return buildStatus({
+    const status = buildStatus({
       ...snapshot,
       stateDigest: gen === undefined ? null : await gens.digestOf(gen)
     })
+    const about = snapshot.decision?.about
+    const errors = this.#controller.analysis.errorRise
+    const faults = {
+      ...(errors && { errors }),
+      ...(disk && { disk }),
+      ...this.#faults.read(snapshot.authorityInput.nowMs),
+      ...regressionFault(status, about ? toZ32(about) : null)
+    }
+    return { ...status, faults }
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */

@@ -1,5 +1,6 @@
 import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+import type { Problem } from '../../core/problems/types.ts'
 import type { StatusView } from '../node/status/views.ts'
 import type { Measurements } from '../../core/records/measurement.ts'
 import type { BehindView } from './newer-release.ts'
@@ -9,6 +10,8 @@ import type { SlotView } from './invite-slot.ts'
 
 /** The response to `GET /status` on the control socket. */
 export interface NodeStatus extends StatusView {
+  /** This node's current problems, worst first. Older daemons omit it. */
+  readonly problems?: readonly Problem[]
   /** Null in an open network or without an invite. */
   readonly slot: SlotView | null
   /** The address for `--relay-through`, if this node is a relay. */

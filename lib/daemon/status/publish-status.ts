@@ -116,7 +116,8 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     // A queued release is the target, while the rollout before it is still being measured.
     rates:
       reportedRates(analysis, target) ??
-      reportedRates(analysis, state === 'failed' ? null : (rollout?.release ?? null))
+      reportedRates(analysis, state === 'failed' ? null : (rollout?.release ?? null)),
+    ...(Object.keys(status.faults ?? {}).length > 0 && { faults: status.faults })
   }
 }
 

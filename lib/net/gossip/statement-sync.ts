@@ -36,6 +36,8 @@ const maxLowPriorityWaitMs = 5 * SECOND
 const retryMs = 250
 /** Minimum interval between reconciliations of the same pair of digests. */
 const samePairMs = MINUTE
+/** Delay before asking again for a statement that could not be stored. */
+const storeRetryMs = 30 * SECOND
 const maxCachedLists = 16
 /** Delay before also asking another peer. Doubles with each peer asked. */
 const initialRetryMs = 2 * SECOND
@@ -181,9 +183,10 @@ export class StatementSync {
       return this.#penalize(peer, 'auth: unsolicited statement')
     this.#ingest(peer, bytes).catch((error: unknown) => {
       // Log local failures, such as disk errors, without penalising the peer.
-      if (isOtaError(error))
-        this.#context.log('gossip-intake', { code: error.code, why: error.message })
-      else inBackground(error)
+      if (!isOtaError(error)) return inBackground(error)
+      this.#context.log('gossip-intake', { code: error.code, why: error.message })
+      // No peer offers the statement again until something else changes.
+      this.#timers.once('store', storeRetryMs, () => this.#requests.changed())
     })
   }
 

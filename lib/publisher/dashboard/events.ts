@@ -1,8 +1,9 @@
+import type { Problem } from '../../core/problems/types.ts'
 import type { FleetSnapshot } from '../fleet/types.ts'
 
 /** The body of a webhook request. */
 export type FleetEvent = {
-  /** The same for repeated deliveries and on every dashboard. */
+  /** The same for repeated deliveries and, except for the events of problems, on every dashboard. */
   readonly id: string
   readonly event: string
   readonly atMs: number
@@ -14,6 +15,8 @@ export type FleetEvent = {
   readonly label?: string
   readonly summary?: string
   readonly expiresMs?: number
+  /** The worst of the fleet's current problems. Absent if there are none. */
+  readonly problems?: readonly Problem[]
 }
 
 const reportedStates = new Set(['halted', 'stalled', 'completed', 'aborted', 'failed', 'rejected'])
@@ -32,11 +35,29 @@ export function currentEvents(fleet: FleetSnapshot, before: FleetSnapshot): read
       const text = `${name}: release ${label} in channel ${channel}: ${event}`
       const summary = fleet.rollouts.find((rollout) => rollout.release === release)?.summary ?? text
       const id = `${event}/${release}/${resume}`
-      return { id, event, atMs, network, text, channel, release, label, summary }
+      return {
+        id,
+        event,
+        atMs,
+        network,
+        text,
+        channel,
+        release,
+        label,
+        summary,
+        ...listed(fleet.problems)
+      }
     })
   if (trust === null || trust.warning === null) return events
   const { version, expiresMs, warning } = trust
   const event = expiresMs > atMs ? 'trust-expiring' : 'trust-expired'
   const id = `${event}/${network}/${version}`
   return [...events, { id, event, atMs, network, text: `${name}: ${warning}`, expiresMs }]
+}
+
+const listedMax = 50
+
+/** The fields with which an event carries the worst problems. */
+export function listed(problems: readonly Problem[]): Pick<FleetEvent, 'problems'> {
+  return problems.length === 0 ? {} : { problems: problems.slice(0, listedMax) }
 }

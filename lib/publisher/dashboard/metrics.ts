@@ -1,20 +1,24 @@
 import { formatPrometheus, gauge, sample, type Metric } from '../../core/base/prometheus.ts'
+import { problemKinds } from '../../core/problems/types.ts'
 import type { FleetSnapshot, Rates, RolloutSummary } from '../fleet/types.ts'
 import { nodeStates } from '../../core/records/status-report.ts'
 
 const states: readonly string[] = [...nodeStates, 'offline', 'unknown']
+
+const problemSeriesMax = 50
 
 const seconds = (ms: number | null): number | null => ms && ms / 1_000
 const optional = (value: number | null, labels = {}): Metric['values'] =>
   value === null ? [] : sample(value, labels)
 
 /**
- * Formats the fleet's metrics. Unknown values are omitted. No label is chosen by a node, so nodes
- * cannot create series.
+ * Formats the fleet's metrics. Unknown values are omitted. Only the few worst problems have labels
+ * that a node can choose, so nodes cannot create series at will.
  */
 export function formatFleetMetrics(fleet: FleetSnapshot): string {
   const { peers, trust, rollouts } = fleet
   return formatPrometheus([
+    ...(peers === 0 ? [] : problemMetrics(fleet)),
     gauge('fleet_peers', 'Peers of the dashboard.', sample(peers)),
     gauge(
       'fleet_report_age_seconds',
@@ -35,6 +39,41 @@ export function formatFleetMetrics(fleet: FleetSnapshot): string {
     ),
     ...(peers === 0 ? [] : [...nodeMetrics(fleet), ...rolloutMetrics(rollouts)])
   ])
+}
+
+function problemMetrics({ problems, nodes }: FleetSnapshot): readonly Metric[] {
+  const members = new Set(nodes.flatMap(({ key, member }) => (member ? [key] : [])))
+  const worst = problems.slice(0, problemSeriesMax).map((problem) => {
+    const { kind, channel, node } = problem
+    const name = node !== null && members.has(node.key) ? node.name : ''
+    return { ...problem, labels: { kind, channel: channel ?? '', node: node?.key ?? '', name } }
+  })
+  return [
+    gauge(
+      'fleet_problems',
+      'Current problems.',
+      problemKinds.flatMap((kind) =>
+        ['critical', 'warning'].flatMap((severity) => {
+          const found = problems.filter((one) => one.kind === kind && one.severity === severity)
+          return sample(found.length, { kind, severity })
+        })
+      )
+    ),
+    gauge(
+      'fleet_problem_info',
+      'The worst problems, each with its node and the command that helps.',
+      worst.flatMap(({ labels, severity, remedies }) =>
+        sample(1, { ...labels, severity, command: remedies[0]?.command ?? '' })
+      )
+    ),
+    gauge(
+      'fleet_problem_figure',
+      'The share of failed requests, free bytes or duration of such a problem.',
+      worst.flatMap(({ labels, figure }) =>
+        figure === null ? [] : sample(figure.value, { ...labels, unit: figure.unit })
+      )
+    )
+  ]
 }
 
 function nodeMetrics(fleet: FleetSnapshot): readonly Metric[] {

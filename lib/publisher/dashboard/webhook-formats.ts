@@ -8,6 +8,7 @@ export type WebhookFormat = (typeof webhookFormats)[number] | 'workflow'
 
 /** Discord's limit. The other services allow more. */
 const maxTextLength = 2_000
+const problemsInChatMax = 3
 
 /** Matched against host and path. Each is too specific to be the URL of another receiver. */
 const knownUrls: readonly (readonly [RegExp, WebhookFormat])[] = [
@@ -92,8 +93,12 @@ function teamsMessage(event: FleetEvent): object {
  * The event as one line, so that a label or a node's name cannot start a heading or list. Mentions,
  * links and Teams date functions have no escape syntax, so a zero-width space breaks them up.
  */
-function chatText({ text, summary = text }: FleetEvent, escape: (char: string) => string): string {
-  const line = (summary === text ? text : `${text}. ${summary}`)
+function chatText(
+  { text, summary = text, problems = [] }: FleetEvent,
+  escape: (char: string) => string
+): string {
+  const line = [text, ...describeProblems(problems), ...(summary === text ? [] : [summary])]
+    .join('. ')
     .replaceAll(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, ' ')
     .replaceAll(/@|:(?=\/\/)|www(?=\d*\.)|\{(?=\{)|<(?=\/?at>)/gi, '$&\u200b')
   let escaped = ''
@@ -103,6 +108,14 @@ function chatText({ text, summary = text }: FleetEvent, escape: (char: string) =
     escaped = next
   }
   return escaped
+}
+
+function describeProblems(problems: NonNullable<FleetEvent['problems']>): readonly string[] {
+  const lines = problems.slice(0, problemsInChatMax).map(({ node, text, remedies: [remedy] }) => {
+    const advice = remedy === undefined ? '' : `; ${remedy.purpose}: ${remedy.command}`
+    return `${node === null ? '' : `${node.name}: `}${text}${advice}`
+  })
+  return lines.length < problems.length ? [...lines, 'For the rest: ota-publish status'] : lines
 }
 
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' }

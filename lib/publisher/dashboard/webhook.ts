@@ -57,14 +57,15 @@ export class Webhook {
     return webhook
   }
 
-  /** Ignores an event that was sent before. */
-  send(event: FleetEvent): void {
+  /** Returns false, and does nothing, for an event that was sent before. */
+  send(event: FleetEvent): boolean {
     const { id } = event
-    if (this.#delivered.has(id) || this.#pending.has(id)) return
+    if (this.#delivered.has(id) || this.#pending.has(id)) return false
     const delivery = this.#deliver(event)
       .catch((error: unknown) => this.#deps.warn(`webhook: ${errorMessage(error)}`))
       .finally(() => this.#pending.delete(id))
     this.#pending.set(id, delivery)
+    return true
   }
 
   /** Stops retrying, and waits for the request in flight. */

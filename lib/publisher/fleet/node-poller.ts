@@ -3,7 +3,9 @@ import type { Clock } from '../../core/base/ports.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { statusRecordsMax } from '../../core/records/frames/status.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
-import { buildNodeRows } from './node-rows.ts'
+import { isRevoked } from './find-node.ts'
+import type { KnownNode } from './known-nodes.ts'
+import { buildNodeRows, type NodeRowInput } from './node-rows.ts'
 import type { NodeList } from './types.ts'
 
 /** The time that nodes have to answer a poll. */
@@ -17,11 +19,28 @@ export class NodePoller {
   #connectedMs: number | null = null
   #gossip: PublisherPeer['gossip'] = null
   #polledMs = -Infinity
+  #known: NonNullable<NodeRowInput['known']> = new Map()
 
   constructor(clock: Clock, authority: Authority, peer: PublisherPeer) {
     this.#clock = clock
     this.#authority = authority
     this.#peer = peer
+  }
+
+  /** Takes names and revocations from the nodes that this home remembers. */
+  remember(nodes: readonly KnownNode[]): void {
+    const { trustState } = this.#authority
+    this.#known = new Map(
+      nodes.map((node) => [
+        node.key,
+        { name: node.names[0]?.name ?? '', isRevoked: isRevoked(node, trustState) }
+      ])
+    )
+  }
+
+  /** The name under which this home last saw a node, or null. */
+  rememberedName(key: string): string | null {
+    return this.#known.get(key)?.name || null
   }
 
   /** For how long there has been a peer; 0 without one. */
@@ -59,6 +78,7 @@ export class NodePoller {
       releases: this.#authority.trustState.releases,
       pool,
       nowMs,
+      known: this.#known,
       ageMaxMs: peers === 0 ? null : this.#ageMaxMs(intervalMs)
     })
     const total = Math.max(nodes.length, this.#peer.census(), table?.estimatedNodes ?? 0)

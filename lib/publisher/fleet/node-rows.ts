@@ -3,8 +3,10 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { HOUR } from '../../core/base/units.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { describeDisk, describeErrors } from '../../core/problems/fault-text.ts'
+import { nameNodes } from '../../core/problems/name-nodes.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import type { VersionRates, StatusReason } from '../../core/records/status-report.ts'
+import { describeReason, type VersionRates } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { Comparison, NodeRow, Rates } from './types.ts'
@@ -18,11 +20,13 @@ export interface NodeRowInput {
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
+  /** What this home remembers of nodes, by z32 key. */
+  readonly known?: ReadonlyMap<string, { readonly name: string; readonly isRevoked: boolean }>
 }
 
 type Releases = ReadonlyMap<string, KnownRelease>
 
-export const inviteDetail = 'still has its invite file'
+const inviteDetail = 'still has its invite file'
 
 const collator = new Intl.Collator('en', { numeric: true })
 const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
@@ -37,15 +41,24 @@ export function buildNodeRows(input: NodeRowInput): readonly NodeRow[] {
   )
   const reported = new Set(statuses.map(({ key }) => toHex(key)))
   const others = input.census.filter(({ hex }) => !reported.has(hex))
+  const names = new Map(
+    statuses.map(({ key, report }) => [toShortZ32(key), shownName(report.name)])
+  )
   return [
-    ...statuses.map((status) => statusRow(input, releases, status)),
+    ...statuses.map((status) => statusRow(input, releases, status, names)),
     ...others.map((member) => censusRow(input, releases, member))
   ].toSorted((a, b) => collator.compare(a.name, b.name) || collator.compare(a.key, b.key))
 }
 
-function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus): NodeRow {
+function statusRow(
+  input: NodeRowInput,
+  releases: Releases,
+  status: KnownStatus,
+  names: ReadonlyMap<string, string>
+): NodeRow {
   const { key, ageMs, report } = status
-  const { running, target, reason, rollout } = report
+  const { running, target, rollout } = report
+  const reason = report.reason && { ...report.reason, text: nameNodes(report.reason.text, names) }
   const labelOf = (id: Bytes): string => releases.get(prefixOf(id))?.body.label || toShortZ32(id)
   const membership = input.pool.memberOf(key)
   const ownLabels = Object.fromEntries(report.labels.map(({ name, value }) => [name, value]))
@@ -56,10 +69,17 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
     new: toRates(report.rates.new)
   }
   const subject = report.state === 'failed' && target !== null ? `${labelOf(target)}: ` : ''
+  const faults = isCurrent ? report.faults : undefined
+  const isRevoked =
+    membership === null &&
+    (input.known?.get(toZ32(key))?.isRevoked === true || reason?.code === 'revoked')
+  const invite = report.hasInvite === true ? inviteDetail : ''
   const details = [
     isCurrent ? '' : `last reported: ${report.state}`,
+    faults?.errors ? describeErrors(faults.errors) : '',
+    faults?.disk ? describeDisk(faults.disk) : '',
     reason === null ? '' : subject + describeReason(reason),
-    report.hasInvite === true ? inviteDetail : '',
+    invite,
     rates === null || report.state === 'running' ? '' : describeRates(rates)
   ]
   return {
@@ -68,6 +88,7 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
     labels: { ...ownLabels, ...membership?.labels },
     kind: report.kind,
     member: membership !== null,
+    ...(isRevoked && { revoked: true }),
     channel: report.channel,
     release: running && toZ32(running),
     version: running && labelOf(running),
@@ -78,7 +99,9 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
     reason,
     rates,
     rollout: rollout && { release: toZ32(rollout.release), phase: rollout.phase },
-    detail: details.filter((text) => text !== '').join('; ')
+    ...(faults && { faults }),
+    // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
+    detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
   }
 }
 
@@ -95,7 +118,7 @@ function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember
   const membership = input.pool.memberOf(member.key)
   return {
     key: toZ32(member.key),
-    name: toShortZ32(member.key),
+    name: input.known?.get(toZ32(member.key))?.name || toShortZ32(member.key),
     labels: membership?.labels ?? {},
     kind: null,
     member: membership !== null,
@@ -114,14 +137,6 @@ function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember
 
 function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {
   return { requests, errors, p50Ms: p50Us && p50Us / 1_000, p95Ms: p95Us && p95Us / 1_000 }
-}
-
-export function describeReason({ code, text, exitCode, signal }: StatusReason): string {
-  // Condition ids are lower case and add nothing to their text.
-  const facts = code === code.toUpperCase() ? [code] : []
-  if (exitCode !== null) facts.push(`exit status ${exitCode}`)
-  if (signal !== null) facts.push(signal)
-  return facts.length === 0 ? text : `${text} (${facts.join(', ')})`
 }
 
 const errorShare = ({ errors, requests }: Rates): string =>

@@ -1,10 +1,15 @@
 /** Decides what an observer can truthfully say about a rollout. */
-import { pluralize } from '../../core/base/format-text.ts'
+import { listFirst, pluralize } from '../../core/base/format-text.ts'
+import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/decide/decision.ts'
 import type { Phase } from '../../core/rollout/decide/memory.ts'
-import { analysisCodes, isHostFaultReason } from '../../core/records/status-report.ts'
-import { describeRates, describeReason } from './node-rows.ts'
+import {
+  analysisCodes,
+  describeReason,
+  isHostFaultReason
+} from '../../core/records/status-report.ts'
+import { describeRates } from './node-rows.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
 /**
@@ -42,6 +47,22 @@ export interface ObservedRollout {
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */
   readonly scale: number
+  /** The channel's problems. They change what is said, but never the state. */
+  readonly problems?: readonly Problem[]
+}
+
+const namedMax = 3
+
+/** The number of nodes on which the release is in trouble, and the names of those that left it. */
+export function troubleWith({ problems = [], release }: ObservedRollout) {
+  const own = problems.filter(
+    (problem) =>
+      problem.release === release && problem.kind !== 'behind' && problem.kind !== 'resources'
+  )
+  return {
+    troubled: new Set(own.map(({ node }) => node?.key)).size,
+    rolledBack: own.flatMap(({ kind, node }) => (kind === 'regression' && node ? [node.name] : []))
+  }
 }
 
 /** The number of nodes, and of those that last reported running the release. */
@@ -222,7 +243,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
   const isExplained =
     view.reasons.length > 0 && (rollout.isSuspended === true || state === 'failing')
-  const awaited = isExplained ? '' : (held ?? view.awaited ?? '')
+  const awaited = isExplained ? '' : (held ?? describeRetry(rollout) ?? describeAwaited(rollout))
   const causes = cause === null ? [...view.reasons, awaited] : [cause]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
   return `${label} ${activities[state]} and runs on ${share}${notes.join('')}${caveats}.`
@@ -241,6 +262,22 @@ const activities = {
   ended: 'was replaced',
   'no rollout': 'is not being rolled out'
 } as const
+
+function describeRetry(rollout: ObservedRollout): string | null {
+  const { rolledBack } = troubleWith(rollout)
+  return rolledBack.length === 0 ? null : `it did not pass on ${listFirst(rolledBack, namedMax)}`
+}
+
+/** The decision lists many nodes, each as `NAME (KEY)` or `KEY`. This keeps the first few. */
+function describeAwaited({ view }: ObservedRollout): string {
+  const text = view.awaited ?? ''
+  const parts = /^waiting for (.+?)(?: and (\d+) more)? to (\w+|become able to run it)$/.exec(text)
+  const [, list = '', more = '0', action] = parts ?? []
+  const names = list.split(/(?<=\b[a-z\d]{8}\)?), /)
+  if (names.length <= namedMax) return text
+  const others = names.length - namedMax + Number(more)
+  return `waiting for ${names.slice(0, namedMax).join(', ')} and ${others} more to ${action}`
+}
 
 /** The nodes that run the release without a clean measurement. */
 function describeCaveats({ nodes, release, view }: ObservedRollout): string {

@@ -1,4 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
+import { listProblems } from '../../core/problems/list-problems.ts'
+import type { Problem } from '../../core/problems/types.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { expiryWarning } from '../../core/trust/queries/expiry.ts'
 import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
@@ -28,9 +30,15 @@ export function takeSnapshot(observer: RolloutObserver, trustState: TrustState):
     network: toZ32(trustState.network),
     name: trustState.trust?.body.name ?? null,
     trust: summarizeTrust(trustState, list.atMs),
+    problems: problemsOf(rows),
     rollouts: rows.map(({ progress }) => progress),
     releases: releases.toSorted((a, b) => b.issuedMs - a.issuedMs)
   }
+}
+
+/** The current problems of these channels, worst first. */
+export function problemsOf(rows: readonly ChannelStatus[]): readonly Problem[] {
+  return listProblems({ channels: rows.map(({ facts }) => facts) })
 }
 
 export function releaseState(

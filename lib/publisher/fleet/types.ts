@@ -1,7 +1,9 @@
 /**
  * The JSON of `ota-publish nodes` and the dashboard. Ids are z32 strings. The browser code shares
- * this file, so it has no imports.
+ * this file, so it imports only types.
  */
+import type { Problem } from '../../core/problems/types.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
 
 export type Rates = {
   readonly requests: number
@@ -21,6 +23,8 @@ export type NodeRow = {
   readonly kind: 'daemon' | 'library' | null
   /** Whether its evidence counts in rollouts. */
   readonly member: boolean
+  /** Set if it is no member because its slots were revoked. */
+  readonly revoked?: true
   readonly channel: string | null
   /** The running release and its label. */
   readonly release: string | null
@@ -42,7 +46,9 @@ export type NodeRow = {
   readonly rates: (Comparison & { readonly release: string }) | null
   /** The rollout's phase as this node sees it. */
   readonly rollout: { readonly release: string; readonly phase: string } | null
-  /** Reason and rates in one line. */
+  /** What the node finds wrong with itself. Absent if nothing, or if its report is too old. */
+  readonly faults?: NodeFaults
+  /** Faults, reason and rates in one line. */
   readonly detail: string
 }
 
@@ -86,6 +92,8 @@ export type RolloutSummary = {
   readonly nodes: number
   readonly running: number
   readonly failures: number
+  /** The nodes on which the release fails requests, has no working app, or was rolled back. */
+  readonly troubled?: number
   readonly rates: Comparison | null
 }
 
@@ -113,6 +121,8 @@ export type FleetSnapshot = NodeList & {
   readonly network: string
   readonly name: string | null
   readonly trust: TrustSummary | null
+  /** Worst first. */
+  readonly problems: readonly Problem[]
   readonly rollouts: readonly RolloutSummary[]
   /** Newest first. */
   readonly releases: readonly ReleaseRow[]

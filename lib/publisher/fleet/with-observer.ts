@@ -40,9 +40,11 @@ export async function withObserver<T>(
     { publisher, authority, network, feeds },
     async (peer, session) => {
       const observer = new RolloutObserver(publisher, authority, peer)
-      await observer.steps.load()
-      const sync: Observation['sync'] = (needs) =>
-        syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+      await observer.load()
+      const sync: Observation['sync'] = async (needs) => {
+        await syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+        await observer.load()
+      }
       return await work({ observer, peer, session, sync })
     }
   )

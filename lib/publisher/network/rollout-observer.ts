@@ -7,6 +7,8 @@ import type {
   Freshness
 } from '../../core/evidence/roles/types.ts'
 import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
+import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
+import { listProblems } from '../../core/problems/list-problems.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
 import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
@@ -28,6 +30,7 @@ import { releaseInService } from '../../core/rollout/decide/in-service.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { newRun } from '../../core/rollout/stages/context.ts'
 import type { PublisherContext } from '../context.ts'
+import { readKnownNodes } from '../fleet/known-nodes.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { combineRates } from '../fleet/node-rows.ts'
 import {
@@ -37,6 +40,7 @@ import {
   rolloutState,
   sampleScale,
   summarizeRollout,
+  troubleWith,
   type ObservedRollout,
   type RolloutState
 } from '../fleet/rollout-state.ts'
@@ -77,6 +81,8 @@ export interface ChannelStatus {
   readonly summary: string
   readonly progress: RolloutSummary
   readonly nodeRows: readonly NodeRow[]
+  /** What the channel's problems are computed from. */
+  readonly facts: ChannelFacts
   /** The channel's nodes, and those of them on this release. */
   readonly nodes: number
   readonly running: number
@@ -99,6 +105,11 @@ export class RolloutObserver {
   readonly #peer: PublisherPeer
   readonly #decisions = new Map<string, Decision>()
   readonly #states = new Map<string, { readonly state: string; readonly sinceMs: number }>()
+  /** By channel, the release in service and the steady time at which it was seen to enter it. */
+  readonly #inService = new Map<
+    string,
+    { readonly release: string | undefined; readonly sinceMs: number }
+  >()
   /** By release and node, the last row with rates. */
   readonly #measured = new Map<string, Map<string, NodeRow>>()
   #syncedMs = -Infinity
@@ -111,6 +122,12 @@ export class RolloutObserver {
     this.#peer = peer
     this.nodes = new NodePoller(publisher.clock, authority, peer)
     this.steps = new StepTimes(publisher)
+  }
+
+  /** Reads what this home remembers of steps and nodes. Repeat it to take in new revocations. */
+  async load(): Promise<void> {
+    await this.steps.load()
+    this.nodes.remember(await readKnownNodes(this.#publisher))
   }
 
   freshness(): BeaconStatus {
@@ -212,8 +229,10 @@ export class RolloutObserver {
     }
     const state = rolloutState(observed)
     const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
+    const channelFacts = this.#channelFacts(observed, facts, inService?.release)
+    const problems = listProblems({ channels: [channelFacts] })
     const progress = {
-      ...describeProgress(observed, evaluated, state, this.#ratesOf(observed)),
+      ...describeProgress({ ...observed, problems }, evaluated, state, this.#ratesOf(observed)),
       inService
     }
     return {
@@ -226,6 +245,7 @@ export class RolloutObserver {
       summary: progress.summary,
       progress,
       nodeRows,
+      facts: channelFacts,
       nodes: progress.nodes,
       running: progress.running,
       halted: state === 'halted' || state === 'aborted',
@@ -235,6 +255,31 @@ export class RolloutObserver {
       attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
       attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
       approvals
+    }
+  }
+
+  #channelFacts(
+    { release, outcome, nodes }: ObservedRollout,
+    { hex, first, known }: ReleaseFacts,
+    inService: string | undefined
+  ): ChannelFacts {
+    const { channel } = known.body
+    const nowMs = this.#publisher.clock.steadyMs()
+    const last = this.#inService.get(channel)
+    const sinceMs =
+      last === undefined ? -Infinity : last.release === inService ? last.sinceMs : nowMs
+    this.#inService.set(channel, { release: inService, sinceMs })
+    const retrying = this.#peer.pool.reporters(hex).filter(isRetrying)
+    return {
+      channel,
+      releases: admittedReleases(this.#authority.trustState, channel).map(releaseFacts),
+      rollout: {
+        release,
+        outcome: outcome ?? (first ? 'completed' : null),
+        retrying: new Set(retrying.map(({ key }) => toZ32(key)))
+      },
+      inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },
+      nodes: nodes.filter(({ state }) => state !== 'offline' && state !== 'unknown')
     }
   }
 
@@ -290,7 +335,7 @@ export class RolloutObserver {
       },
       network: {
         peers: gossip?.peers().length ?? 0,
-        nameOf: (key) => gossip?.names.nameOf(key) ?? null,
+        nameOf: (key) => gossip?.names.nameOf(key) ?? this.nodes.rememberedName(toZ32(key)),
         holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
         settledSince: () => this.#peer.isSettled(0),
         coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,
@@ -317,6 +362,9 @@ function describeProgress(
       (node) => node.release === release && node.reason?.code === analysisCodes.unmeasured
     )
   const hasTraffic = isUnmeasured ? false : view.good > 0 || null
+  const { troubled, rolledBack } = troubleWith(observed)
+  // Nobody can say when a rollout goes on that waits for the second attempt of a canary.
+  const isWaiting = rolledBack.length > 0 && (view.small || view.good === 0)
   return {
     channel: known.body.channel,
     release,
@@ -325,10 +373,18 @@ function describeProgress(
     summary: summarizeRollout(observed, state),
     ...(first
       ? { stages: [], leftMs: null }
-      : stageProgress({ rollout, view, state, nodes, elapsedMs, hasTraffic })),
+      : stageProgress({
+          rollout,
+          view,
+          state: isWaiting && state !== 'completed' ? 'failing' : state,
+          nodes,
+          elapsedMs,
+          hasTraffic
+        })),
     nodes,
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),
+    troubled,
     rates
   }
 }

@@ -67,11 +67,15 @@ test('the views follow a fleet through a halt', options, async (t) => {
   t.ok(/2\.0\.0.*halted.*signer-[ab], signer-[ab].*1\.0\.0.*in service/s.test(history), history)
   t.absent((await get('api/fleet')).includes('db-password'), 'app output stays on the node')
   t.ok((await get('metrics')).includes('label="2.0.0",state="halted"} 1'))
-  await until(fleet, 'the webhook', () => webhook.events.length > 1)
+  const listed = await page.getByRole('region', { name: 'Problems' }).innerText()
+  t.ok(/web-\d: 2\.0\.0 failed: .*exit status 3.*ota-publish abort/s.test(listed), listed)
+  const ofReleases = () => webhook.events.filter(({ label }) => label !== undefined)
+  await until(fleet, 'the webhook', () => ofReleases().length > 1)
   t.alike(
-    webhook.events.map(({ event, label }) => `${event} ${label}`),
+    ofReleases().map(({ event, label }) => `${event} ${label}`),
     ['completed 1.0.0', 'halted 2.0.0']
   )
+  await until(fleet, 'the list in the webhook', () => webhook.events.some((one) => one.problems))
 
   // These commands join after the halt, in the home of the running seeder.
   const view = async (...command: string[]) => {

@@ -122,6 +122,21 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     edits: [['publisher/release/clash.js', "isDue ? 'republish' : 'wait'", "'wait'"]],
     suits: inOrder(['race'])
   },
+  'errors-unlisted': {
+    description: 'the list of problems omits a server whose errors have risen',
+    edits: [['core/problems/node-problems.js', ' ?? risenErrors(subject)', '']],
+    suits: (history) => history.traffic > 0 && inOrder(['outage'])(history)
+  },
+  'behind-unlisted': {
+    description: 'the list of problems omits a server that stays behind',
+    edits: [['core/problems/node-problems.js', ' ?? behind(subject)', '']],
+    suits: (history) => history.servers > 1 && inOrder(['hold'], releases)(history)
+  },
+  'false-problem': {
+    description: 'a failure is still listed after its release was aborted',
+    edits: [['core/problems/node-problems.js', "!isRunning && outcome === 'aborted'", 'false']],
+    suits: inOrder(releases, ['abort'])
+  },
   presence: {
     description: 'a rollout waits for nodes that are gone',
     edits: [[`${stages}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],

@@ -36,6 +36,8 @@ export interface AppWorld<Server extends Host = Host> {
 export class App extends FakeDeployer {
   lacksVariable = false
   isDiskFull = false
+  /** How often a process has become healthy. */
+  healthyStarts = 0
   readonly #server: Host
   readonly #world: AppWorld
   #clock: Clock | null = null
@@ -117,6 +119,7 @@ export class App extends FakeDeployer {
       if (this.cannotStart(build)) return this.#exit(slot, release)
       this.count()
       const healthy = (this.slots[slot] = { ...starting, status: 'healthy' })
+      this.healthyStarts++
       this.tell({ tag: 'healthy', slot })
       if (build.quality !== 'late') return
       const { nowMs } = this.#world.network

@@ -119,9 +119,19 @@ export class Publisher extends Seeder {
   }
 }
 
+type Observed =
+  | 'pool'
+  | 'clock'
+  | 'authority'
+  | 'peers'
+  | 'startSyncRound'
+  | 'coverage'
+  | 'clockSkewMs'
+  | 'settled'
+
 /** Servers are asked for their status only where it decides, and else listed from the census. */
-function observerOf(
-  process: Process,
+export function observerOf(
+  process: Pick<Process, Observed>,
   disk: PublisherContext['disk'],
   statuses: () => readonly KnownStatus[]
 ): RolloutObserver {

@@ -70,6 +70,7 @@ export class Server extends Host {
         store: this.#store(process),
         gossip: process,
         describeDiskShortfall: async () => (app.isDiskFull ? 'the disk is full' : ''),
+        checkDisk: async () => (app.isDiskFull ? { code: 'NO_SPACE', freeBytes: 0 } : null),
         traffic: { read: async () => app.measure(), split: async () => false }
       },
       {

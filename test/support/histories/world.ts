@@ -8,6 +8,7 @@ import { Faults } from './faults.ts'
 import { isFault, type HardHistory, type Hardship } from './hardships.ts'
 import { type Action, type Target, applyAction, type ActionOf, type Playable } from './history.ts'
 import { Network } from './network.ts'
+import { ProblemChecker } from './problem-checker.ts'
 import type { Published } from './published.ts'
 import { Seeder } from './publisher.ts'
 import { Server, type ServerWorld } from './server.ts'
@@ -54,6 +55,7 @@ class World implements ServerWorld, Playable<Server> {
   readonly #seeder: Seeder | null
   isDatabaseDown = false
   readonly #views: ViewChecker
+  readonly #problems = new ProblemChecker(this)
   readonly #faults = new Faults(this)
   readonly #rebooting = new Map<Server, () => void>()
   #checksMs: number[] = []
@@ -136,6 +138,7 @@ class World implements ServerWorld, Playable<Server> {
       checker.observe()
       checker.checkProgress()
       this.#isRolloutOpen = await this.#views.check()
+      await this.#problems.check()
     }
   }
 

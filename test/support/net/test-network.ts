@@ -189,6 +189,7 @@ interface Closer {
 
 export type NodeOptions = Partial<GossipOptions> & {
   readonly knows?: readonly Bytes[]
+  readonly disk?: MemoryDisk
   /** Defaults to the fixed test date. */
   readonly wallMs?: () => number
   /** Defaults to real timers. */
@@ -218,10 +219,10 @@ export async function makeNodeWith<P extends EvidencePool>(
   options: NodeOptions = {}
 ): Promise<Node<P>> {
   const { network, makePool } = deps
-  const { knows = [], wallMs = () => nowMs, timers = realClock(), ...rest } = options
+  const { knows = [], wallMs = () => nowMs, timers = realClock(), disk, ...rest } = options
   const events: { event: string; facts: object }[] = []
   const log: Log = (event, facts = {}) => events.push({ event, facts })
-  const authority = await Authority.open(new MemoryDisk(), log, {
+  const authority = await Authority.open(disk ?? new MemoryDisk(), log, {
     folder: 'home',
     join: { network: network.id, checkpoint: null },
     nowMs: wallMs

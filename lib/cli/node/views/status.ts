@@ -14,6 +14,7 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/self-update/status.ts'
+import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
@@ -29,6 +30,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
 export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const network = view.name === null ? 'not known yet' : escapeText(view.name)
   const rows: Row[] = [
+    ...problemRows(view.problems ?? [], { hasNames: false }),
     ['network', `${network}  ${shortId(view.network)}`],
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]

@@ -3,6 +3,7 @@ import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { recordAdoption } from '../../../publisher/dashboard/adoption.ts'
 import { currentEvents } from '../../../publisher/dashboard/events.ts'
+import { ProblemEvents } from '../../../publisher/dashboard/problem-events.ts'
 import { serveDashboard, type ServerOptions } from '../../../publisher/dashboard/server.ts'
 import { webhookFormats } from '../../../publisher/dashboard/webhook-formats.ts'
 import { signingKey } from '../../../publisher/dashboard/webhook-request.ts'
@@ -34,14 +35,23 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     const server = await serveDashboard({ ...listen, read: () => data })
     const { url } = server
     const syncedMs = clock.steadyMs() + syncMs
+    const problemEvents = new ProblemEvents()
+    let revokes = authority.trustState.revokes.length
     try {
       if (!server.isLoopback)
         warn('the dashboard has no login: anyone who can reach it can read it')
       out.result('dashboard', { url }, `dashboard at ${url} (Ctrl-C stops it)`)
       while (!signal.aborted) {
+        if (revokes !== authority.trustState.revokes.length) {
+          revokes = authority.trustState.revokes.length
+          await observer.load()
+        }
         const fleet = takeSnapshot(observer, authority.trustState)
-        if (clock.steadyMs() >= syncedMs) {
-          for (const event of currentEvents(fleet, data)) webhook?.send(event)
+        if (webhook !== null && clock.steadyMs() >= syncedMs) {
+          const sent = currentEvents(fleet, data).filter((event) => webhook.send(event))
+          const isListed = sent.some(({ problems }) => problems !== undefined)
+          const event = problemEvents.next(fleet, clock.steadyMs(), isListed)
+          if (event !== null) webhook.send(event)
         }
         if (fleet.rollouts.some(({ state, failures }) => state === 'halted' || failures > 0))
           await recordFailures(publisher, authority.trustState, observer, observer.poll())

@@ -1,7 +1,4 @@
 import { OtaError } from '../../../core/base/errors.ts'
-import { isRevoked } from '../../../publisher/fleet/find-node.ts'
-import { readKnownNodes } from '../../../publisher/fleet/known-nodes.ts'
-import { inviteDetail } from '../../../publisher/fleet/node-rows.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
@@ -11,7 +8,6 @@ import { countLine, coverageLine, nodeTable, requirePeers } from '../output/node
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
-import { toZ32 } from '../../../core/trust/z32.ts'
 
 /** `nodes`: asks every node for its status. Fails with `NO_PEERS` if there is nobody to ask. */
 export async function nodes(context: CommandContext): Promise<CommandResult> {
@@ -19,27 +15,13 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
   const matches = readFilter(context)
   const home = await online(context, await openHome(context))
   const { publisher, authority, network } = home
-  const { list, statuses } = await withObserver(context, home, async ({ observer, peer, sync }) => {
+  const list = await withObserver(context, home, async ({ observer, sync }) => {
     await sync('nodes')
-    return { list: observer.nodes.read(), statuses: peer.gossip?.names.list() ?? [] }
+    return observer.nodes.read()
   })
   context.signal.throwIfAborted()
   requirePeers(list, 'nodes')
-  const known = await readKnownNodes(publisher)
-  const revoked = new Set(
-    known.filter((node) => isRevoked(node, authority.trustState)).map(({ key }) => key)
-  )
-  const withInvite = new Set(
-    statuses.flatMap(({ key, report }) => (report.hasInvite ? toZ32(key) : []))
-  )
-  const detailOf = ({ key }: NodeRow) =>
-    withInvite.has(key) ? `revoked; ${inviteDetail}` : 'revoked'
-  // Older nodes report a release that they cannot decrypt as incompatible.
-  const shown = list.nodes
-    .filter(matches)
-    .map((node) =>
-      !node.member && revoked.has(node.key) ? { ...node, detail: detailOf(node) } : node
-    )
+  const shown = list.nodes.filter(matches)
   const data = { ...list, nodes: shown }
   const table = nodeTable(shown, out.options.long)
   out.result('nodes', data, [...table, countLine(list, shown), coverageLine(list)])

@@ -4,6 +4,7 @@ import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/typ
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { problemRows } from '../../shared/problem-rows.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { countLine, requirePeers } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
@@ -12,7 +13,7 @@ import { openHome } from '../home.ts'
 
 type Row = readonly [string, string]
 
-/** `status`: what is in service, what is rolling out and what that waits for, as on the dashboard. */
+/** `status`: what is wrong, what is in service and what is rolling out, as on the dashboard. */
 export async function status(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const home = await online(context, await openHome(context))
@@ -32,10 +33,13 @@ export function statusLines(fleet: FleetSnapshot): readonly string[] {
   const rows = fleet.rollouts.flatMap((rollout) => channelRows(fleet, rollout))
   if (rows.length === 0) rows.push(['in service', 'nothing; run: ota-publish release DIR'])
   rows.push(['nodes', countLine(fleet, fleet.nodes)])
-  return formatTable(rows)
+  return formatTable([...problemRows(fleet.problems), ...rows])
 }
 
-function channelRows({ rollouts, releases }: FleetSnapshot, rollout: RolloutSummary): Row[] {
+function channelRows(
+  { rollouts, releases, problems }: FleetSnapshot,
+  rollout: RolloutSummary
+): Row[] {
   const { channel, inService, state, stages, nodes } = rollout
   const rows: Row[] = rollouts.length > 1 ? [['channel', escapeText(channel)]] : []
   const share = `on ${inService?.running ?? 0} of ${pluralize(nodes, 'node')}`
@@ -43,11 +47,19 @@ function channelRows({ rollouts, releases }: FleetSnapshot, rollout: RolloutSumm
   const stage = stages.findIndex((one) => one.state === 'current') + 1
   const left = timeLeftText(rollout)
   const progress = left === null ? [] : [`stage ${stage} of ${stages.length}`, left]
-  rows.push(['rollout', `${nameOf(rollout)}  ${[stateName(state), ...progress].join(', ')}`])
+  const trouble = rollout.troubled ? [`problems on ${pluralize(rollout.troubled, 'node')}`] : []
+  rows.push([
+    'rollout',
+    `${nameOf(rollout)}  ${[stateName(state), ...trouble, ...progress].join(', ')}`
+  ])
   const [sentence = '', ...details] = rollout.summary.replace(/\.$/, '').split('; ')
   const isSettled = state === 'completed' && inService?.release === rollout.release
   for (const text of isSettled ? details : [sentence, ...details]) rows.push(['', escapeText(text)])
-  if (rollout.failures > 0) rows.push(['', "for a node's output, run: ota-publish why NODE"])
+  const isListed = problems.some(
+    ({ kind, release }) => kind === 'failed' && release === rollout.release
+  )
+  if (rollout.failures > 0 && !isListed)
+    rows.push(['', "for a node's output, run: ota-publish why NODE"])
   if (['halted', 'stalled', 'failing'].includes(state))
     rows.push(['', `publish a fix, or run: ota-publish abort ${rollout.release.slice(0, 8)}`])
   const queued = releases.filter((one) => one.channel === channel && one.state === 'queued')

@@ -10,12 +10,13 @@ import { escapeText } from '../../../core/base/format-text.ts'
 import { resolveInHome } from '../../../publisher/release-argument.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { wroteMessage, writeRequest } from '../io.ts'
-import { releaseState } from '../../../publisher/fleet/snapshot.ts'
+import { problemsOf, releaseState } from '../../../publisher/fleet/snapshot.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
+import { ProblemPrinter } from '../output/problem-printer.ts'
 import type { RolloutObserver, ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 import {
   abortCommand,
@@ -83,6 +84,7 @@ class StatusPrinter {
   readonly #context: CommandContext
   readonly #home: PublisherHome
   readonly #changes = new ChangeFilter()
+  readonly #problems: ProblemPrinter
   #rows: string | null = null
   /** The status that a terminal shows in place. */
   #live: readonly string[] = []
@@ -92,6 +94,7 @@ class StatusPrinter {
   constructor(context: CommandContext, home: PublisherHome) {
     this.#context = context
     this.#home = home
+    this.#problems = new ProblemPrinter(context.out)
   }
 
   noteOnce(text: string): void {
@@ -109,9 +112,17 @@ class StatusPrinter {
     const next = rows
       .filter(isOpenHalt)
       .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
-    const live = [...lines.flat(), ...next, coverageLine(coverage)]
-    if (!this.#context.flags.has('once') && out.status(live)) this.#live = live
-    else if (text !== this.#rows) {
+    const problems = problemsOf(rows)
+    const live = [
+      ...this.#problems.lines(problems),
+      ...lines.flat(),
+      ...next,
+      coverageLine(coverage)
+    ]
+    const isLive = !this.#context.flags.has('once') && out.status(live)
+    if (isLive) this.#live = live
+    else this.#problems.print(problems)
+    if (!isLive && text !== this.#rows) {
       this.#rows = text
       let isNew = rows.length === 0
       for (const [index, row] of rows.entries()) {
@@ -129,7 +140,12 @@ class StatusPrinter {
       const line = freshnessLine(beacons, trust, this.#home.publisher.clock.wallMs())
       out.result('freshness', freshnessData(beacons), line)
     }
-    return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons), coverage }
+    return {
+      rollouts: rows.map(rolloutData),
+      freshness: freshnessData(beacons),
+      coverage,
+      problems
+    }
   }
 
   /** Leaves the last status on the terminal. */

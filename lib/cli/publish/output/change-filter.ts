@@ -1,6 +1,6 @@
 import type { ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 
-/** Keeps a log from repeating a rollout's status when only countdowns and counters have changed. */
+/** Keeps a log from repeating a rollout's status when only countdowns, counters or the awaited nodes have changed. */
 export class ChangeFilter {
   readonly #channels = new Map<string, { position: string; readonly shown: Set<string> }>()
 
@@ -12,7 +12,10 @@ export class ChangeFilter {
     const last = this.#channels.get(channel)
     const shown = last?.position === position ? last.shown : new Set<string>()
     this.#channels.set(channel, { position, shown })
-    const words = lines.join().replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, '')
+    const words = lines
+      .join('\n')
+      .replaceAll(/; waiting for [^;\n]+ to (?:upgrade|report)/g, '')
+      .replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, '')
     const isNew = !shown.has(words)
     shown.add(words)
     return isNew

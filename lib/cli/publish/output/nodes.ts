@@ -24,7 +24,7 @@ export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly 
   const hasChannels = new Set(nodes.map(({ channel }) => channel)).size > 1
   const header = ['NAME', 'KEY', 'CHANNEL', 'LABELS', 'VERSION', 'STATE', 'LAST SEEN', 'REASON']
   const rows = nodes.map((node) => [
-    node.member ? node.name : `${node.name} (no invite)`,
+    node.member || node.revoked ? node.name : `${node.name} (no invite)`,
     isLong ? node.key : node.key.slice(0, 8),
     node.channel ?? '-',
     Object.entries(node.labels)

@@ -15,8 +15,9 @@ import { countCoreCopies } from '../../../publisher/network/release-cores.ts'
 import { isLockWanted } from '../../../publisher/home-locks.ts'
 import { releaseOf } from '../../../publisher/operations/propose.ts'
 import { equal } from '../../../core/base/bytes.ts'
-import { describeReason } from '../../../publisher/fleet/node-rows.ts'
+import { describeReason } from '../../../core/records/status-report.ts'
 import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
+import { problemsOf } from '../../../publisher/fleet/snapshot.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 import { ClashWatcher } from '../../../publisher/operations/settle-clash.ts'
@@ -33,6 +34,7 @@ import { openKey, type Passphrases } from '../open-key.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
+import { ProblemPrinter } from '../output/problem-printer.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
 
@@ -71,6 +73,7 @@ export async function followRelease(
   const { publisher, authority, peer } = session
   const { draft, passphrases } = followed
   const observer = new RolloutObserver(publisher, authority, peer)
+  await observer.load()
   const watcher = new ClashWatcher(context, session, {
     release: requireRelease(authority.trustState, draft.id),
     observer,
@@ -230,7 +233,7 @@ async function seedUntilCopied(
 }
 
 /**
- * Shows the channel's state: in place on a terminal, and otherwise when it changes. Prints each
+ * Shows the channel's problems and state: in place on a terminal, and otherwise when it changes. Prints each
  * node's failure once.
  */
 class ReleaseProgress {
@@ -241,6 +244,7 @@ class ReleaseProgress {
   readonly #observer: RolloutObserver
   readonly #failed = new Map<string, NodeRow>()
   readonly #changes = new ChangeFilter()
+  readonly #problems: ProblemPrinter
   #printed = ''
   #blocking: KnownRelease | null = null
   /** The status that a terminal shows in place. */
@@ -257,6 +261,7 @@ class ReleaseProgress {
     this.#release = release
     this.#origin = origin
     this.#observer = observer
+    this.#problems = new ProblemPrinter(context.out)
   }
 
   async update(): Promise<RolloutVerdict | null> {
@@ -333,11 +338,17 @@ class ReleaseProgress {
       ? [`  ${releaseName(blocking)} is rolling out; no node has reported on it yet.`]
       : rolloutLines(this.#context, status).slice(1)
     const left = isEarly ? null : timeLeftText(status.progress)
-    const live = [...lines, `  ${left === null ? '' : `${left}; `}${coverageLine(list)}`]
+    const problems = problemsOf([status])
+    const live = [
+      ...this.#problems.lines(problems),
+      ...lines,
+      `  ${left === null ? '' : `${left}; `}${coverageLine(list)}`
+    ]
     if (out.status(live)) {
       this.#live = live
       return
     }
+    this.#problems.print(problems)
     const text = [status.state, status.view.failures, ...lines].join()
     const isNew = this.#changes.isNew(status, lines) || out.options.json
     if (!isNew || text === this.#printed) return

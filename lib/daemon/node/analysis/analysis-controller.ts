@@ -4,13 +4,14 @@ import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
+import { emptyErrorWatch, watchErrors, type ErrorWatch } from '../../../core/problems/error-rise.ts'
 import {
   unmeasuredText,
   type TrafficPort,
   type AppMeasurement
 } from '../../../core/records/measurement.ts'
 import { isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
-import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
+import { baselineOf, blockMs } from '../../../core/rollout/analysis/baseline.ts'
 import {
   followInstallation,
   nextWindowMs,
@@ -86,7 +87,18 @@ export class AnalysisController {
     this.#deps = deps
     this.#traffic = services.traffic ?? noTraffic
     this.#store = new AnalysisStore(ports, `${services.deployer.home.path}/daemon/analysis`)
-    this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store)
+    this.#sampler = new TrafficSampler(
+      ports.clock,
+      this.#traffic,
+      this.#store,
+      () => deps.executor.state.pointer?.release ?? ''
+    )
+  }
+
+  /** Set while the running version fails more requests than usual. No decision depends on it. */
+  get errorRise(): ErrorWatch['rise'] {
+    const { rise, windows } = this.#sampler.errors
+    return windows.at(-1)?.release === this.#deps.executor.state.pointer?.release ? rise : null
   }
 
   get view(): AnalysisView | null {
@@ -119,6 +131,7 @@ export class AnalysisController {
   async open(): Promise<void> {
     if (this.#traffic === noTraffic) return
     await this.#store.load()
+    this.#sampler.recallErrors()
     await this.#sampler.read()
     this.#isOpen = true
     this.#armTimer()
@@ -318,13 +331,21 @@ function milestoneOf(attempt: Attempt | null): string {
 
 /** Turns cumulative counters into windows and adds them to the history. */
 class TrafficSampler {
+  errors = emptyErrorWatch
   readonly #clock: Clock
   readonly #traffic: TrafficPort
   readonly #store: Pick<AnalysisStore, 'canary'>
+  readonly #running: () => string
   #apps: readonly AppMeasurement[] = []
   #readMs: number
 
-  constructor(clock: Clock, traffic: TrafficPort, store: Pick<AnalysisStore, 'canary'>) {
+  constructor(
+    clock: Clock,
+    traffic: TrafficPort,
+    store: Pick<AnalysisStore, 'canary'>,
+    running: () => string
+  ) {
+    this.#running = running
     this.#clock = clock
     this.#traffic = traffic
     this.#store = store
@@ -341,6 +362,18 @@ class TrafficSampler {
   /** The time since the last reading. */
   get ageMs(): number {
     return this.#clock.steadyMs() - this.#readMs
+  }
+
+  /** Takes the usual share of errors from the stored history, so that a restart does not lose it. */
+  recallErrors(): void {
+    const nowMs = this.#readMs
+    const offsetMs = nowMs - this.#clock.wallMs()
+    const blocks = this.#store.canary.history.toSorted((a, b) => a.fromMs - b.fromMs)
+    for (const { release, fromMs: wallMs, sample } of blocks) {
+      const fromMs = Math.min(nowMs, wallMs + offsetMs)
+      const toMs = Math.min(nowMs, fromMs + blockMs)
+      this.errors = watchErrors(this.errors, sample, { release, fromMs, toMs })
+    }
   }
 
   /** Whether the last reading included the release. */
@@ -364,6 +397,8 @@ class TrafficSampler {
     }
     const window = { durationMs, samples, usage, isSplit: split !== null }
     this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
+    const span = { release: this.#running(), fromMs: this.#readMs, toMs: this.#readMs + durationMs }
+    this.errors = watchErrors(this.errors, samples.get(span.release) ?? emptySample, span)
     this.#readMs += durationMs
     this.#apps = apps
     return window

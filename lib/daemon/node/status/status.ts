@@ -131,7 +131,10 @@ function appView(
 }
 
 /** The active process's health, from its latest probe, exit or start. */
-function appHealth({ slots, live }: CutoverState, nowMs: number): NonNullable<AppView['health']> {
+export function appHealth(
+  { slots, live }: CutoverState,
+  nowMs: number
+): NonNullable<AppView['health']> {
   const slot = slots[live]
   const { status = 'down', exits = [] } = slot ?? {}
   if (isCrashLoop(exits) && nowMs - (exits.at(-1) ?? 0) < MINUTE) return 'failing'

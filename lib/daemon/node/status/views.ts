@@ -1,4 +1,5 @@
 import type { Code } from '../../../core/base/error-codes.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
 import type { Condition } from '../../../core/rollout/decide/decision.ts'
@@ -91,6 +92,8 @@ export interface StatusView {
   /** `HOST:PORT#KEY` for other nodes' `--peers`; null if unknown or not fixed. */
   readonly address: string | null
   readonly pids: { readonly daemon: number; readonly launcher: number }
+  /** What the node finds wrong with itself. Omitted by older daemons. */
+  readonly faults?: NodeFaults
   /** Active alarm codes, newest last. */
   readonly alarms: readonly string[]
 }

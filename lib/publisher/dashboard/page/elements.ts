@@ -28,8 +28,8 @@ export function el(tag: string, classes: string, ...children: ComponentChild[]):
   return h(tag, { class: classes || undefined }, ...children)
 }
 
-export function badge(state: string): ComponentChild {
-  return el('span', `badge ${toneOf(state)}`, stateNames.get(state) ?? state)
+export function badge(state: string, tone: Tone = toneOf(state)): ComponentChild {
+  return el('span', `badge ${tone}`, stateNames.get(state) ?? state)
 }
 
 export function card(

@@ -1,11 +1,12 @@
 import { h, render, type ComponentChild } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { DashboardData } from '../../fleet/types.ts'
+import type { DashboardData, RolloutSummary } from '../../fleet/types.ts'
 import { adoptionCard } from './adoption-chart.ts'
-import { comparisonCard, rolloutCard, releasesCard, trustCard } from './rollout.ts'
-import { badge, el, placeholder } from './elements.ts'
+import { comparisonCard, rolloutCard, shownState, releasesCard, trustCard } from './rollout.ts'
+import { badge, el, placeholder, toneOf } from './elements.ts'
 import { formatAge, formatCount, formatSpan } from './format.ts'
 import { NodeTable } from './node-table.ts'
+import { problemsCard } from './problems.ts'
 
 const intervalMs = 1_000
 const timeoutMs = 5_000
@@ -42,7 +43,10 @@ function useFleet(): FleetState {
 function App(): ComponentChild {
   const state = useFleet()
   const { fleet, lostForMs } = state
-  const title = [fleet?.name, 'Upswell'].filter(Boolean).join(' · ')
+  const count = fleet?.problems.length ?? 0
+  const title = [count > 0 && formatCount(count, 'problem'), fleet?.name, 'Upswell']
+    .filter(Boolean)
+    .join(' · ')
   useEffect(() => {
     document.title = title
   }, [title])
@@ -59,6 +63,7 @@ function App(): ComponentChild {
     el(
       'main',
       lostForMs === null ? '' : 'stale',
+      fleet && problemsCard(fleet),
       warnings(state).map((text) => h('p', { class: 'banner warn', role: 'alert' }, text)),
       fleet && [
         h(Channels, { fleet }),
@@ -96,11 +101,29 @@ function warnings({ fleet, lostForMs }: FleetState): string[] {
   return texts
 }
 
+const isOpen = ({ state }: RolloutSummary): boolean =>
+  toneOf(state) === 'busy' || ['failing', 'hold', 'stalled', 'pending-halt'].includes(state)
+
+/** The channel to show unless one is chosen: where users are affected, or else where work goes on. */
+function mostUrgent({ rollouts, problems, releases }: DashboardData): RolloutSummary | undefined {
+  const isCritical = ({ channel }: RolloutSummary): boolean =>
+    problems.some((problem) => problem.channel === channel && problem.severity === 'critical')
+  const ranks: readonly ((rollout: RolloutSummary) => number | boolean)[] = [
+    isCritical,
+    isOpen,
+    ({ nodes }) => nodes,
+    ({ channel }) => channel === 'stable',
+    ({ channel }) => channel === releases[0]?.channel
+  ]
+  return rollouts.toSorted(
+    (a, b) => ranks.map((rank) => Number(rank(b)) - Number(rank(a))).find(Boolean) ?? 0
+  )[0]
+}
+
 function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild {
   const [chosen, choose] = useState<string | null>(null)
-  const { rollouts, releases } = fleet
-  const rollout =
-    rollouts.find(({ channel }) => channel === (chosen ?? releases[0]?.channel)) ?? rollouts[0]
+  const { rollouts } = fleet
+  const rollout = rollouts.find(({ channel }) => channel === chosen) ?? mostUrgent(fleet)
   if (rollout === undefined) {
     const command = el('code', '', 'ota-publish release DIR')
     return el(
@@ -109,19 +132,19 @@ function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild 
       placeholder('No release yet', 'Publish the first one with ', command)
     )
   }
-  const tabs = rollouts.map(({ channel, state }) =>
+  const tabs = rollouts.map((tab) =>
     h(
       'button',
-      { 'aria-pressed': channel === rollout.channel, onClick: () => choose(channel) },
-      channel,
+      { 'aria-pressed': tab === rollout, onClick: () => choose(tab.channel) },
+      tab.channel,
       ' ',
-      badge(state)
+      badge(shownState(tab))
     )
   )
   return [
     tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),
     rolloutCard(rollout),
-    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(rollout))
+    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(fleet, rollout))
   ]
 }
 

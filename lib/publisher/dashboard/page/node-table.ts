@@ -1,14 +1,16 @@
 import { h, type ComponentChild } from 'preact'
 import { useState } from 'preact/hooks'
-import type { NodeList, NodeRow } from '../../fleet/types.ts'
+import type { Problem } from '../../../core/problems/types.ts'
+import type { FleetSnapshot, NodeRow } from '../../fleet/types.ts'
 import { badge, card, el, placeholder, table, toneOf, tones } from './elements.ts'
 import { formatAge, formatCount } from './format.ts'
+import { toneOfProblem } from './problems.ts'
 
 const pageSize = 50
 const columns = ['Name', 'Labels', 'Version', 'State', 'Last seen', 'Reason']
 
 interface Props {
-  readonly list: NodeList
+  readonly list: FleetSnapshot
   /** The age of the list itself. */
   readonly extraAgeMs: number
 }
@@ -21,6 +23,8 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
     const command = el('code', '', 'ota-node setup INVITE')
     return card('Nodes', null, placeholder('No node has reported', 'Start one with ', command))
   }
+  const worst = new Map(list.problems.toReversed().map((problem) => [problem.node?.key, problem]))
+  const urgency = (node: NodeRow): number => tones.indexOf(toneOfNode(node, worst.get(node.key)))
   const sorted = nodes.toSorted((a, b) => urgency(a) - urgency(b))
   const hasState = (state: string) => sorted.filter((node) => state === '' || node.state === state)
   const words = filter.query.toLowerCase().split(/\s+/)
@@ -28,7 +32,7 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
   const page = Math.max(0, Math.min(filter.page, Math.ceil(found.length / pageSize) - 1))
   const rows = found
     .slice(page * pageSize, (page + 1) * pageSize)
-    .map((node) => row(node, extraAgeMs))
+    .map((node) => row(node, worst.get(node.key), extraAgeMs))
   const search = h('input', {
     type: 'search',
     placeholder: 'Search name, label, version or reason',
@@ -62,13 +66,14 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
   )
 }
 
-function urgency({ state }: NodeRow): number {
-  return tones.indexOf(toneOf(state))
+/** The worse of its state and its problem. */
+function toneOfNode({ state }: NodeRow, problem: Problem | undefined): (typeof tones)[number] {
+  return problem === undefined || toneOf(state) === 'bad' ? toneOf(state) : toneOfProblem(problem)
 }
 
-function labelsOf({ labels, kind, member, channel }: NodeRow): string[] {
+function labelsOf({ labels, kind, member, revoked, channel }: NodeRow): string[] {
   return [
-    ...(member ? [] : ['no invite']),
+    ...(member ? [] : [revoked ? 'revoked' : 'no invite']),
     ...(kind === 'library' ? [kind] : []),
     ...(channel === null || channel === 'stable' ? [] : [`channel ${channel}`]),
     ...Object.entries(labels).map(([name, value]) => `${name}=${value}`)
@@ -81,7 +86,8 @@ function matches(node: NodeRow, words: readonly string[]): boolean {
   return words.every((word) => text.includes(word) || (word.length >= 6 && key.startsWith(word)))
 }
 
-function row(node: NodeRow, extraAgeMs: number): ComponentChild {
+function row(node: NodeRow, problem: Problem | undefined, extraAgeMs: number): ComponentChild {
+  const tone = toneOfNode(node, problem)
   return h(
     'tr',
     { key: node.key },
@@ -92,9 +98,9 @@ function row(node: NodeRow, extraAgeMs: number): ComponentChild {
       labelsOf(node).map((label) => el('span', 'label', label))
     ),
     el('td', '', node.version ?? '–'),
-    el('td', '', badge(node.state)),
+    el('td', '', badge(node.state, tone)),
     el('td', 'muted nowrap', formatAge(node.ageMs + extraAgeMs)),
-    el('td', toneOf(node.state) === 'bad' ? '' : 'muted', node.detail)
+    el('td', problem || tone === 'bad' ? '' : 'muted', node.detail || problem?.text)
   )
 }
 

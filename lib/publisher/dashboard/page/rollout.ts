@@ -3,9 +3,15 @@ import type { RolloutSummary, Stage, Comparison, Rates, FleetSnapshot } from '..
 import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
 import { formatSpan, formatCount, formatDate } from './format.ts'
 
+/** A release that is in trouble does not look as if it were rolling out normally. */
+export function shownState({ state, troubled = 0 }: RolloutSummary): string {
+  return troubled > 0 && toneOf(state) === 'busy' ? 'failing' : state
+}
+
 /** The verdict, key figures and stages of a channel's current release. */
 export function rolloutCard(rollout: RolloutSummary): ComponentChild {
-  const { channel, release, label, state, summary, stages } = rollout
+  const { channel, release, label, summary, stages } = rollout
+  const state = shownState(rollout)
   const isKnown = state !== 'unknown'
   const abort = el('code', '', `ota-publish abort ${release.slice(0, 8)}`)
   const heading = el(
@@ -26,7 +32,7 @@ export function rolloutCard(rollout: RolloutSummary): ComponentChild {
 }
 
 function figures(rollout: RolloutSummary): ComponentChild {
-  const { running, nodes, failures, stages, leftMs, idleLeftMs, inService } = rollout
+  const { running, nodes, failures, troubled = 0, stages, leftMs, idleLeftMs, inService } = rollout
   const idle = formatSpan(idleLeftMs ?? leftMs ?? 0)
   const stage = stages.filter(({ state }) => state !== 'pending').length
   return el(
@@ -34,7 +40,7 @@ function figures(rollout: RolloutSummary): ComponentChild {
     'figures',
     inService && figure('In service', inService.label),
     figure('On this release', `${running.toLocaleString()} of ${nodes.toLocaleString()}`),
-    figure('Failed', failures.toLocaleString()),
+    figure('Failing or failed', Math.max(failures, troubled).toLocaleString()),
     stages.length > 0 && figure('Stage', `${stage} of ${stages.length}`),
     leftMs !== null && figure('Time left', leftMs < 1_000 ? 'due' : `~${formatSpan(leftMs)}`),
     leftMs !== null && idle !== formatSpan(leftMs) && figure('Without traffic', `~${idle}`)
@@ -52,20 +58,36 @@ function stageItem({ reach, durationMs, state }: Stage): ComponentChild {
 
 const title = 'Errors and latency'
 
-/** The old and the new version as measured on the nodes that upgraded. */
-export function comparisonCard({ rates, label, state }: RolloutSummary): ComponentChild {
+/** Both versions as measured on the nodes that upgraded. Errors elsewhere are stated apart. */
+export function comparisonCard({ nodes }: FleetSnapshot, rollout: RolloutSummary): ComponentChild {
+  const { rates, label, state, channel, release } = rollout
+  const elsewhere = nodes.flatMap((node) =>
+    node.channel === channel && node.release !== release ? (node.faults?.errors ?? []) : []
+  )
+  const total = (field: 'count' | 'requests'): number =>
+    elsewhere.reduce((sum, errors) => sum + errors[field], 0)
+  const share = Number(((100 * total('count')) / Math.max(1, total('requests'))).toPrecision(3))
+  const others =
+    elsewhere.length > 0 &&
+    el(
+      'p',
+      'banner bad',
+      `Now: ${share} % errors on ${formatCount(elsewhere.length, 'node')} without ${label}`
+    )
   if (rates === null) {
     const hint = 'Nodes compare both versions when they upgrade while serving HTTP requests.'
     return card(
       title,
       null,
+      others,
       placeholder(toneOf(state) === 'busy' ? 'No measurement yet' : 'Not measured', hint)
     )
   }
-  const counts = `${formatCount(rates.old.requests, 'request')} to the previous version, ${rates.new.requests.toLocaleString()} to ${label}`
+  const counts = `Measured only on the nodes that upgraded: ${formatCount(rates.old.requests, 'request')} to the previous version, ${rates.new.requests.toLocaleString()} to ${label}`
   return card(
     title,
-    [el('span', 'key old', 'previous'), el('span', 'key new', label)],
+    [el('span', 'key old', 'before'), el('span', 'key new', label)],
+    others,
     barPair('Error rate', '%', rates, ({ errors, requests }) =>
       requests === 0 ? null : (100 * errors) / requests
     ),

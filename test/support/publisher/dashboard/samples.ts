@@ -1,5 +1,6 @@
 import { alloc, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY } from '../../../../lib/core/base/units.ts'
+import type { Problem } from '../../../../lib/core/problems/types.ts'
 import type { DashboardData, NodeRow } from '../../../../lib/publisher/fleet/types.ts'
 import {
   statusSigningInput,
@@ -55,6 +56,19 @@ export function makeRow(name: string, fields: Partial<NodeRow> = {}): NodeRow {
   }
 }
 
+export function makeProblem(name: string): Problem {
+  return {
+    kind: 'errors',
+    severity: 'critical',
+    channel: 'stable',
+    node: { key: name, name },
+    release: 'two',
+    text: '25.0 % of requests fail on 2.0.0',
+    figure: { value: 0.25, unit: 'ratio' },
+    remedies: [{ purpose: 'to stop 2.0.0', command: 'ota-publish abort two' }]
+  }
+}
+
 /** A fleet whose second release is in `state`. */
 export function makeFleet(
   state: string,
@@ -80,6 +94,7 @@ export function makeFleet(
     network: 'net',
     name: 'shop',
     trust: { version: 1, expiresMs: atMs + 300 * DAY, warning: null, threshold: 1, signers: ['a'] },
+    problems: [],
     rollouts: [
       { ...release, ...counts, summary: `2.0.0 is ${state}.`, stages, leftMs: 900_000, rates }
     ],

@@ -5,7 +5,7 @@ import type { FleetEvent } from '../../../../lib/publisher/dashboard/events.ts'
 import { listenOnFreePort } from '../../ports.ts'
 
 /** Records webhook requests. */
-export async function receiveWebhooks(t: TestContext) {
+export async function receiveWebhooks(t: Pick<TestContext, 'teardown'>) {
   const events: FleetEvent[] = []
   const server = createServer((request, response) => {
     void json(request).then((body) => {

@@ -1,0 +1,65 @@
+/** What the list of problems is computed from. Ids are z32 strings. */
+import { SECOND } from '../base/units.ts'
+import type { NodeFaults } from '../records/node-faults.ts'
+import type { StatusReason } from '../records/status-report.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { toZ32 } from '../trust/z32.ts'
+
+/** How long a node may take to start its app or to catch up, before that is a problem. */
+export const graceMs = 90 * SECOND
+
+type Requests = { readonly requests: number; readonly errors: number }
+
+/** A node's current report. The fields are those of a row of `ota-publish nodes`. */
+export interface NodeFacts {
+  readonly key: string
+  readonly name: string
+  readonly kind: 'daemon' | 'library' | null
+  readonly release: string | null
+  readonly target: string | null
+  readonly state: string
+  readonly reason: StatusReason | null
+  readonly rates: {
+    readonly release: string
+    readonly old: Requests
+    readonly new: Requests
+  } | null
+  readonly rollout: { readonly release: string } | null
+  /** Absent if the node has none, or is too old to report them. */
+  readonly faults?: NodeFaults
+}
+
+interface ReleaseFacts {
+  readonly release: string
+  readonly label: string
+  /** Whether a selector limits it to some nodes. */
+  readonly hasSelector: boolean
+}
+
+export function releaseFacts({ id, body }: KnownRelease): ReleaseFacts {
+  const hasSelector = body.policy.targeting.selector !== ''
+  return { release: toZ32(id), label: body.label, hasSelector }
+}
+
+export interface ChannelFacts {
+  readonly channel: string
+  /** Newest first. */
+  readonly releases: readonly ReleaseFacts[]
+  /** The open rollout, or else the newest. */
+  readonly rollout: {
+    readonly release: string
+    readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
+    /** The keys of the canaries that have failed once and get another attempt. */
+    readonly retrying: ReadonlySet<string>
+  } | null
+  /** `forMs` is infinite unless the caller saw the release enter service. */
+  readonly inService: { readonly release: string; readonly forMs: number } | null
+  /** The nodes that are online. */
+  readonly nodes: readonly NodeFacts[]
+}
+
+export interface FleetFacts {
+  readonly channels: readonly ChannelFacts[]
+  /** Whether the list is read on its only node, which changes the commands. */
+  readonly isLocal?: boolean
+}

@@ -1,0 +1,25 @@
+/** The words for a node's faults, shared by the list of problems and the table of nodes. */
+import { formatDuration, formatShare } from '../base/quantities.ts'
+import { formatSize, MINUTE, PPM, SECOND } from '../base/units.ts'
+import type { NodeFaults } from '../records/node-faults.ts'
+
+type Faults = Required<NodeFaults>
+
+export function failedShare({ count, requests }: Faults['errors']): number {
+  return Math.min(1, count / Math.max(1, requests))
+}
+
+export function describeErrors(errors: Faults['errors']): string {
+  const what = errors.outcome === 'unanswered' ? 'get no answer in time' : 'fail'
+  return `${formatShare(failedShare(errors) * PPM)} of requests ${what}`
+}
+
+export function describeDisk({ code, freeBytes }: Faults['disk']): string {
+  if (code !== 'NO_SPACE') return `cannot write to its disk (${code})`
+  return `out of disk space${freeBytes === null ? '' : ` (${formatSize(freeBytes)} free)`}`
+}
+
+export function roughly(ms: number): string {
+  const unit = ms < MINUTE - SECOND ? SECOND : MINUTE
+  return formatDuration(Math.max(1, Math.round(ms / unit)) * unit)
+}

@@ -1,0 +1,39 @@
+/** The one list of current problems that every view shows. It never affects a decision. */
+import type { ChannelFacts, FleetFacts, NodeFacts } from './facts.ts'
+import { nodeProblems } from './node-problems.ts'
+import { problemKinds, type Problem } from './types.ts'
+
+/** Worst first: by severity, kind and share of failed requests, and then in the order of the nodes. */
+export function listProblems({ channels, isLocal = false }: FleetFacts): readonly Problem[] {
+  return channels
+    .flatMap((channel) => {
+      const failsOnlyOldVersion = isOnlyOldVersionFailing(channel)
+      return channel.nodes.flatMap((node) =>
+        nodeProblems({ node, channel, isLocal, failsOnlyOldVersion })
+      )
+    })
+    .toSorted(
+      (a, b) =>
+        Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
+        problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
+        failedShare(b) - failedShare(a)
+    )
+}
+
+function failedShare({ figure }: Problem): number {
+  return figure?.unit === 'ratio' ? figure.value : 0
+}
+
+/** The mark of a migration that breaks the old version. An outage would reach the canaries too. */
+function isOnlyOldVersionFailing({ nodes, rollout }: ChannelFacts): boolean {
+  const canaries = nodes.filter(({ release }) => release === rollout?.release)
+  const others = nodes.filter(({ release }) => release !== null && release !== rollout?.release)
+  const isDoubtful = (node: NodeFacts): boolean =>
+    isFailing(node) || node.faults?.regression !== undefined
+  if (canaries.length === 0 || canaries.some(isDoubtful)) return false
+  return 2 * others.filter(isFailing).length >= others.length
+}
+
+function isFailing({ state, faults }: NodeFacts): boolean {
+  return state === 'down' || state === 'unhealthy' || faults?.errors !== undefined
+}

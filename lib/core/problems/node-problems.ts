@@ -1,0 +1,270 @@
+/** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
+import { formatShare } from '../base/quantities.ts'
+import { PPM, SECOND } from '../base/units.ts'
+import { analysisCodes, describeReason, isHostFaultReason } from '../records/status-report.ts'
+import { graceMs, type NodeFacts } from './facts.ts'
+import { describeDisk, describeErrors, failedShare, roughly } from './fault-text.ts'
+import {
+  abort,
+  acceptResources,
+  labelOf,
+  onNode,
+  replaceVersion,
+  resume,
+  showFailure,
+  type Subject
+} from './remedies.ts'
+import type { Figure, Problem } from './types.ts'
+
+const minShownShare = 0.01
+
+type Finding = Omit<Problem, 'channel' | 'node'>
+
+/** A node is listed once for what its users get, and once for why it lacks a release. */
+export function nodeProblems(subject: Subject): readonly Problem[] {
+  const { key, name } = subject.node
+  const service = noApp(subject) ?? risenErrors(subject)
+  const upgrade = diskFault(subject) ?? regression(subject) ?? failure(subject)
+  const rest = upgrade ?? resourceHold(subject) ?? behind(subject)
+  // A first install that fails is one problem, unless the disk is the reason.
+  const isSame = subject.node.release === null && rest?.kind !== 'disk'
+  return [service, isSame && service !== null ? null : rest]
+    .filter((finding) => finding !== null)
+    .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
+}
+
+const healthTexts = new Map([
+  ['starting', 'has not become healthy'],
+  ['unwell', 'fails its health check'],
+  ['failing', 'keeps crashing']
+])
+
+function noApp(subject: Subject): Finding | null {
+  const { release, state, reason, faults: { app } = {} } = subject.node
+  if (release === null) return noRelease(subject)
+  const isOverdue = app !== undefined && (app.forMs >= graceMs || app.health === 'failing')
+  const isReported = state === 'down' || (state === 'unhealthy' && !runsRegression(subject.node))
+  if (!isOverdue && !isReported) return null
+  const label = labelOf(subject.channel, release)
+  const health = healthTexts.get(app?.health ?? '') ?? 'is not running'
+  const cause = isReported && reason ? `${label}: ${describeReason(reason)}` : `${label} ${health}`
+  return {
+    kind: 'no-app',
+    severity: 'critical',
+    release,
+    text: `no working app${lasting(app)}: ${cause}`,
+    figure: seconds(app),
+    remedies: [showFailure(subject), ...replaceVersion(subject)]
+  }
+}
+
+function noRelease(subject: Subject): Finding | null {
+  const { node, channel } = subject
+  const { app } = node.faults ?? {}
+  const isAwaited = channel.inService !== null && channel.inService.forMs >= graceMs
+  const isOverdue = app ? app.forMs >= graceMs : isAwaited && !isUpgrading(node)
+  const isExcluded = node.kind === 'library' || node.reason?.code === 'selector'
+  if (node.state !== 'failed' && (isExcluded || !isOverdue)) return null
+  return {
+    kind: 'no-app',
+    severity: 'critical',
+    release: node.target,
+    text: `no app is installed${lasting(app)}: ${activity(node)}`,
+    figure: seconds(app),
+    remedies: [node.state === 'failed' ? showFailure(subject) : explainWait(subject)]
+  }
+}
+
+function risenErrors(subject: Subject): Finding | null {
+  const { release, faults: { errors } = {} } = subject.node
+  if (errors === undefined || release === null || errors.requests === 0) return null
+  const { count, requests, spanMs, usualPpm } = errors
+  const usual = usualPpm === null ? '' : `; usually ${formatShare(usualPpm)}`
+  const counts = `${count} of ${requests} in ${roughly(spanMs)}${usual}`
+  return {
+    kind: 'errors',
+    severity: 'critical',
+    release,
+    text: `${describeErrors(errors)} on ${labelOf(subject.channel, release)} (${counts})`,
+    figure: { value: failedShare(errors), unit: 'ratio' },
+    remedies: [...replaceVersion(subject), onNode(subject, 'to see the errors', 'ota-node logs')]
+  }
+}
+
+function diskFault(subject: Subject): Finding | null {
+  const { state, reason, faults: { disk } = {} } = subject.node
+  const code = disk?.code ?? (state === 'failed' && reason?.code === 'NO_SPACE' ? 'NO_SPACE' : null)
+  if (code === null) return null
+  const freeBytes = disk?.freeBytes ?? null
+  const purpose = code === 'NO_SPACE' ? 'free some space; to check' : 'to find the cause'
+  return {
+    kind: 'disk',
+    severity: 'warning',
+    release: null,
+    text: `${describeDisk({ code, freeBytes })}, so it ${lag(subject) ?? 'cannot install a release'}`,
+    figure: freeBytes === null ? null : { value: freeBytes, unit: 'bytes' },
+    remedies: [onNode(subject, purpose, 'ota-node doctor')]
+  }
+}
+
+/** A node that cannot roll back is `unhealthy`, with the finding as its reason. */
+function runsRegression({ state, reason }: NodeFacts): boolean {
+  return state === 'unhealthy' && reason?.text.startsWith('regression') === true
+}
+
+/** A canary that measures worse, has rolled back or is trying again, but has no final result. */
+function regression(subject: Subject): Finding | null {
+  const { node, channel } = subject
+  const release = runsRegression(node) ? node.release : (node.rollout?.release ?? node.target)
+  const { rollout } = channel
+  const isCurrent = rollout?.release === release && rollout.outcome !== 'aborted'
+  if (release === null || node.state === 'failed') return null
+  if (!isCurrent && !runsRegression(node)) return null
+  const isRunning = node.release === release
+  const measured = node.faults?.regression
+  const isRetrying = isCurrent && rollout.outcome === null && rollout.retrying.has(node.key)
+  const { figure, text } = errorRates(node, release)
+  // An older node shows a rollback only by its reason, or by the rates of a release that it has left.
+  const hasLeft =
+    !isRunning &&
+    rollout?.outcome === null &&
+    (figure !== null || node.reason?.text.startsWith('rolled back after') === true)
+  if (measured === undefined && !isRetrying && !hasLeft && !runsRegression(node)) return null
+  const label = labelOf(channel, release)
+  const isWorse = isRunning && (measured?.state === 'regressed' || runsRegression(node))
+  const next = rollout?.outcome === null ? ', and will try it again' : ''
+  const rolledBack =
+    measured?.state === 'outage'
+      ? `rolled back from ${label}, but the previous version is affected too`
+      : `rolled back from ${label}${next}`
+  const again = `is trying ${label} again after a rollback`
+  const what = isWorse ? `${label} measures worse` : isRunning ? again : rolledBack
+  const finding = measured?.finding || (runsRegression(node) ? node.reason?.text : '')
+  const details = [finding, text].filter(Boolean).join('; ')
+  return {
+    kind: 'regression',
+    severity: isRunning ? 'critical' : 'warning',
+    release,
+    text: details === '' ? what : `${what}: ${details}`,
+    figure,
+    remedies: [abort(subject, release), showFailure(subject)]
+  }
+}
+
+/** A failure is over once the signers have aborted the release and the node has left it. */
+function failure(subject: Subject): Finding | null {
+  const { node, channel } = subject
+  const { state, reason, target } = node
+  if (state !== 'failed') return null
+  const { rollout } = channel
+  const isStuck = reason?.code === 'TAKE_BACK_FAILED' || reason?.code === 'NOTHING_PERMITTED'
+  const release = isStuck ? node.release : target
+  const isRunning = isStuck || node.release === release
+  const outcome = rollout?.release === release ? rollout.outcome : 'replaced'
+  if (release === null || (!isRunning && outcome === 'aborted')) return null
+  const { figure, text } = errorRates(node, release)
+  const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
+  const isHostFault = reason !== null && isHostFaultReason(reason)
+  const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
+  return {
+    kind: 'failed',
+    severity: isRunning ? 'critical' : 'warning',
+    release,
+    text: `${labelOf(channel, release)} failed${isRunning ? ' and is still installed' : ''}: ${details}`,
+    figure,
+    remedies: [
+      showFailure(subject),
+      ...(mayAbort ? [abort(subject, release)] : isRunning ? replaceVersion(subject) : []),
+      ...(outcome === 'halted' ? [resume(release)] : [])
+    ]
+  }
+}
+
+function resourceHold(subject: Subject): Finding | null {
+  const { node, channel } = subject
+  const { release, reason } = node
+  if (release === null || reason?.code !== analysisCodes.hold) return null
+  if (channel.rollout?.release !== release || channel.rollout.outcome !== null) return null
+  return {
+    kind: 'resources',
+    severity: 'warning',
+    release,
+    text: `${labelOf(channel, release)} measures worse: ${reason.text}`,
+    figure: null,
+    remedies: [abort(subject, release), acceptResources(release)]
+  }
+}
+
+function behind(subject: Subject): Finding | null {
+  const { node, channel } = subject
+  const text = lag(subject)
+  if (text === null || channel.inService === null || node.kind === 'library') return null
+  const { release, forMs } = channel.inService
+  const known = node.faults?.behind
+  const isOverdue = known ? known.forMs >= graceMs : forMs >= graceMs && !isUpgrading(node)
+  if (!isOverdue) return null
+  // A node that a selector excludes has nothing to wait for.
+  const hasSelector = channel.releases.some((one) => one.release === release && one.hasSelector)
+  if (hasSelector && node.state === 'running' && node.target !== node.release) return null
+  const isUnaware = node.state === 'running' && node.target === node.release
+  return {
+    kind: 'behind',
+    severity: 'warning',
+    release,
+    text: `${text}${lasting(known)}: ${isUnaware ? 'it has not received the release' : activity(node)}`,
+    figure: seconds(known),
+    remedies: [
+      node.reason?.code === 'hold'
+        ? onNode(subject, 'to end a hold', 'ota-node unhold')
+        : explainWait(subject)
+    ]
+  }
+}
+
+/** Says that the node runs an earlier release than the one in service; null if it does not. */
+function lag({ node: { release, target }, channel }: Subject): string | null {
+  const { releases, inService } = channel
+  if (release === null || inService === null) return null
+  const indexOf = (id: string | null): number => releases.findIndex((one) => one.release === id)
+  // An unknown release has been pruned, unless the node knows more than the caller does.
+  const isOlder =
+    indexOf(release) < 0 ? indexOf(target) >= 0 : indexOf(release) > indexOf(inService.release)
+  if (!isOlder) return null
+  return `stays on ${labelOf(channel, release)} instead of ${labelOf(channel, inService.release)}`
+}
+
+function explainWait(subject: Subject): Problem['remedies'][number] {
+  return onNode(subject, 'to see what it waits for', 'ota-node why')
+}
+
+function isUpgrading({ state }: NodeFacts): boolean {
+  return state === 'downloading' || state === 'upgrading'
+}
+
+function activity({ state, reason }: NodeFacts): string {
+  return reason === null ? `its state is ${state}` : describeReason(reason)
+}
+
+/** The canary's error rate with the release and before it, if it is clearly higher. */
+function errorRates(
+  { rates }: NodeFacts,
+  release: string
+): { figure: Figure | null; text: string } {
+  if (rates?.release !== release || rates.new.requests === 0) return { figure: null, text: '' }
+  const [before = 0, after = 0] = [rates.old, rates.new].map(
+    ({ errors, requests }) => errors / Math.max(1, requests)
+  )
+  if (after < Math.max(2 * before, minShownShare)) return { figure: null, text: '' }
+  const text = `errors ${formatShare(before * PPM)} → ${formatShare(after * PPM)}`
+  return { figure: { value: after, unit: 'ratio' }, text }
+}
+
+type Lasting = { readonly forMs: number } | undefined
+
+function seconds(fault: Lasting): Figure | null {
+  return fault ? { value: Math.round(fault.forMs / SECOND), unit: 'seconds' } : null
+}
+
+function lasting(fault: Lasting): string {
+  return fault && fault.forMs >= SECOND ? ` for ${roughly(fault.forMs)}` : ''
+}

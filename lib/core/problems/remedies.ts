@@ -1,0 +1,60 @@
+/** Chooses the commands that help with a problem. */
+import type { ChannelFacts, NodeFacts } from './facts.ts'
+import type { Remedy } from './types.ts'
+
+/** One node, and where it stands. */
+export interface Subject {
+  readonly node: NodeFacts
+  readonly channel: ChannelFacts
+  readonly isLocal: boolean
+  /** Whether most nodes that lack the release being rolled out fail, and none that runs it. */
+  readonly failsOnlyOldVersion: boolean
+}
+
+const shortId = (id: string): string => id.slice(0, 8)
+
+export function labelOf({ releases }: ChannelFacts, release: string): string {
+  return releases.find((one) => one.release === release)?.label || shortId(release)
+}
+
+/** A command that has to be run on the node itself. */
+export function onNode({ isLocal }: Subject, purpose: string, command: string): Remedy {
+  return { purpose: isLocal ? purpose : `${purpose}, on the server`, command }
+}
+
+export function showFailure({ node, isLocal }: Subject): Remedy {
+  const command = isLocal ? 'ota-node why' : `ota-publish why ${shortId(node.key)}`
+  return { purpose: 'to see the failure', command }
+}
+
+export function abort({ channel }: Subject, release: string): Remedy {
+  const purpose = `to stop ${labelOf(channel, release)}`
+  return { purpose, command: `ota-publish abort ${shortId(release)}` }
+}
+
+export function resume(release: string): Remedy {
+  return { purpose: 'if an outage caused it', command: `ota-publish resume ${shortId(release)}` }
+}
+
+export function acceptResources(release: string): Remedy {
+  return { purpose: 'to accept that', command: `ota-publish widen ${shortId(release)} --all` }
+}
+
+/** For a node whose running version fails: the command that replaces that version, if one does. */
+export function replaceVersion(subject: Subject): readonly Remedy[] {
+  const { node, channel, failsOnlyOldVersion } = subject
+  const { rollout, inService, releases } = channel
+  if (node.release === null) return []
+  if (rollout !== null && rollout.outcome !== 'completed') {
+    const { release, outcome } = rollout
+    if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
+    if (outcome !== null) return []
+    const purpose = `if only ${labelOf(channel, release)} works with the migrated database`
+    const command = `ota-publish widen ${shortId(release)} --all`
+    return failsOnlyOldVersion ? [{ purpose, command }] : []
+  }
+  if (node.release !== inService?.release || node.release === releases.at(-1)?.release) return []
+  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
+  const purpose = `if ${labelOf(channel, node.release)} is the cause`
+  return [{ purpose, command: `ota-publish rollback${flag}` }]
+}

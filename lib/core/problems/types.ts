@@ -1,0 +1,41 @@
+/** The JSON of the list of problems. The browser code shares its types, so it has no imports. */
+
+/** Worst first. Readers must expect further kinds. */
+export const problemKinds = [
+  'no-app',
+  'errors',
+  'regression',
+  'failed',
+  'disk',
+  'resources',
+  'behind'
+] as const
+export type ProblemKind = (typeof problemKinds)[number]
+
+export type Remedy = {
+  /** When or why to run the command, such as `to stop the release`. */
+  readonly purpose: string
+  readonly command: string
+}
+
+export type Figure = { readonly value: number; readonly unit: 'ratio' | 'bytes' | 'seconds' }
+
+export type Problem = {
+  readonly kind: ProblemKind
+  /** `critical` if users are probably affected now. */
+  readonly severity: 'critical' | 'warning'
+  /** Each of these three is null if the problem does not concern a single one. */
+  readonly channel: string | null
+  readonly node: { readonly key: string; readonly name: string } | null
+  readonly release: string | null
+  /** What is wrong, with its figure. It follows the node's name. It quotes nodes, so escape it. */
+  readonly text: string
+  readonly figure: Figure | null
+  /** At least one, the likeliest first. Nodes do not choose any part of them. */
+  readonly remedies: readonly Remedy[]
+}
+
+/** The same for as long as the problem lasts, while its text and figure change. */
+export function problemId({ kind, channel, node, release }: Problem): string {
+  return [kind, channel, node?.key, release].join('/')
+}

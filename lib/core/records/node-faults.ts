@@ -1,0 +1,39 @@
+/**
+ * What a node finds wrong with itself, whatever its state. It is for display only. The browser code
+ * shares this file, so it has no imports.
+ */
+export type NodeFaults = {
+  /** The running version fails clearly more requests than the node did in the last hour. */
+  readonly errors?: {
+    /** `failed` or `unanswered`. */
+    readonly outcome: string
+    readonly count: number
+    readonly requests: number
+    /** The time in which those requests were counted. */
+    readonly spanMs: number
+    /** The share in the last hour, outside such rises; null if there were no requests. */
+    readonly usualPpm: number | null
+  }
+  /** The node cannot write to its home, or has too little space for any release. */
+  readonly disk?: {
+    /** An error code, such as `NO_SPACE` or `NO_PERMISSION`. */
+    readonly code: string
+    readonly freeBytes: number | null
+  }
+  /** The node has no healthy app. */
+  readonly app?: {
+    /** `none` before the first install, and else `starting`, `unwell`, `failing` or `down`. */
+    readonly health: string
+    readonly forMs: number
+  }
+  /** The node knows that a release after the running one has completed. */
+  readonly behind?: { readonly forMs: number }
+  /** The release of the node's rollout measured worse here, and has no final result yet. */
+  readonly regression?: {
+    /** The state of the canary analysis. */
+    readonly state: string
+    readonly attempt: number
+    /** Empty during a further attempt. */
+    readonly finding: string
+  }
+}

@@ -1,0 +1,93 @@
+import type { Clock } from '../../../core/base/ports.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { compareOrder } from '../../../core/trust/state/release-order.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
+import type { StatusView } from './views.ts'
+import { appHealth } from './status.ts'
+
+interface FaultMonitorDeps {
+  readonly clock: Clock
+  readonly authority: Pick<Authority, 'trustState'>
+  readonly channel: string
+  readonly state: () => CutoverState
+}
+
+/** Durations are rounded down to this, so that a status does not change with every reading. */
+const stepMs = 5 * SECOND
+
+/** Times how long the node has been without a healthy app, and behind a completed release. */
+export class FaultMonitor {
+  readonly #deps: FaultMonitorDeps
+  #unservedMs: number | null = null
+  /** When this process learned that each release had completed. */
+  readonly #completedMs = new Map<string, number>()
+
+  constructor(deps: FaultMonitorDeps) {
+    this.#deps = deps
+  }
+
+  /** Call it when the app or the known releases may have changed. */
+  update(): void {
+    const { clock, authority, channel } = this.#deps
+    const { pointer, slots, live, routed } = this.#deps.state()
+    const isUnserved =
+      pointer === null
+        ? authority.trustState.releases.some(({ body }) => body.channel === channel)
+        : slots[routed ?? live]?.status !== 'healthy'
+    this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
+  }
+
+  onEvent(event: string, release: unknown): void {
+    if (typeof release !== 'string') return
+    if (event === 'halted') this.#completedMs.delete(release)
+    if (event !== 'completed') return
+    for (const name of this.#completedMs.keys())
+      if (this.#bodyOf(name) === undefined) this.#completedMs.delete(name)
+    if (!this.#completedMs.has(release)) this.#completedMs.set(release, this.#deps.clock.steadyMs())
+  }
+
+  read(nowMs: number): Pick<NodeFaults, 'app' | 'behind'> {
+    this.update()
+    const state = this.#deps.state()
+    const health = state.pointer === null ? 'none' : appHealth(state, nowMs)
+    const isUnserved = this.#unservedMs !== null || health === 'failing'
+    const behindMs = state.pointer && this.#behindSinceMs(state.pointer.release)
+    return {
+      ...(isUnserved && { app: { health, forMs: this.#since(this.#unservedMs ?? Infinity) } }),
+      ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })
+    }
+  }
+
+  #behindSinceMs(release: string): number | null {
+    const running = this.#bodyOf(release)
+    const times = [...this.#completedMs].flatMap(([name, atMs]) => {
+      const body = this.#bodyOf(name)
+      return body && (running === undefined || compareOrder(body, running) > 0) ? [atMs] : []
+    })
+    return times.length === 0 ? null : Math.min(...times)
+  }
+
+  #bodyOf(release: string) {
+    return findHeldRelease(this.#deps.authority.trustState, fromZ32(release))?.body
+  }
+
+  #since(steadyMs: number): number {
+    return Math.floor(Math.max(0, this.#deps.clock.steadyMs() - steadyMs) / stepMs) * stepMs
+  }
+}
+
+/** The regression of the release that the node follows, until its analysis has a result. */
+export function regressionFault(
+  { analysis, rollout }: Pick<StatusView, 'analysis' | 'rollout'>,
+  target: string | null
+): Pick<NodeFaults, 'regression'> {
+  if (analysis?.release !== (rollout?.release ?? target)) return {}
+  const { state, attempt, finding } = analysis
+  const isOpen = ['regressed', 'verifying', 'outage', 'retrying'].includes(state)
+  const isRetry = state === 'measuring' && attempt > 1
+  return isOpen || isRetry ? { regression: { state, attempt, finding: finding ?? '' } } : {}
+}

@@ -1,0 +1,60 @@
+import { join } from 'node:path'
+import { alloc } from '../../core/base/bytes.ts'
+import { attempt, isOtaError, orNull } from '../../core/base/errors.ts'
+import { diskMarginBytes } from '../../core/base/limits.ts'
+import type { Clock, Disk } from '../../core/base/ports.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
+
+type DiskFault = NonNullable<NodeFaults['disk']>
+
+interface DiskCheckDeps {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly home: string
+  readonly authority: Pick<Authority, 'writeError'>
+}
+
+const intervalMs = 15 * SECOND
+/** A slow disk must not delay the status, which then has the previous result. */
+const waitMs = SECOND / 2
+
+/**
+ * Returns a function that tells whether the home can be written. It tries a write, because free
+ * space says nothing of a read-only mount, a quota or a lack of inodes.
+ */
+export function createDiskCheck(deps: DiskCheckDeps): () => Promise<DiskFault | null> {
+  const { clock, authority } = deps
+  let fault: DiskFault | null = null
+  let dueMs = -Infinity
+  const refresh = async (): Promise<void> => {
+    dueMs = Infinity
+    try {
+      fault = await checkDisk(deps)
+    } finally {
+      dueMs = clock.steadyMs() + intervalMs
+    }
+  }
+  return async () => {
+    if (clock.steadyMs() >= dueMs) {
+      const done = new AbortController()
+      await Promise.race([refresh(), sleep(clock, waitMs, done.signal)]).finally(() => done.abort())
+    }
+    const code = authority.writeError
+    return fault ?? (code === null ? null : { code, freeBytes: null })
+  }
+}
+
+async function checkDisk({ disk, home }: DiskCheckDeps): Promise<DiskFault | null> {
+  const freeBytes = await orNull(() => disk.freeBytes(home))
+  if (freeBytes !== null && freeBytes < diskMarginBytes) return { code: 'NO_SPACE', freeBytes }
+  const path = join(home, 'daemon', 'write-check')
+  const error = await attempt(async () => {
+    await disk.remove(path)
+    await disk.create(path, alloc(1), 0o600)
+    await disk.remove(path)
+  })
+  return isOtaError(error) ? { code: error.code, freeBytes: null } : null
+}

@@ -1,0 +1,53 @@
+/** The list of problems for `ota-node status`: what the publisher's list says about this node. */
+import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
+import { listProblems } from '../../core/problems/list-problems.ts'
+import type { Problem } from '../../core/problems/types.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import { releaseInService } from '../../core/rollout/decide/in-service.ts'
+import type { FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { StatusView } from '../node/status/views.ts'
+
+export function ownProblems(
+  status: StatusView,
+  report: StatusReport,
+  fleet: FleetKnowledge
+): readonly Problem[] {
+  const { channel, node: key, running, rollout } = status
+  const { name, kind, target, state, reason, rates, faults = {} } = report
+  const inService = releaseInService(fleet, channel)
+  const node = {
+    key,
+    name,
+    kind,
+    state,
+    reason,
+    faults,
+    rollout,
+    release: running?.release ?? null,
+    target: target && toZ32(target),
+    rates: rates && { ...rates, release: toZ32(rates.release) }
+  }
+  const facts: ChannelFacts = {
+    channel,
+    releases: admittedReleases(fleet.trustState, channel).map(releaseFacts),
+    rollout: rolloutFacts(status),
+    // The node times how long it has been behind, and so needs no other estimate.
+    inService: inService && { release: toZ32(inService.id), forMs: 0 },
+    nodes: [node]
+  }
+  return listProblems({ channels: [facts], isLocal: true })
+}
+
+function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['rollout'] {
+  if (rollout === null) return null
+  const { release, phase, aborted = false, retrying = 0 } = rollout
+  const hasEnded = phase === 'halted' || phase === 'completed'
+  const hasFailedHere = treatment?.release === release && treatment.tries > 0
+  return {
+    release,
+    outcome: aborted ? 'aborted' : hasEnded ? phase : null,
+    retrying: new Set(retrying > 0 && hasFailedHere ? [node] : [])
+  }
+}

@@ -1,0 +1,54 @@
+import { h, type ComponentChild } from 'preact'
+import type { Problem } from '../../../core/problems/types.ts'
+import type { FleetSnapshot } from '../../fleet/types.ts'
+import { el } from './elements.ts'
+import { formatCount } from './format.ts'
+
+const shownMax = 5
+
+export function toneOfProblem({ severity }: Problem): 'bad' | 'warn' {
+  return severity === 'critical' ? 'bad' : 'warn'
+}
+
+/** The problems of all channels, worst first. Nothing is shown while there are none. */
+export function problemsCard({ problems, rollouts }: FleetSnapshot): ComponentChild {
+  const [worst] = problems
+  if (worst === undefined) return null
+  const items = problems.map((problem) => item(problem, rollouts.length > 1))
+  const more = items.slice(shownMax)
+  return h(
+    'section',
+    { class: `card problems ${toneOfProblem(worst)}`, 'aria-label': 'Problems' },
+    h('h2', { role: 'alert' }, formatCount(problems.length, 'problem')),
+    el('ul', '', items.slice(0, shownMax)),
+    more.length > 0 &&
+      el(
+        'details',
+        '',
+        el('summary', '', `${more.length.toLocaleString()} more`),
+        el('ul', '', more)
+      )
+  )
+}
+
+function item(problem: Problem, hasChannels: boolean): ComponentChild {
+  const { node, channel, text, remedies } = problem
+  return el(
+    'li',
+    toneOfProblem(problem),
+    el(
+      'p',
+      '',
+      hasChannels && channel !== null && el('span', 'label', channel),
+      node && el('strong', '', `${node.name}: `),
+      text
+    ),
+    el(
+      'p',
+      'muted',
+      remedies.map(({ purpose, command }) =>
+        el('span', 'remedy', `${purpose}: `, el('code', '', command))
+      )
+    )
+  )
+}

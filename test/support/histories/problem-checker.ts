@@ -1,0 +1,176 @@
+/**
+ * The rules for the list of problems: it names every connected server that has been failing or
+ * behind for two minutes, and no server without a reason. The list is read as a new `status`
+ * command would read it, without any effect on the history.
+ */
+import { noop } from '../../../lib/core/base/noop.ts'
+import { MINUTE } from '../../../lib/core/base/units.ts'
+import type { Problem } from '../../../lib/core/problems/types.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
+import { MemoryDisk } from '../core/memory-disk.ts'
+import type { Checker } from './checker.ts'
+import type { Host, Network } from './network.ts'
+import { observerOf } from './publisher.ts'
+import { Server } from './server.ts'
+
+interface ProblemWorld {
+  readonly network: Network
+  readonly checker: Checker
+  readonly traffic: number
+  readonly isDatabaseDown: boolean
+  count(state: string): void
+}
+
+interface Trouble {
+  readonly what: string
+  /** The trouble is the same for as long as these are. */
+  readonly identity: readonly unknown[]
+}
+
+interface Episode extends Trouble {
+  readonly sinceMs: number
+  /** Its age at which the list is next read. */
+  dueMs: number
+}
+
+const listedAfterMs = 2 * MINUTE
+/** The figure of a minute's errors is up to half a minute old. */
+const clearedAfterMs = 2 * MINUTE
+/** Reading the list is costly, so a fleet is asked only at one check in so many, unless one is due. */
+const sampleEvery = 16
+
+export class ProblemChecker {
+  readonly #world: ProblemWorld
+  readonly #episodes = new Map<Server, Episode>()
+  readonly #troubledMs = new Map<Server, number>()
+  #checks = 0
+
+  constructor(world: ProblemWorld) {
+    this.#world = world
+  }
+
+  async check(): Promise<void> {
+    const { network, checker } = this.#world
+    const { nowMs } = network
+    for (const server of checker.online) this.#follow(server)
+    const viewer = network.hosts.find((host) => host.process && host.rightClockMs < nowMs)
+    if (viewer === undefined || network.gridMs > 0) return
+    const connected = [viewer, ...checker.knowledge.reachableSince(viewer, listedAfterMs)].filter(
+      (host) => host instanceof Server
+    )
+    const due = connected.filter((server) => {
+      const episode = this.#episodes.get(server)
+      return episode !== undefined && nowMs - episode.sinceMs >= episode.dueMs
+    })
+    if (due.length === 0 && ++this.#checks % sampleEvery !== 0) return
+    const problems = await readProblems(viewer, connected)
+    for (const server of connected) {
+      const listed = problems.find(({ node }) => node?.key === toZ32(server.key!))
+      if (listed === undefined) this.#checkUnlisted(server)
+      else this.#checkListed(server, listed)
+      const episode = this.#episodes.get(server)
+      if (episode && due.includes(server)) episode.dueMs = 3 * (nowMs - episode.sinceMs)
+    }
+    if (problems.length === 0) this.#world.count('no problem is listed')
+  }
+
+  #follow(server: Server): void {
+    const { nowMs } = this.#world.network
+    const trouble = this.#troubleOf(server)
+    if (trouble === null) return void this.#episodes.delete(server)
+    this.#troubledMs.set(server, nowMs)
+    const identity = [trouble.what, server.process, ...trouble.identity]
+    const before = this.#episodes.get(server)
+    if (before?.identity.every((part, index) => part === identity[index]) === true) return
+    this.#episodes.set(server, { ...trouble, identity, sinceMs: nowMs, dueMs: listedAfterMs })
+  }
+
+  #troubleOf(server: Server): Trouble | null {
+    const { checker, traffic, isDatabaseDown } = this.#world
+    const { slots, routed, isDiskFull, pointer } = server.app
+    const process = routed === null ? null : slots[routed]
+    const release = checker.find(pointer?.release)
+    if (isDiskFull) return { what: 'has a full disk', identity: [] }
+    if (process?.status !== 'healthy') {
+      const knowsRelease = server.process!.authority.trustState.releases.length > 0
+      return knowsRelease ? { what: 'has no app', identity: [server.app.healthyStarts] } : null
+    }
+    const hasErrors = isDatabaseDown || checker.find(process.release)!.build.quality === 'errors'
+    if (hasErrors && traffic > 0)
+      return { what: 'fails requests', identity: [process, checker.outageEndMs] }
+    const current = this.#inService(server)
+    const isBehind = release !== undefined && current !== undefined && release.seq < current.seq
+    return isBehind ? { what: `is behind ${current.seq}`, identity: [] } : null
+  }
+
+  /** The newest release that has completed according to a server that runs it, and its peers. */
+  #inService(server: Server) {
+    const { checker, network } = this.#world
+    const { knowledge } = checker
+    const newer = checker.releases.slice(checker.releases.indexOf(checker.find(server.runs)!) + 1)
+    return newer.findLast((release) => {
+      if (release.isStopped || release.isDisputed) return false
+      const users = knowledge
+        .reachableSince(server, knowledge.gossipMs)
+        .filter((peer) => peer instanceof Server && peer.runs === release.name)
+      const hasSeen = (peer: Host): boolean =>
+        knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
+      return users.length > 0 && users.every(hasSeen)
+    })
+  }
+
+  #checkUnlisted(server: Server): void {
+    const { checker, network } = this.#world
+    const episode = this.#episodes.get(server)
+    if (episode === undefined || network.nowMs - episode.sinceMs < listedAfterMs) return
+    checker.fail('problems', `${server.name} ${episode.what}, and is not listed`)
+  }
+
+  #checkListed(server: Server, { kind, text, release }: Problem): void {
+    const { checker, network } = this.#world
+    this.#world.count(`problem ${kind}`)
+    const subject = checker.find(release)
+    const runs = checker.find(server.app.pointer?.release)
+    const recentMs = network.nowMs - clearedAfterMs
+    const hasFailed = subject?.failedOn.has(server) === true
+    const reasons: Partial<Record<Problem['kind'], boolean>> = {
+      // A fault may begin and end between two checks.
+      errors: hasFailed && (checker.outageEndMs > recentMs || subject.build.quality === 'errors'),
+      'no-app': runs === undefined || checker.releases.some(({ failedOn }) => failedOn.has(server)),
+      regression: hasFailed && (!subject.isAborted || subject === runs),
+      failed:
+        (hasFailed && !subject.isAborted) ||
+        (subject === runs && (hasFailed || runs?.isStopped === true)),
+      disk: checker.releases.some(({ wasBlocked, seq }) => wasBlocked && seq > (runs?.seq ?? 0)),
+      behind: subject !== undefined && subject.seq >= (runs?.seq ?? 0) && subject !== runs
+    }
+    // The viewer may not have heard of an abort yet.
+    const isUnheard =
+      subject?.isAborted === true &&
+      !checker.knowledge.knows(server, subject.fact('stopped'), recentMs)
+    if (reasons[kind] === true || isUnheard || (this.#troubledMs.get(server) ?? 0) > recentMs)
+      return
+    checker.fail('false problem', `${server.name} is healthy, but is listed as ${kind}: ${text}`)
+  }
+}
+
+async function readProblems(viewer: Host, servers: readonly Server[]): Promise<readonly Problem[]> {
+  const process = viewer.process!
+  const statuses = await Promise.all(
+    servers.map(async (server) => ({ key: server.key!, ageMs: 0, report: await server.report() }))
+  )
+  const { pool, clock, authority, coverage, clockSkewMs } = process
+  const passive = {
+    pool,
+    clock,
+    authority,
+    coverage,
+    clockSkewMs,
+    // The command would be a peer of the viewer.
+    peers: () => [{ ...process.peers()[0]!, ready: true }],
+    settled: () => true,
+    startSyncRound: noop
+  }
+  return problemsOf(observerOf(passive, new MemoryDisk(), () => statuses).poll())
+}

@@ -1,0 +1,135 @@
+import test from 'brittle'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
+import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
+import { nameNodes } from '../../../../lib/core/problems/name-nodes.ts'
+import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
+
+type Outcome = NonNullable<ChannelFacts['rollout']>['outcome']
+
+/** Release `two` is rolling out, or has ended with this outcome. */
+function channelOf(outcome: Outcome, nodes: readonly NodeFacts[]): ChannelFacts {
+  return {
+    channel: 'stable',
+    releases: [
+      { release: 'two', label: '2.0.0', hasSelector: false },
+      { release: 'one', label: '1.0.0', hasSelector: false }
+    ],
+    rollout: { release: 'two', outcome, retrying: new Set(['retrying']) },
+    inService: { release: outcome === 'completed' ? 'two' : 'one', forMs: Infinity },
+    nodes
+  }
+}
+
+const linesOf = (channel: ChannelFacts): readonly string[] =>
+  listProblems({ channels: [channel] }).map(
+    ({ node, text, remedies }) => `${node?.name}: ${text} | ${remedies[0]?.command}`
+  )
+const list = (outcome: Outcome, ...nodes: readonly NodeFacts[]) =>
+  linesOf(channelOf(outcome, nodes))
+
+const errors = (count: number) => ({
+  errors: { outcome: 'failed', count, requests: 200, spanMs: MINUTE, usualPpm: 1_000 }
+})
+const regression = (state: string, attempt = 1) => ({
+  regression: { state, attempt, finding: '' }
+})
+const upgraded = { release: 'two', state: 'running' }
+const rates = {
+  release: 'two',
+  old: { requests: 900, errors: 0, p50Ms: 1, p95Ms: 2 },
+  new: { requests: 90, errors: 30, p50Ms: 1, p95Ms: 2 }
+}
+
+test('a healthy fleet has no problems, during a rollout or after it', (t) => {
+  const starting = { app: { health: 'starting', forMs: 50 * SECOND } }
+  const joining = {
+    release: null,
+    state: 'downloading',
+    faults: { app: { health: 'none', forMs: 0 } }
+  }
+  const nodes = [
+    makeRow('a'),
+    makeRow('b', { ...upgraded, faults: starting }),
+    makeRow('c', joining)
+  ]
+  t.alike(list(null, ...nodes), [])
+  t.alike(list('completed', makeRow('a', { faults: { behind: { forMs: MINUTE } } })), [])
+  t.alike(list('completed', makeRow('app', { kind: 'library' })), [], 'users update when they like')
+})
+
+test('the command for risen errors depends on which versions have them', (t) => {
+  const [old, canary] = [makeRow('a', { faults: errors(200) }), makeRow('b', upgraded)]
+  const commands = (outcome: Outcome, ...nodes: readonly NodeFacts[]) =>
+    list(outcome, ...nodes).map((line) => line.split(' | ')[1])
+  t.alike(list(null, old, canary), [
+    'a: 100.0 % of requests fail on 1.0.0 (200 of 200 in 1 min; usually 0.1 %) | ota-publish widen two --all'
+  ])
+  const failing = { ...canary, faults: errors(20) }
+  t.alike(commands(null, old, failing), ['ota-node logs', 'ota-publish abort two'], 'an outage')
+  t.alike(commands(null, old, canary, makeRow('c'), makeRow('d')), ['ota-node logs'], 'one server')
+  t.alike(commands('halted', old, canary), ['ota-node logs'])
+  t.alike(commands('completed', failing), ['ota-publish rollback'])
+  const beta = { ...channelOf('completed', [failing]), channel: 'beta' }
+  t.ok(linesOf(beta)[0]?.endsWith('ota-publish rollback --channel beta'))
+})
+
+test('a canary is listed from its regression until the release is aborted', (t) => {
+  const back = makeRow('a', { rates, faults: regression('verifying') })
+  const line = 'a: rolled back from 2.0.0, and will try it again: errors 0.0 % → 33.3 %'
+  t.alike(list(null, back), [`${line} | ota-publish abort two`])
+  t.alike(list(null, makeRow('a', { rates })), list(null, back), 'also on an older node')
+  const again = makeRow('a', { ...upgraded, state: 'trial', faults: regression('measuring', 2) })
+  t.ok(list(null, again)[0]?.startsWith('a: is trying 2.0.0 again after a rollback'))
+  t.ok(list(null, makeRow('retrying'))[0]?.includes('rolled back from 2.0.0'), 'after a crash')
+  const failed = makeRow('a', { state: 'failed', reason: plainReason('CRASH_LOOP', 'it exited') })
+  t.alike(list('halted', failed), ['a: 2.0.0 failed: it exited (CRASH_LOOP) | ota-publish why a'])
+  t.alike(list('aborted', back, failed), [])
+  t.alike(list('halted', makeRow('a', { rates })), [], 'the halt has rolled it back')
+})
+
+test('a node that stays behind is listed with its reason', (t) => {
+  const disk = { disk: { code: 'NO_SPACE', freeBytes: 0 } }
+  const unaware = { state: 'running', target: 'one' }
+  t.alike(
+    list(
+      'completed',
+      makeRow('held', { state: 'held', reason: plainReason('hold', 'held by its operator') }),
+      makeRow('slow', { state: 'downloading', faults: { behind: { forMs: 5 * MINUTE } } }),
+      makeRow('deaf', unaware),
+      makeRow('full', { ...unaware, faults: disk })
+    ),
+    [
+      'full: out of disk space (0 B free), so it stays on 1.0.0 instead of 2.0.0 | ota-node doctor',
+      'held: stays on 1.0.0 instead of 2.0.0: held by its operator | ota-node unhold',
+      'slow: stays on 1.0.0 instead of 2.0.0 for 5 min: its state is downloading | ota-node why',
+      'deaf: stays on 1.0.0 instead of 2.0.0: it has not received the release | ota-node why'
+    ]
+  )
+  const channel = channelOf('completed', [makeRow('other', { state: 'running' })])
+  const releases = channel.releases.map((release) => ({ ...release, hasSelector: true }))
+  t.alike(linesOf({ ...channel, releases }), [], 'a selector excludes it')
+  t.alike(linesOf({ ...channel, inService: { release: 'two', forMs: SECOND } }), [], 'not yet')
+})
+
+test('the worst problem comes first', (t) => {
+  const nodes = [
+    makeRow('read-only', { faults: { disk: { code: 'NO_PERMISSION', freeBytes: null } } }),
+    makeRow('few', { faults: errors(10) }),
+    makeRow('many', { faults: errors(100) }),
+    makeRow('crashed', { state: 'upgrading', faults: { app: { health: 'failing', forMs: 0 } } }),
+    makeRow('empty', { release: null, faults: { app: { health: 'none', forMs: 2 * MINUTE } } })
+  ]
+  t.alike(
+    listProblems({ channels: [channelOf(null, nodes)] }).map(({ node }) => node?.name),
+    ['crashed', 'empty', 'many', 'few', 'read-only']
+  )
+})
+
+test('a reader adds the names that a text lacks', (t) => {
+  const names = new Map([['b59jro6e', 'web-1']])
+  const named = 'waiting for web-1 (b59jro6e), ybndrfg8 to report'
+  t.is(nameNodes('waiting for b59jro6e, ybndrfg8 to report', names), named)
+  t.is(nameNodes(named, names), named)
+})
