@@ -78,8 +78,15 @@ export const dependenciesMax = 512
 
 export const openCoresMax = 3 // Static cores open at once.
 export const fetchPeersMax = 8 // Peers queried for one core.
-/** Inbound connections, which hyperswarm does not limit itself. */
+/** Inbound connections of members, and as many again of peers that prove no membership. */
 export const peersInMax = 32
+/** Inbound connections of members, if those above 32 have no alternative. */
+export const membersInMax = 256
+export const peersPerMemberMax = 4 // Inbound connections of one member.
+/** Peers that prove no membership in one public /24 or /48. Members have no such limit. */
+export const peersPerSubnetMax = 4
+/** Inbound connections that wait to prove a membership, since the other places are taken. */
+export const waitingPeersMax = 64
 /** Outbound connections. Configured peers are all dialled, even if there are more. */
 export const peersOutMax = 16
 export const verifyPerSecondMax = 500 // Evidence signature checks per second.

@@ -1,11 +1,15 @@
 import type { Connection } from 'hyperswarm'
-import ipaddr from 'ipaddr.js'
 import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
-import { frameBytesMax, peersOutMax } from '../../core/base/limits.ts'
-import { HOUR, SECOND, MINUTE } from '../../core/base/units.ts'
-import { decodeHello, encodeHello, type Hello } from '../../core/records/frames/hello.ts'
+import { frameBytesMax, peersOutMax, waitingPeersMax } from '../../core/base/limits.ts'
+import { HOUR, SECOND } from '../../core/base/units.ts'
+import {
+  decodeHello,
+  encodeHello,
+  HELLO_ROLE,
+  type Hello
+} from '../../core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
 import {
   BYE,
@@ -13,11 +17,19 @@ import {
   encodeExchange,
   exchangeMax
 } from '../../core/records/frames/connection.ts'
-import type { Clock, Random } from '../../core/base/ports.ts'
+import type { Random } from '../../core/base/ports.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
 import { Peer } from './peer.ts'
-import { sampleItems, evictOldest } from './collections.ts'
+import { sampleItems } from './collections.ts'
+import { BanList } from './admission/ban-list.ts'
+import {
+  hasRoomForMember,
+  hasRoomForNonMember,
+  originOf,
+  pickPendingToDrop
+} from './admission/inbound-limits.ts'
+import { RedialDelays } from './admission/redial-delays.ts'
 import type { GossipContext } from './context.ts'
 import {
   bothCertified,
@@ -28,10 +40,10 @@ import {
   type Credential
 } from './membership-proof.ts'
 
-/** Connection limit per public /24 or /48. */
-const perSubnetMax = 4
-/** Limit on concurrent graceful refusals. Further connections are simply closed. */
-const refusingMax = 16
+/** Seconds that a refused peer should wait. A member may return sooner, to say that it needs us. */
+const retryAfterS = { member: 5, nonMember: 60 }
+/** With fewer peers, this node asks one that refused it to make room. */
+const enoughPeers = 4
 const helloTimeoutMs = 10 * SECOND
 const proofTimeoutMs = 5 * SECOND
 const flushDelayMs = 200
@@ -40,13 +52,6 @@ const expelDelayMs = SECOND
 const backlogGraceMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
-
-/** This many rejections within `windowMs` cause a ban. */
-const rejectsMax = 3
-const windowMs = 10 * MINUTE
-const banMs = HOUR
-/** The oldest key is evicted beyond this. An attacker can generate new keys anyway. */
-const keysMax = 4_096
 
 /** With this many outbound peers, hyperswarm stops dialling lookup results. */
 const outboundLimit = peersOutMax - 4
@@ -83,9 +88,11 @@ export class ConnectionManager {
   readonly #peers = new Map<string, { readonly peer: Peer; readonly stream: Connection }>()
   /** Streams that were given to replication. They can outlive their gossip channel. */
   readonly #replicating = new Map<Connection, Peer>()
+  /** Inbound peers that found no room unless they prove a membership, with their origins. */
+  readonly #waiting = new Map<Peer, string>()
   readonly #bans: BanList
+  readonly #redialDelays: RedialDelays
   readonly #timers: TimerGroup
-  #refusing = 0
   #closed = false
   #membershipRules: string
   /** Peers that were sent the current trust as it ended their access. */
@@ -97,6 +104,7 @@ export class ConnectionManager {
     this.#events = events
     this.#membershipRules = context.authority.membershipRules()
     this.#bans = new BanList(context.clock)
+    this.#redialDelays = new RedialDelays(context.clock, context.random)
     this.#timers = new TimerGroup(context.clock)
   }
 
@@ -109,9 +117,15 @@ export class ConnectionManager {
     return [...this.#peers.values()].filter(({ peer }) => this.#mayReplicate(peer))
   }
 
+  /** The time until a peer that refused this node may be dialled again, or 0. */
+  redialDelayMs(key: Bytes): number {
+    return this.#redialDelays.remainingMs(key)
+  }
+
   close(): void {
     this.#closed = true
     this.#timers.close()
+    for (const peer of this.#waiting.keys()) peer.destroy()
     for (const { peer } of this.#peers.values()) {
       peer.bye(BYE.leaving, 0, this.#options)
       peer.phase = 'closed'
@@ -129,9 +143,7 @@ export class ConnectionManager {
     const name = toHex(key)
     this.#peers.get(name)?.peer.destroy()
     this.#peers.delete(name)
-    const refused = !stream.isInitiator && this.#isFull(host)
     const { guest } = this.#options
-    if (refused && (guest || this.#refusing >= refusingMax)) return this.#hangUp(stream)
     const channel = GossipChannel.open(stream, this.#context.network, {
       opened: (hello) => this.#onHello(stream, peer, hello),
       frame: (number, bytes) => this.#onFrame(stream, peer, number, bytes),
@@ -148,20 +160,18 @@ export class ConnectionManager {
       channel,
       () => (guest ? this.#detach(peer) : stream.destroy())
     )
-    if (refused) return this.#refuse(stream, peer)
-    this.#peers.set(name, { peer, stream })
+    const isAdmitted = outbound || this.#hasRoomForNonMember(peer)
+    if (isAdmitted) this.#admit(stream, peer)
+    else this.#wait(peer)
     stream.on('close', () => {
-      this.#onChannelEnd(peer)
-      peer.phase = 'closed'
       this.#replicating.delete(stream)
-      if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
+      this.#remove(peer)
     })
     stream.on('data', () => this.#checkBacklog(peer))
-    channel.sendHello(encodeHello(this.#options.hello()))
-    if (!guest && this.#context.authority.access() === 'any') this.#replicate(stream, peer)
-    this.#timers.after(helloTimeoutMs, () => {
-      if (peer.phase === 'greeting') this.#abort(peer, 'no hello')
-    })
+    channel.sendHello(encodeHello(this.#helloFor(peer)))
+    const isOpenToAll = !guest && this.#context.authority.access() === 'any'
+    if (isAdmitted && isOpenToAll) this.#replicate(stream, peer)
+    this.#setDeadline(peer, helloTimeoutMs, () => this.#abort(peer, 'no hello'))
   }
 
   /**
@@ -171,7 +181,7 @@ export class ConnectionManager {
   shedInbound(): number {
     const inbound = this.peers.filter(({ outbound, phase }) => !outbound && phase !== 'closed')
     const dropped = sampleItems(this.#context.random, inbound, Math.ceil(inbound.length / 2))
-    for (const peer of dropped) this.#disconnect(peer, BYE.full, 60)
+    for (const peer of dropped) this.#disconnect(peer, BYE.full, retryAfterS.nonMember)
     return dropped.length
   }
 
@@ -244,34 +254,70 @@ export class ConnectionManager {
 
   /** Ends gossip on an app's connection and leaves the connection open. */
   #detach(peer: Peer): void {
+    this.#remove(peer)
+    peer.channel.close()
+  }
+
+  #remove(peer: Peer): void {
     this.#onChannelEnd(peer)
     peer.phase = 'closed'
-    peer.channel.close()
+    this.#timers.cancel(deadlineName(peer))
+    this.#waiting.delete(peer)
     const name = toHex(peer.key)
     if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
   }
 
-  #isFull(host: string): boolean {
-    const inbound = this.peers.filter(({ outbound }) => !outbound)
-    if (inbound.length >= this.#options.inboundMax) return true
-    const subnet = subnetOf(host)
-    if (subnet === null) return false
-    return this.peers.filter((peer) => subnetOf(peer.host) === subnet).length >= perSubnetMax
+  #admit(stream: Connection, peer: Peer): void {
+    this.#waiting.delete(peer)
+    this.#peers.get(toHex(peer.key))?.peer.destroy()
+    this.#peers.set(toHex(peer.key), { peer, stream })
+  }
+
+  #wait(peer: Peer): void {
+    this.#waiting.set(peer, originOf(peer.host))
+    const dropped = this.#waiting.size > waitingPeersMax && pickPendingToDrop(this.#waiting)
+    if (!dropped) return
+    this.#remove(dropped)
+    dropped.destroy()
+  }
+
+  #othersThan(peer: Peer): readonly Peer[] {
+    return this.peers.filter((other) => other !== peer && other.phase !== 'closed')
+  }
+
+  #hasRoomForNonMember(peer: Peer): boolean {
+    return hasRoomForNonMember(this.#othersThan(peer), peer.host, this.#options.inboundMax)
+  }
+
+  #hasRoomForMember(peer: Peer, key: Bytes): boolean {
+    const member = { key, hasAlternative: !peer.hasRole(HELLO_ROLE.needsPeer) }
+    return hasRoomForMember(this.#othersThan(peer), member, this.#options.inboundMax)
+  }
+
+  #helloFor(peer: Peer): Hello {
+    const hello = this.#options.hello()
+    const hasFewPeers = this.peers.filter(({ ready }) => ready).length < enoughPeers
+    const needsPeer = hasFewPeers && this.#redialDelays.hasRefused(peer.key)
+    const asksForProof = this.#waiting.has(peer)
+    const roles = (needsPeer ? HELLO_ROLE.needsPeer : 0) | (asksForProof ? HELLO_ROLE.certified : 0)
+    return { ...hello, roles: hello.roles | roles }
+  }
+
+  /** Calls `fn` unless the peer has left its current phase by then. A peer has one deadline. */
+  #setDeadline(peer: Peer, delayMs: number, fn: () => void): void {
+    const { phase } = peer
+    this.#timers.cancel(deadlineName(peer))
+    this.#timers.once(deadlineName(peer), delayMs, () => {
+      if (peer.phase === phase) fn()
+    })
   }
 
   /** Suggests other peers, reports that this node is full, and disconnects. */
-  #refuse(stream: Connection, peer: Peer): void {
-    this.#refusing += 1
-    stream.on('close', () => {
-      this.#refusing -= 1
-    })
-    peer.phase = 'closed'
-    peer.channel.sendHello(encodeHello(this.#options.hello()))
-    const others = sampleItems(this.#context.random, this.peers, exchangeMax)
+  #refuse(peer: Peer, delayS: number): void {
+    const others = sampleItems(this.#context.random, this.#othersThan(peer), exchangeMax)
     peer.send(FRAME.exchange, encodeExchange(others.map(({ key }) => key)))
     this.#events.refusing(peer)
-    peer.bye(BYE.full, 60, this.#options)
-    this.#timers.after(5 * flushDelayMs, () => stream.destroy())
+    this.#disconnect(peer, BYE.full, delayS, 5 * flushDelayMs)
   }
 
   #onHello(stream: Connection, peer: Peer, bytes: Bytes): void {
@@ -287,11 +333,21 @@ export class ConnectionManager {
     peer.version = Math.min(high, hello.high)
     if (peer.version < Math.max(low, hello.low)) return this.#onVersionMismatch(peer, hello)
     if (peer.outbound && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
-    if (this.#context.authority.access() === 'any') return this.#markReady(stream, peer)
+    const isWaiting = this.#waiting.has(peer)
+    if (!isWaiting && this.#context.authority.access() === 'any')
+      return this.#markReady(stream, peer)
     peer.phase = 'proving'
-    this.#timers.after(proofTimeoutMs, () => {
-      if (peer.phase === 'proving') this.#disconnect(peer, BYE.members, HOUR / SECOND)
-    })
+    if (isWaiting && !peer.hasRole(HELLO_ROLE.certified)) return this.#onNoProof(stream, peer)
+    this.#setDeadline(peer, proofTimeoutMs, () => this.#onNoProof(stream, peer))
+  }
+
+  #onNoProof(stream: Connection, peer: Peer): void {
+    const isOpenToAll = this.#context.authority.access() === 'any'
+    if (!isOpenToAll) return this.#disconnect(peer, BYE.members, HOUR / SECOND)
+    // The peers that took the places may have proven their memberships since.
+    if (!this.#hasRoomForNonMember(peer)) return this.#refuse(peer, retryAfterS.nonMember)
+    this.#admit(stream, peer)
+    this.#markReady(stream, peer)
   }
 
   /** Without a common version only the gossip channel closes; replication continues. */
@@ -304,6 +360,7 @@ export class ConnectionManager {
     peer.phase = 'apart'
     this.#timers.after(flushDelayMs, () => peer.channel.close())
     if (this.#context.authority.access() === 'members') this.#disconnect(peer, BYE.members, 0)
+    else if (this.#waiting.has(peer)) this.#disconnect(peer, BYE.full, retryAfterS.nonMember)
   }
 
   #markReady(stream: Connection, peer: Peer): void {
@@ -336,21 +393,28 @@ export class ConnectionManager {
     const { credential } = this.#options
     const result = verifyMembershipProof(this.#context, peer, bytes)
     if (result.tag === 'false') return this.penalize(peer, `cert: ${result.why}`)
-    if (result.tag === 'stranger') return
+    const isWaiting = this.#waiting.has(peer)
+    if (result.tag === 'stranger') return isWaiting ? this.#onNoProof(stream, peer) : undefined
     if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+    if (!peer.outbound && !this.#hasRoomForMember(peer, result.key))
+      return this.#refuse(peer, retryAfterS.member)
+    if (isWaiting) this.#admit(stream, peer)
     peer.member = result.key
     peer.membership = result.membership
     // Reveal our certificate only after the peer has presented one.
     if (!peer.proofSent && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
-    if (peer.phase === 'proving' && peer.proofSent) this.#markReady(stream, peer)
+    const isAccepted = peer.proofSent || this.#context.authority.access() === 'any'
+    if (peer.phase === 'proving' && isAccepted) this.#markReady(stream, peer)
     this.#events.member(peer, result.membership)
   }
 
   #onBye(peer: Peer, bytes: Bytes): void {
-    const { reason, low, high } = decodeBye(bytes)
+    const bye = decodeBye(bytes)
+    const { reason, low, high } = bye
     this.#context.log('gossip-bye', { peer: peer.label, reason, low, high })
-    if (reason !== BYE.version) return peer.destroy()
-    this.#onChannelEnd(peer)
+    if (reason === BYE.version) return this.#onChannelEnd(peer)
+    this.#redialDelays.add(peer.key, bye)
+    peer.destroy()
   }
 
   /** Marks the channel as ended. The connection may still be open. */
@@ -361,11 +425,11 @@ export class ConnectionManager {
     if (wasReady) this.#events.left(peer)
   }
 
-  #disconnect(peer: Peer, reason: number, retryAfterS: number): void {
-    peer.bye(reason, retryAfterS, this.#options)
+  #disconnect(peer: Peer, reason: number, delayS: number, flushMs = flushDelayMs): void {
+    peer.bye(reason, delayS, this.#options)
     this.#onChannelEnd(peer)
     peer.phase = 'closed'
-    this.#timers.after(flushDelayMs, () => peer.destroy())
+    this.#setDeadline(peer, flushMs, () => peer.destroy())
   }
 
   #abort(peer: Peer, reason: string): void {
@@ -387,46 +451,8 @@ export class ConnectionManager {
   }
 }
 
-/**
- * Bans a peer for an hour after three rejected messages in ten minutes. Bans apply to swarm
- * keys and reporting keys and affect only connections, never relayed statements. Hyperswarm's
- * `firewall` is not used because its bans are permanent.
- */
-export class BanList {
-  readonly #clock: Clock
-  readonly #rejects = new Map<string, readonly number[]>()
-  readonly #bannedUntilMs = new Map<string, number>()
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  /** Records a rejection. Returns true if it caused a ban. */
-  reject(key: Bytes): boolean {
-    const hexKey = toHex(key)
-    const nowMs = this.#clock.steadyMs()
-    const recent = (this.#rejects.get(hexKey) ?? []).filter((atMs) => atMs > nowMs - windowMs)
-    setBounded(this.#rejects, hexKey, [...recent, nowMs])
-    if (recent.length + 1 < rejectsMax) return false
-    this.#rejects.delete(hexKey)
-    this.ban(key)
-    return true
-  }
-
-  ban(key: Bytes): void {
-    setBounded(this.#bannedUntilMs, toHex(key), this.#clock.steadyMs() + banMs)
-  }
-
-  has(key: Bytes): boolean {
-    const untilMs = this.#bannedUntilMs.get(toHex(key))
-    return untilMs !== undefined && untilMs > this.#clock.steadyMs()
-  }
-}
-
-function setBounded<T>(map: Map<string, T>, hexKey: string, value: T): void {
-  map.delete(hexKey)
-  map.set(hexKey, value)
-  evictOldest(map, keysMax)
+function deadlineName({ linkKey }: Peer): string {
+  return `deadline ${toHex(linkKey)}`
 }
 
 interface Candidate {
@@ -452,25 +478,4 @@ export function pickPeerToRotate<P extends Candidate>(
   const hasTooFewMembers = hasSlot && 2 * nonMembers.length > dialled.length
   const [selected] = sampleItems(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
   return selected ?? null
-}
-
-const localRanges: ReadonlySet<string> = new Set([
-  'unspecified',
-  'loopback',
-  'linkLocal',
-  'private',
-  'uniqueLocal',
-  'carrierGradeNat'
-])
-
-/**
- * The /24 (IPv6: /48) of a public address, used to stop one address range from taking all
- * connections. Null for local addresses, because one site may run many nodes.
- */
-export function subnetOf(host: string): string | null {
-  if (!ipaddr.isValid(host)) return null
-  const address = ipaddr.process(host)
-  if (localRanges.has(address.range())) return null
-  const prefixBytes = address.kind() === 'ipv4' ? 3 : 6
-  return address.toByteArray().slice(0, prefixBytes).join('.')
 }

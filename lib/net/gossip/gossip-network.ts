@@ -112,7 +112,8 @@ export class GossipNetwork extends Resource {
     const isFoundByAddress = learnsAddresses(options)
     const store = options.passive ?? noPeerStore
     const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
-    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort }
+    const mayDial = (key: Bytes): boolean => this.#connections.redialDelayMs(key) === 0
+    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort, mayDial }
     this.#swarm =
       options.swarm === undefined
         ? new OwnedSwarm(clock, own, accept)

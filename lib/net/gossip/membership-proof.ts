@@ -29,7 +29,7 @@ export function sendMembershipProof(peer: Peer, { membership, pair }: Credential
 
 /** Certificates are exchanged only if both sides claim to have one. */
 export function bothCertified(peer: Peer, own: Credential | null): own is Credential {
-  return own !== null && ((peer.hello?.roles ?? 0) & HELLO_ROLE.certified) !== 0
+  return own !== null && peer.hasRole(HELLO_ROLE.certified)
 }
 
 export type ProofResult =

@@ -105,6 +105,11 @@ export class Peer {
       this.skewMs = this.#clockOffsetMs + clock.steadyMs() - clock.wallMs()
   }
 
+  /** Whether the peer's HELLO has this bit of `HELLO_ROLE`. */
+  hasRole(role: number): boolean {
+    return ((this.hello?.roles ?? 0) & role) !== 0
+  }
+
   get ready(): boolean {
     return this.phase === 'ready'
   }

@@ -4,7 +4,15 @@ import { decodeWhole, struct, encodeAndDecode, type Codec, type Infer } from '..
 import { id, name, u32, u8, uint } from '../codec/primitives.ts'
 
 /** Bits of `roles` in HELLO. */
-export const HELLO_ROLE = { servesBytes: 1, catchingUp: 2, certified: 4, keepsKey: 8 } as const
+export const HELLO_ROLE = {
+  servesBytes: 1,
+  catchingUp: 2,
+  /** Also set without a certificate, to ask for that of a peer that dialled. */
+  certified: 4,
+  keepsKey: 8,
+  /** The receiver has refused the sender before, and the sender has found too few other peers. */
+  needsPeer: 16
+} as const
 
 /** Bits of `features` in HELLO: optional capabilities beyond the protocol version. */
 export const HELLO_FEATURE = {

@@ -1,4 +1,3 @@
-import Hyperswarm from 'hyperswarm'
 import type { Connection } from 'hyperswarm'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
@@ -12,14 +11,15 @@ import { TimerGroup } from '../timer-group.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics, type OnError } from './joined-topics.ts'
+import { DelayingSwarm } from './delaying-swarm.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
 
 /**
  * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
- * enforces it only on outbound dials. It must exceed 4 × 48, or inbound peers could stop this node
- * from dialling.
+ * enforces it only on outbound dials. It must exceed four times all other limits, or inbound peers
+ * could stop this node from dialling.
  */
-const maxPeers = 256
+const maxPeers = 2_048
 /**
  * Limit on dials from topic lookups. Four slots are reserved for explicit peers, which hyperswarm
  * does not count: 32 nodes starting together reached up to 18 connections (test:swarm).
@@ -63,13 +63,15 @@ interface SwarmOptions extends SwarmSettings {
   readonly isFoundByAddress: boolean
   /** Without `port`, the one to try first. */
   readonly preferredPort: number | null
+  /** False postpones a dial. */
+  readonly mayDial: (key: Bytes) => boolean
 }
 
 /** A DHT node and its swarm, for one key pair. */
 interface SwarmInstance {
   readonly keyPair: KeyPair
   readonly dht: DirectDialDht
-  readonly swarm: Hyperswarm
+  readonly swarm: DelayingSwarm
   readonly topics: JoinedTopics
 }
 
@@ -300,7 +302,7 @@ export class OwnedSwarm implements SwarmAdapter {
         : {})
     })
     if (isFoundByAddress) dht.serveKey(discoveryTopic(network), keyPair.key)
-    const swarm = new Hyperswarm({
+    const swarm = new DelayingSwarm({
       dht,
       keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
       maxPeers,
@@ -309,6 +311,7 @@ export class OwnedSwarm implements SwarmAdapter {
       // Always offered, because a small DHT has too few nodes to detect a symmetric NAT.
       ...(relayKeys.length > 0 ? { relayThrough: () => relayKeys } : {})
     })
+    swarm.mayDial = this.#options.mayDial
     swarm.on('connection', this.#onConnection)
     return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
   }

@@ -25,6 +25,11 @@ declare module 'hyperswarm' {
     readonly publicKey: Uint8Array
     readonly secretKey: Uint8Array
   }
+  export interface PeerInfo {
+    readonly publicKey: Uint8Array
+    /** Whether the retry timer holds it. */
+    waiting: boolean
+  }
   export default class Hyperswarm {
     constructor(options: {
       readonly dht: object
@@ -38,6 +43,13 @@ declare module 'hyperswarm' {
     readonly keyPair: SwarmKeyPair
     readonly connections: Iterable<Connection>
     readonly destroyed: boolean
+    /** `add` returns false once it has given up on the peer. */
+    protected readonly _timer: { add(peer: PeerInfo): boolean }
+    /** Makes every outbound connection. */
+    protected _connect(peer: PeerInfo, isQueued: boolean): void
+    protected _flushMaybe(peer: PeerInfo): void
+    protected _shouldRequeue(peer: PeerInfo): boolean
+    protected _maybeDeletePeer(peer: PeerInfo): void
     on(event: 'connection', fn: (connection: Connection) => void): void
     off(event: 'connection', fn: (connection: Connection) => void): void
     join(

@@ -1,0 +1,19 @@
+/* oxlint-disable no-underscore-dangle -- names defined by hyperswarm */
+import Hyperswarm, { type PeerInfo } from 'hyperswarm'
+
+/**
+ * A hyperswarm that can postpone its dials to a peer. A ban would also refuse that peer's own dials.
+ * It relies on internals of the pinned hyperswarm version.
+ */
+export class DelayingSwarm extends Hyperswarm {
+  mayDial: (key: Uint8Array) => boolean = () => true
+
+  protected override _connect(peer: PeerInfo, isQueued: boolean): void {
+    if (this.mayDial(peer.publicKey)) return super._connect(peer, isQueued)
+    if (!isQueued) return
+    this._flushMaybe(peer)
+    // The retry timer queues the peer again within seconds, which sends nothing.
+    peer.waiting ||= this._shouldRequeue(peer) && this._timer.add(peer)
+    this._maybeDeletePeer(peer)
+  }
+}
