@@ -112,7 +112,7 @@ export async function createNodeNetwork(
 ): Promise<GossipNetwork> {
   const { random, disk, log, home } = context
   const { swarm, channel } = context.config
-  const needsStableKey = swarm.port !== 0 || swarm.rendezvous || swarm.relay
+  const needsStableKey = swarm.port !== 0 || swarm.tcp !== 0 || swarm.rendezvous || swarm.relay
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
   const keyPair = needsStableKey ? await openKeyPair(disk, random, path) : null
@@ -122,6 +122,10 @@ export async function createNodeNetwork(
     ...swarm,
     keyPair,
     port: swarm.port === 0 ? null : swarm.port,
+    tcp: swarm.tcp === 0 ? null : swarm.tcp,
+    ...(swarm.proxy !== null && {
+      proxyEnv: { HTTPS_PROXY: swarm.proxy, NO_PROXY: swarm.noProxy ?? '' }
+    }),
     bootstrap: Array.isArray(swarm.bootstrap)
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,

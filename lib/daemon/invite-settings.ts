@@ -1,6 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { addressesOf, type InviteAddresses } from '../core/records/authority/invite-addresses.ts'
+import {
+  addressesOf,
+  splitPeers,
+  type InviteAddresses
+} from '../core/records/authority/invite-addresses.ts'
 import type { LoadedConfig } from '../host/config/read-config.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { readMembership } from './identity/key-backup.ts'
@@ -13,10 +17,14 @@ import * as json from '../core/records/json-format.ts'
 import { configuredInvite } from './identity/open-identity.ts'
 import { orNull } from '../core/base/errors.ts'
 
-const format = json.object<InviteAddresses>({
-  peers: ['peers', json.array(json.string)],
-  bootstrap: ['bootstrap', json.nullable(json.array(json.string))]
-})
+/** TCP peers are stored apart, because an older daemon would not start with them. */
+const format = json.object<InviteAddresses & { readonly tcpPeers?: readonly string[] | undefined }>(
+  {
+    peers: ['peers', json.array(json.string)],
+    tcpPeers: ['tcpPeers', json.optional(json.array(json.string))],
+    bootstrap: ['bootstrap', json.nullable(json.array(json.string))]
+  }
+)
 
 /**
  * Adds the peers of the node's invite to its configuration, and the invite's DHT unless one is set.
@@ -31,9 +39,7 @@ export async function withInviteSettings(
   // `resolveNetwork` reports an unusable invite.
   const file = await configuredInvite(disk, home, config)
   if (file !== null && save) await saveInviteAddresses(disk, home, file)
-  const addresses =
-    (file && addressesOf(file.invite)) ??
-    json.parseOr(format, await storedText(disk, home), () => null)
+  const addresses = (file && addressesOf(file.invite)) ?? (await readInviteAddresses(disk, home))
   if (addresses === null) return config
   const { peers, bootstrap, host } = inviteDefaults(addresses)
   const swarm = { ...config.swarm, peers: [...new Set([...config.swarm.peers, ...peers])] }
@@ -73,11 +79,27 @@ export async function saveInviteAddresses(
 ): Promise<void> {
   const addresses = addressesOf(invite)
   if (addresses === null) return
-  const text = json.stringify(format, addresses)
+  const { udp, tcp } = splitPeers(addresses.peers)
+  const text = json.stringify(format, {
+    ...addresses,
+    peers: udp,
+    tcpPeers: tcp.length > 0 ? tcp : undefined
+  })
   if (text === (await storedText(disk, home))) return
   await disk.makeFolder(home, 0o711)
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   await disk.writeDurable(addressesPath(home), fromText(text))
+}
+
+/** The addresses that were copied into the home, if any. */
+export async function readInviteAddresses(
+  disk: Disk,
+  home: string
+): Promise<InviteAddresses | null> {
+  const stored = json.parseOr(format, await storedText(disk, home), () => null)
+  return (
+    stored && { peers: [...stored.peers, ...(stored.tcpPeers ?? [])], bootstrap: stored.bootstrap }
+  )
 }
 
 async function storedText(disk: Disk, home: string): Promise<string> {

@@ -121,6 +121,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   // Owned again, so that its downloads end before the store closes.
   own(deployer.repair)
   onOpened()
+  if (gossip.tcpAddress() !== null) log('tcp-listening', { address: gossip.tcpAddress() })
   log('ready', { address: gossip.address() ?? '', release: node.runs() })
   return node
 }

@@ -34,7 +34,7 @@ export async function runSeeder(
     log,
     signal,
     onOpen
-  }: { log: Log; signal: AbortSignal; onOpen: (address: string | null) => void }
+  }: { log: Log; signal: AbortSignal; onOpen: (address: string | null, tcp: string | null) => void }
 ): Promise<void> {
   const context = await openDaemonContext(home, config, log)
   await withResources(async (own) => {
@@ -47,7 +47,7 @@ export async function runSeeder(
     const downloader = own(new ReleaseDownloader(context, store))
     const onChange = (): void => void evidence.write().catch(inBackground)
     await connectReplica({ ...context, store, gossip }, { onChange }, own)
-    onOpen(gossip.address())
+    onOpen(gossip.address(), gossip.tcpAddress())
     const relay = gossip.relayAddress()
     if (relay !== null) log('relay', { address: relay })
     downloader.open()

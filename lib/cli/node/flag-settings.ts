@@ -26,6 +26,7 @@ export function flagsToLayer(flags: Flags): ConfigLayer {
     swarm: {
       host: flags.text('host') ?? undefined,
       port: flags.count('port', 0, 65_535) ?? undefined,
+      tcp: flags.count('tcp', 0, 65_535) ?? undefined,
       peers: peers.length === 0 ? undefined : peers,
       bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
       relay: flags.has('relay') ? true : undefined,

@@ -87,6 +87,10 @@ export const peersPerMemberMax = 4 // Inbound connections of one member.
 export const peersPerSubnetMax = 4
 /** Inbound connections that wait to prove a membership, since the other places are taken. */
 export const waitingPeersMax = 64
+/** Unfinished handshakes on the `--tcp` port. Each may take ten seconds. */
+export const tcpHandshakesMax = 128
+/** Partly received messages above 64 KiB on that port, from all peers that prove no membership. */
+export const tcpIncompleteBytesMax = 32 * MIB
 /** Outbound connections. Configured peers are all dialled, even if there are more. */
 export const peersOutMax = 16
 export const verifyPerSecondMax = 500 // Evidence signature checks per second.

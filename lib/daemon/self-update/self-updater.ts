@@ -113,7 +113,15 @@ function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
       status,
       shareFailures: 'off'
     },
-    swarm: { ...swarm, port: 0, dataPort, rendezvous: false, relay: false, peers: self.peers },
+    swarm: {
+      ...swarm,
+      port: 0,
+      tcp: 0,
+      dataPort,
+      rendezvous: false,
+      relay: false,
+      peers: self.peers
+    },
     // Other homes also keep their self-update network in `self`.
     mirrors: { urls: self.mirrors, homes: mirrors.homes.map((other) => join(other, 'self')) },
     limits,

@@ -11,6 +11,7 @@ import {
   mirrorText,
   peers,
   probes,
+  relays,
   size,
   windows,
   trimmedString
@@ -129,7 +130,10 @@ const swarm = v.strictObject({
   port: v.optional(integer(0, portMax), 0), // 0 is any. A fixed one also fixes the swarm key.
   // TCP port for release data. `off` uses the swarm connection, which takes more CPU.
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
-  peers: v.optional(peers, []), // Static peers, `HOST:PORT#KEY`.
+  tcp: v.optional(integer(0, portMax), 0), // Accept peers on this TCP port. 0 is off.
+  peers: v.optional(peers, []), // Static peers, `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY`.
+  proxy: orNull(trimmedString), // Replaces `HTTPS_PROXY` for `tcp://` peers.
+  noProxy: orNull(trimmedString), // Replaces `NO_PROXY` if `proxy` is set.
   // The DHT: the public one, none, or the HOST:PORT addresses of its bootstrap nodes.
   bootstrap: v.optional(
     v.union(
@@ -140,7 +144,7 @@ const swarm = v.strictObject({
   ),
   rendezvous: v.optional(v.boolean(), false), // Act as a bootstrap node.
   relay: v.optional(v.boolean(), false), // Relay connections for other nodes.
-  relayThrough: v.optional(peers, []), // Relays to use, `HOST:PORT#KEY`.
+  relayThrough: v.optional(relays, []), // Relays to use, `HOST:PORT#KEY`.
   // Which trees to seed. With `sparse`, one node in four seeds each, as for trees over 256 MB.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })

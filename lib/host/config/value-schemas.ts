@@ -1,4 +1,5 @@
 /** Schemas for individual configuration values. */
+import { isIPv6 } from 'node:net'
 import * as v from 'valibot'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
@@ -67,20 +68,25 @@ export const hostPort = v.pipe(
   portInRange(1)
 )
 
-/** Peers by address and key, which is in z-base-32 or hex. */
-export const peers = v.array(
-  v.pipe(
-    v.string(),
-    v.regex(
-      RegExp(`^${hostPortPattern}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`),
-      'a peer must be HOST:PORT#KEY'
-    ),
-    portInRange(1),
-    v.check((text) => {
-      const [, key] = /#(\w{52})$/.exec(text) ?? []
-      return key === undefined || tryDecodeZ32(key) !== null
-    }, 'the key of the peer is mistyped')
+/** A list of addresses with a key, which is in z-base-32 or hex. */
+const keyedAddresses = (pattern: string, message: string) =>
+  v.array(
+    v.pipe(
+      v.string(),
+      v.regex(RegExp(`^(?:${pattern})#(?:[a-z0-9]{52}|[0-9a-f]{64})$`), message),
+      v.check((text) => isIPv6(/\[(.*)\]/.exec(text)?.[1] ?? '::'), 'the IPv6 address is invalid'),
+      portInRange(1),
+      v.check((text) => {
+        const [, key] = /#(\w{52})$/.exec(text) ?? []
+        return key === undefined || tryDecodeZ32(key) !== null
+      }, 'the key of the peer is mistyped')
+    )
   )
+
+export const relays = keyedAddresses(hostPortPattern, 'a relay must be HOST:PORT#KEY')
+export const peers = keyedAddresses(
+  `(?:tcp://)?${hostPortPattern}|tcp://\\[[0-9a-fA-F:.]+\\]:[0-9]{1,5}`,
+  'a peer must be HOST:PORT#KEY or tcp://HOST:PORT#KEY'
 )
 
 /** A join string, validated but kept as text. */

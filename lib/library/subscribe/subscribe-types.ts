@@ -297,7 +297,7 @@ export interface SubscribeOptions {
    * An existing hyperswarm. The app then manages `peers`, `bootstrap`, `host` and `port` itself.
    */
   readonly swarm?: OwnSwarm
-  /** `HOST:PORT#KEY` of peers that are always dialled. */
+  /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
   /** `HOST:PORT` of DHT bootstrap nodes to replace the public ones. Empty: use only `peers`. */
   readonly bootstrap?: readonly string[]

@@ -1,5 +1,5 @@
 import type { Connection } from 'hyperswarm'
-import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { compare, copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { frameBytesMax, peersOutMax, waitingPeersMax } from '../../core/base/limits.ts'
@@ -117,6 +117,11 @@ export class ConnectionManager {
     return [...this.#peers.values()].filter(({ peer }) => this.#mayReplicate(peer))
   }
 
+  /** The connected peer with this swarm key, or null. */
+  peerWith(key: Bytes): Peer | null {
+    return this.#peers.get(toHex(key))?.peer ?? null
+  }
+
   /** The time until a peer that refused this node may be dialled again, or 0. */
   redialDelayMs(key: Bytes): number {
     return this.#redialDelays.remainingMs(key)
@@ -133,15 +138,22 @@ export class ConnectionManager {
     }
   }
 
-  /** Handles a new authenticated swarm connection. */
-  accept(stream: Connection): void {
+  /** Handles a new authenticated connection, from the swarm or over TCP. */
+  accept(stream: Connection, { tcpHost }: { readonly tcpHost?: string } = {}): void {
     const key = copy(stream.remotePublicKey)
     stream.on('error', ({ message }) => this.#context.log('gossip-connection', { error: message }))
     if (this.#closed || this.#bans.has(key)) return this.#hangUp(stream)
-    const host = stream.rawStream?.remoteHost ?? ''
-    const port = stream.rawStream?.remotePort ?? 0
+    const isTcp = tcpHost !== undefined
+    const host = tcpHost ?? stream.rawStream?.remoteHost ?? ''
+    const port = isTcp ? 0 : (stream.rawStream?.remotePort ?? 0)
     const name = toHex(key)
-    this.#peers.get(name)?.peer.destroy()
+    const existing = this.#peers.get(name)
+    if (existing !== undefined && keepsExisting(existing.peer, stream, isTcp)) {
+      // If the peer has lost that connection, this makes it fail now.
+      existing.stream.sendKeepAlive()
+      return stream.destroy()
+    }
+    existing?.peer.destroy()
     this.#peers.delete(name)
     const { guest } = this.#options
     const channel = GossipChannel.open(stream, this.#context.network, {
@@ -156,7 +168,7 @@ export class ConnectionManager {
     })
     const { isInitiator: outbound, handshakeHash } = stream
     const peer = new Peer(
-      { key, outbound, host, port, handshakeHash: copy(handshakeHash) },
+      { key, outbound, host, port, isTcp, handshakeHash: copy(handshakeHash) },
       channel,
       () => (guest ? this.#detach(peer) : stream.destroy())
     )
@@ -290,7 +302,7 @@ export class ConnectionManager {
   }
 
   #hasRoomForMember(peer: Peer, key: Bytes): boolean {
-    const member = { key, hasAlternative: !peer.hasRole(HELLO_ROLE.needsPeer) }
+    const member = { key, hasAlternative: !peer.isTcp && !peer.hasRole(HELLO_ROLE.needsPeer) }
     return hasRoomForMember(this.#othersThan(peer), member, this.#options.inboundMax)
   }
 
@@ -298,7 +310,7 @@ export class ConnectionManager {
     const hello = this.#options.hello()
     const hasFewPeers = this.peers.filter(({ ready }) => ready).length < enoughPeers
     const needsPeer = hasFewPeers && this.#redialDelays.hasRefused(peer.key)
-    const asksForProof = this.#waiting.has(peer)
+    const asksForProof = this.#waiting.has(peer) || (peer.isTcp && !peer.outbound)
     const roles = (needsPeer ? HELLO_ROLE.needsPeer : 0) | (asksForProof ? HELLO_ROLE.certified : 0)
     return { ...hello, roles: hello.roles | roles }
   }
@@ -449,6 +461,18 @@ export class ConnectionManager {
       if (isExceeded()) this.#abort(peer, 'too many unpaired channels')
     })
   }
+}
+
+/**
+ * Whether a second connection to a peer is closed in favour of the first. Both ends must choose
+ * alike: TCP before the swarm, and if each dialled the other, the one that the lower key dialled.
+ * Otherwise the peer has lost the first connection.
+ */
+function keepsExisting(existing: Peer, stream: Connection, isTcp: boolean): boolean {
+  if (!existing.isTcp || existing.phase === 'closed') return false
+  if (!isTcp) return true
+  const hasLowerKey = compare(stream.publicKey, existing.key) < 0
+  return existing.outbound !== stream.isInitiator && existing.outbound === hasLowerKey
 }
 
 function deadlineName({ linkKey }: Peer): string {

@@ -9,7 +9,16 @@ import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
 import type { SetRef } from '../../core/records/frames/set-ref.ts'
-import { parsePeer } from './discovery/peer-address.ts'
+import { splitPeers } from '../../core/records/authority/invite-addresses.ts'
+import {
+  formatTcpPeer,
+  parsePeer,
+  parseTcpPeer,
+  type StaticPeer
+} from './discovery/peer-address.ts'
+import { reachableHost } from './tcp/reachable-host.ts'
+import type { TcpPeerFailure } from './tcp/tcp-dialler.ts'
+import { TcpPeers } from './tcp/tcp-peers.ts'
 import { savedPort, AddressExchange } from './discovery/address-exchange.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { TimerGroup } from './timer-group.ts'
@@ -75,6 +84,7 @@ export class GossipNetwork extends Resource {
   readonly #options: GossipOptions
   readonly #swarm: SwarmAdapter
   readonly #connections: ConnectionManager
+  readonly #tcp: TcpPeers
   readonly #handlers: FrameHandlers
   readonly #search: StatementSearch
   readonly #peerCache: PeerCache
@@ -106,25 +116,18 @@ export class GossipNetwork extends Resource {
       changed: () => this.#emit('peers'),
       accepted: (item, ref) => this.#onAccepted(ref, beaconDigests.isNew(item, ref))
     }
-    const peers = options.peers.map(parsePeer)
-    const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
-    const accept = (stream: Connection): void => this.#connections.accept(stream)
-    const isFoundByAddress = learnsAddresses(options)
-    const store = options.passive ?? noPeerStore
-    const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
-    const mayDial = (key: Bytes): boolean => this.#connections.redialDelayMs(key) === 0
-    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort, mayDial }
-    this.#swarm =
-      options.swarm === undefined
-        ? new OwnedSwarm(clock, own, accept)
-        : new SharedSwarm(network, options.swarm, accept)
+    const { udp, tcp } = splitPeers(options.peers)
+    const [udpPeers, tcpPeers] = [udp.map(parsePeer), tcp.map(parseTcpPeer)]
+    this.#swarm = this.#createSwarm(udpPeers)
     this.#connections = this.#createConnectionManager()
-    this.status = new StatusGossip(this.#context)
     const swarmPair = () => this.#swarm.pair
+    const tcpDeps = { peers: tcpPeers, pair: swarmPair, connections: this.#connections }
+    this.#tcp = new TcpPeers(this.#context, options, tcpDeps)
+    this.status = new StatusGossip(this.#context)
     this.names = new NameGossip(this.#context, { status: this.status, options, swarmPair })
     this.failures = new FailureExchange(this.#context)
     this.#handlers = this.#createHandlers()
-    const cache = isFoundByAddress ? noPeerStore : store
+    const cache = learnsAddresses(options) ? noPeerStore : (options.passive ?? noPeerStore)
     this.#peerCache = new PeerCache(this.#context, cache, this.#swarm)
     this.#search = new StatementSearch(this.#context, {
       ...this.#handlers,
@@ -144,7 +147,14 @@ export class GossipNetwork extends Resource {
       peerCount: () => this.#connections.peers.filter(({ ready }) => ready).length
     })
     this.#timers = new TimerGroup(clock)
-    const parts = [this.#swarm, this.#timers, this.#peerCache, this.#maintenance, this.#lookups]
+    const parts = [
+      this.#swarm,
+      this.#tcp,
+      this.#timers,
+      this.#peerCache,
+      this.#maintenance,
+      this.#lookups
+    ]
     for (const part of [...parts, this.#search, this.#connections]) this.own(part)
     for (const handler of Object.values(this.#handlers)) this.own(handler)
   }
@@ -155,6 +165,7 @@ export class GossipNetwork extends Resource {
     // Listen first, because the data port is sent to each peer as it connects.
     await this.#handlers.data.listen()
     await this.#swarm.open(this.#errorLogger('listen'))
+    await this.#tcp.open()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
     this.#maintenance.start()
@@ -204,6 +215,18 @@ export class GossipNetwork extends Resource {
     return this.#swarm.address()
   }
 
+  /** This node's `tcp://HOST:PORT#KEY`, or null if it accepts no peers over TCP. */
+  tcpAddress(): string | null {
+    const [{ port }, address] = [this.#tcp, this.address()]
+    if (port === null || address === null) return null
+    return formatTcpPeer({ host: reachableHost(this.#options.host, address), port, key: this.key })
+  }
+
+  /** The configured TCP peers that cannot be reached. */
+  tcpFailures(): readonly TcpPeerFailure[] {
+    return this.#tcp.failures
+  }
+
   reachesDht(): boolean | null | undefined {
     return this.#swarm.reachesDht?.()
   }
@@ -235,6 +258,7 @@ export class GossipNetwork extends Resource {
   async suspend(): Promise<void> {
     this.#handlers.data.close()
     this.#handlers.addresses.close()
+    this.#tcp.close()
     await this.#swarm.suspend()
   }
 
@@ -247,6 +271,7 @@ export class GossipNetwork extends Resource {
       this.#handlers.data.close()
       throw error
     }
+    await this.#tcp.open()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
     this.#maintenance.reconnect()
@@ -294,6 +319,23 @@ export class GossipNetwork extends Resource {
   /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
   clockSkewMs(): number | null {
     return medianSkewMs(this.#connections.peers)
+  }
+
+  #createSwarm(peers: readonly StaticPeer[]): SwarmAdapter {
+    const [options, { clock, random }] = [this.#options, this.#context]
+    const accept = (stream: Connection): void => {
+      this.#connections.accept(stream)
+      stream.on('close', () => this.#tcp.connectionClosed(stream.remotePublicKey))
+    }
+    if (options.swarm !== undefined) return new SharedSwarm(options.network, options.swarm, accept)
+    const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
+    const isFoundByAddress = learnsAddresses(options)
+    const store = options.passive ?? noPeerStore
+    const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
+    const mayDial = (key: Bytes): boolean =>
+      this.#connections.redialDelayMs(key) === 0 && this.#connections.peerWith(key)?.isTcp !== true
+    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort, mayDial }
+    return new OwnedSwarm(clock, own, accept)
   }
 
   /** Creates the components that handle the frames of ready peers. */

@@ -1,5 +1,6 @@
 /** The dependencies, options and peer snapshot of `GossipNetwork`. */
 import type { Bytes } from '../../core/base/bytes.ts'
+import type { Environment } from '../../core/base/proxy-settings.ts'
 import type { EvidencePool } from '../../core/evidence/gossip-interface.ts'
 import type { AuthId } from '../../core/records/frames/authority.ts'
 import type { Running } from '../../core/records/frames/hello.ts'
@@ -17,8 +18,12 @@ export interface GossipDeps {
 }
 
 export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
-  /** Static peers as `HOST:PORT#KEY`, redialled indefinitely. */
+  /** Static peers as `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY`, redialled indefinitely. */
   readonly peers: readonly string[]
+  /** The TCP port on which to accept peers; 0 is any. By default there is none. */
+  readonly tcp?: number | null
+  /** Replaces the process's `HTTPS_PROXY` and `NO_PROXY` for TCP peers. */
+  readonly proxyEnv?: Environment
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null

@@ -28,6 +28,7 @@ export interface ConnectionInfo {
   readonly host: string
   /** Remote UDP port, or 0 if unknown. */
   readonly port: number
+  readonly isTcp: boolean
   readonly handshakeHash: Bytes
 }
 
@@ -44,6 +45,7 @@ export class Peer {
   readonly outbound: boolean
   readonly host: string
   readonly port: number
+  readonly isTcp: boolean
   /** Key of short ids and proofs on this connection. */
   readonly linkKey: Bytes
   readonly label: string
@@ -84,6 +86,7 @@ export class Peer {
     this.outbound = info.outbound
     this.host = info.host
     this.port = info.port
+    this.isTcp = info.isTcp
     this.linkKey = hash([linkKeyInput(info.handshakeHash)])
     this.label = toShortZ32(info.key)
     this.channel = channel

@@ -13,7 +13,9 @@ export interface InviteDefaults extends InviteAddresses {
 export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDefaults {
   const all = [...peers, ...(bootstrap ?? [])]
   const isLocal =
-    bootstrap !== null && all.length > 0 && all.every((text) => /^(?:127\.|localhost:)/.test(text))
+    bootstrap !== null &&
+    all.length > 0 &&
+    all.every((text) => /^(?:tcp:\/\/)?(?:127\.|localhost:|\[::1\]:)/.test(text))
   return { peers, bootstrap, host: isLocal ? '127.0.0.1' : null }
 }
 

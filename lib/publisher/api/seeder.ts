@@ -58,6 +58,7 @@ export async function openSeeder(home: Home, options: SeedOptions): Promise<Seed
   warnOfClashes()
   return {
     address: peer.gossip?.address() ?? '',
+    tcpAddress: peer.gossip?.tcpAddress() ?? null,
     trees,
     nodes: () => peer.census(),
     peers: () => peer.gossip?.peers().length ?? 0,

@@ -13,12 +13,14 @@ export interface PublisherOptions {
 }
 
 export interface NetworkOptions {
-  /** `HOST:PORT#KEY` of peers that are always dialled. */
+  /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
   /** `HOST:PORT` of DHT nodes to replace the public ones. Empty: use only `peers`. */
   readonly bootstrap?: readonly string[]
   readonly host?: string
   readonly port?: number
+  /** A TCP port on which `seed` also accepts peers. */
+  readonly tcp?: number
 }
 
 export interface PublishEvent {
@@ -169,6 +171,8 @@ export interface SeedOptions {
 export interface Seeder {
   /** `HOST:PORT#KEY`. */
   readonly address: string
+  /** `tcp://HOST:PORT#KEY`, or null without `network.tcp`. */
+  readonly tcpAddress?: string | null
   /** The number of trees that it served at the start. */
   readonly trees: number
   /** The number of connected peers. */

@@ -12,7 +12,7 @@ import {
   type Label
 } from '../../core/records/authority/membership.ts'
 import {
-  addressesExtension,
+  addressesExtensions,
   inviteAddressesMax,
   type InviteAddresses
 } from '../../core/records/authority/invite-addresses.ts'
@@ -171,14 +171,15 @@ function spareBytes(fields: InviteFields): number {
   })
 }
 
-/** Shortens the longer of the two lists until the extension fits. */
+/** Shortens the longer of the two lists until the extensions fit. */
 function fitAddresses(addresses: InviteAddresses | undefined, bytesMax: number): readonly Ext[] {
   if (addresses === undefined) return []
   const peers = addresses.peers.slice(0, inviteAddressesMax)
   const bootstrap = addresses.bootstrap?.slice(0, inviteAddressesMax) ?? null
   for (;;) {
-    const extension = addressesExtension({ peers, bootstrap })
-    if (extension.bytes.byteLength + EXTENSION_HEADER_BYTES <= bytesMax) return [extension]
+    const extensions = addressesExtensions({ peers, bootstrap })
+    const sizes = extensions.map(({ bytes }) => bytes.byteLength + EXTENSION_HEADER_BYTES)
+    if (sizes.reduce((sum, size) => sum + size) <= bytesMax) return extensions
     const longer = bootstrap !== null && bootstrap.length > peers.length ? bootstrap : peers
     if (longer.pop() === undefined) return []
   }

@@ -1,7 +1,8 @@
 /** The address at which peers find a home again, and the peers that it has reached. */
 import { hostname } from 'node:os'
 import { equal, fromText, toText } from '../../core/base/bytes.ts'
-import { parsePeer, tryParsePeer } from '../../net/gossip/discovery/peer-address.ts'
+import { orNull } from '../../core/base/errors.ts'
+import { parseAnyPeer } from '../../net/gossip/discovery/peer-address.ts'
 import type { PeerView } from '../../net/gossip/options.ts'
 import { openKeyPair } from '../../net/replica/identity.ts'
 import { hash } from '../../core/trust/hash.ts'
@@ -38,7 +39,7 @@ export async function readReachedPeers({ disk, paths }: PublisherContext): Promi
   const bytes = await disk.read(`${paths.home}/peers`)
   return (bytes === null ? '' : toText(bytes))
     .split('\n')
-    .filter((line) => tryParsePeer(line) !== null)
+    .filter((line) => orNull(() => parseAnyPeer(line)) !== null)
 }
 
 /** Keeps the earlier list unless one of `peers` is connected. */
@@ -47,7 +48,7 @@ export async function saveReachedPeers(
   peers: readonly string[],
   connected: readonly PeerView[]
 ): Promise<void> {
-  const keys = peers.map((peer) => parsePeer(peer).key)
+  const keys = peers.map((peer) => parseAnyPeer(peer).key)
   if (!connected.some(({ key, ready }) => ready && keys.some((other) => equal(key, other)))) return
   if ((await readReachedPeers(publisher)).join() === peers.join()) return
   await publisher.disk.writeDurable(

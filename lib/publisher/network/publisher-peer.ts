@@ -36,11 +36,13 @@ const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it a
 
 /** How this command reaches its network. */
 export interface PublisherNetworkOptions {
-  /** `HOST:PORT#KEY` each. */
+  /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` each. */
   readonly peers: readonly string[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   readonly host: string | null
   readonly port: number | null
+  /** The TCP port on which the command that has the store accepts peers. */
+  readonly tcp?: number
   /** Membership identity, required in members-only networks. */
   readonly identity: Identity | null
   /** Whether to dial the nodes that earlier commands met, if there is no DHT. */
@@ -105,8 +107,9 @@ export class PublisherPeer extends Resource {
   /** False if it dials nobody and has no fixed address at which others could dial it. */
   get canHavePeers(): boolean {
     if (this.#network === null) return false
-    const { bootstrap, peers, port } = this.#network
-    return bootstrap !== 'none' || peers.length > 0 || port !== null || this.#knowsNodes
+    const { bootstrap, peers, port, tcp } = this.#network
+    const isListening = port !== null || tcp !== undefined
+    return bootstrap !== 'none' || peers.length > 0 || isListening || this.#knowsNodes
   }
 
   protected override async start(): Promise<void> {
@@ -193,6 +196,7 @@ export class PublisherPeer extends Resource {
       { ...replica, identity, channel: null },
       {
         ...connection,
+        tcp: this.#store === null ? null : (network.tcp ?? null),
         passive,
         preferredPort:
           endpoint?.port ?? temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),

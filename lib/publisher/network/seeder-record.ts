@@ -12,7 +12,8 @@ const format = json.struct({
   peers: json.array(json.string),
   bootstrap: json.string,
   host: json.nullable(json.string),
-  port: json.nullable(json.count)
+  port: json.nullable(json.count),
+  tcp: json.optional(json.count)
 })
 
 export type SeederRecord = json.Infer<typeof format>

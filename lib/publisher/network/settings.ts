@@ -2,8 +2,8 @@
 import { readInvite } from '../../core/trust/z32-file.ts'
 import {
   formatPeer,
+  parseAnyPeer,
   parseHostPort,
-  parsePeer,
   type HostPort
 } from '../../net/gossip/discovery/peer-address.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
@@ -27,6 +27,8 @@ export interface SwarmConfig {
   readonly bootstrap?: string | undefined
   readonly host?: string | undefined
   readonly port?: number | undefined
+  /** The TCP port on which a seeder accepts peers. It is not saved. */
+  readonly tcp?: number | undefined
   /** The name or address at which nodes reach this machine, if it is not `host`. */
   readonly advertise?: string | undefined
 }
@@ -54,6 +56,7 @@ export async function resolveSettings(
     bootstrap: first('bootstrap'),
     host: first('host'),
     port: first('port'),
+    tcp: first('tcp'),
     advertise: first('advertise')
   }
 }
@@ -75,7 +78,7 @@ export async function saveSettings(
 /** Defaults to the public DHT. `invite` is a file, needed once in a members-only network. */
 export async function toNetworkOptions(
   publisher: PublisherContext,
-  { peers = [], bootstrap = 'public', host, port }: SwarmConfig,
+  { peers = [], bootstrap = 'public', host, port, tcp }: SwarmConfig,
   invite: string | null
 ): Promise<PublisherNetworkOptions> {
   return {
@@ -83,6 +86,7 @@ export async function toNetworkOptions(
     bootstrap: parseBootstrap(bootstrap),
     host: host ?? null,
     port: port ?? null,
+    ...(tcp !== undefined && { tcp }),
     identity: await loadIdentity(publisher, invite)
   }
 }
@@ -90,7 +94,7 @@ export async function toNetworkOptions(
 /** Validates the settings, and returns where nodes can dial this machine, if anywhere. */
 export function advertisedAddress(settings: SwarmConfig): HostPort | null {
   const { peers = [], bootstrap = 'public', host, port, advertise } = settings
-  for (const peer of peers) parsePeer(peer)
+  for (const peer of peers) parseAnyPeer(peer)
   parseBootstrap(bootstrap)
   const name = advertise ?? (host === '0.0.0.0' ? undefined : host)
   if (name === '' && port !== undefined) {

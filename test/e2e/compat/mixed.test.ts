@@ -6,6 +6,7 @@ import { addressesInInvite } from '../../../lib/net/replica/invite-addresses.ts'
 import {
   current,
   release253e776,
+  release710d1f8,
   released,
   releaseB684761,
   releaseLacksJail,
@@ -27,6 +28,18 @@ test('an old node joins with an invite that carries addresses', async (t) => {
   t.is(at(joined.at(-1), 'data.slot'), 1)
   await w.node(old, 'import @r1.bundle')
   await t.execution(w.node(old, 'verify @a.invite'))
+})
+
+test('710d1f8 runs with an invite that names a TCP peer, and the publisher is warned', async (t) => {
+  const old = await released(release710d1f8)
+  const w = new Workspace()
+  t.teardown(() => w.close())
+  await w.publish(current, `init --name a --solo --memory 64MiB ${LOOPBACK} +key`)
+  const peer = `tcp://127.0.0.1:1#${'ab'.repeat(32)}`
+  const lines = await w.publish(current, `invite --slots 2 -o @a.invite --peers ${peer} +key`)
+  t.ok(JSON.stringify(lines).includes('nodes older than 0.14.0 find no peer'))
+  await w.node(current, 'join @a.invite --home @old')
+  t.ok(await w.start(old.root, 'old'), 'its daemon starts')
 })
 
 test('253e776 ignores a release that it would fail, and b684761 installs it', async (t) => {

@@ -203,8 +203,10 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   await runSeeder(resolveHome(context), config, {
     log,
     signal,
-    onOpen: (address) =>
-      out.result('address', { address }, `seeding at ${address ?? 'no address yet'}`)
+    onOpen: (address, tcp) => {
+      const text = `seeding at ${address ?? 'no address yet'}${tcp === null ? '' : ` and ${tcp}`}`
+      out.result('address', { address, ...(tcp !== null && { tcp }) }, text)
+    }
   })
   return {}
 }

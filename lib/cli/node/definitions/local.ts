@@ -22,7 +22,10 @@ const appFlags = {
 }
 
 const networkFlags = section('Network', {
-  peers: repeatable('HOST:PORT#KEY,...', 'peers to always connect to'),
+  peers: repeatable(
+    'HOST:PORT#KEY,...',
+    'peers to always connect to; over TCP, tcp://HOST:PORT#KEY'
+  ),
   bootstrap: option(
     'HOST:PORT,...',
     'use these instead of the public DHT; none: start from --peers'
@@ -32,6 +35,7 @@ const networkFlags = section('Network', {
   'relay-through': repeatable('ADDRESS', 'use this relay, as shown by its "status"'),
   host: option('ADDRESS', 'the address on which to listen for peers'),
   port: option('N', 'the port on which to listen for peers'),
+  tcp: option('PORT', 'also accept peers on this TCP port; "status" prints the address'),
   mirror: repeatable('URL|DIR', 'fallback when no peer has the data')
 })
 

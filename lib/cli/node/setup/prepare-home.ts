@@ -11,7 +11,9 @@ import { isTable, readConfigFiles, type ConfigLayer } from '../../../host/config
 import { formatConfigError, readConfig } from '../../../host/config/read-config.ts'
 import { readMembership } from '../../../daemon/identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-identity.ts'
-import { saveInviteAddresses } from '../../../daemon/invite-settings.ts'
+import { addressesOf } from '../../../core/records/authority/invite-addresses.ts'
+import { proxySettings } from './proxy-settings.ts'
+import { readInviteAddresses, saveInviteAddresses } from '../../../daemon/invite-settings.ts'
 import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
 import { realRandom } from '../../../host/system/random.ts'
@@ -81,7 +83,14 @@ export async function planHome(
   }
   const newUser = config.app.user === null ? user : null
   const envFile = env === null ? undefined : join(dirname(file) === home ? '' : home, envFileName)
-  const changes = { ...settings, app: { ...app, envFile, user: newUser ?? undefined } }
+  const invited =
+    invite === null ? await readInviteAddresses(disk, home) : addressesOf(invite.file.invite)
+  const proxy = proxySettings(
+    [...config.swarm.peers, ...(invited?.peers ?? [])],
+    context.terminal.env
+  )
+  const swarm = { ...(isTable(layer['swarm']) ? layer['swarm'] : {}), ...proxy }
+  const changes = { ...settings, swarm, app: { ...app, envFile, user: newUser ?? undefined } }
   const { sources } = await readConfigFiles(file, false)
   const text = editToml(sources.find(({ origin }) => origin === file)?.text ?? '', changes, file)
   // A home restored on a new machine names a user that does not exist yet.

@@ -10,6 +10,9 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   relay: ({ address }) => `relaying at ${address}`,
+  'tcp-listening': ({ address }) => `accepting peers at ${address}`,
+  'tcp-peer-failed': ({ address, error }) =>
+    `cannot reach ${String(address).replace(/#.*/, '')}: ${error}`,
   'settings-changed': ({ text }) => `${text}`,
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) =>

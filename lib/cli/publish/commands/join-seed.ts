@@ -75,14 +75,19 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const { publisher, authority } = await openHome(context)
   const { network } = authority.trustState
   const mirror = flags.text('mirror')
+  const port = flags.count('tcp', 1, 65_535)
+  const readOptions = async () => ({
+    ...(await readNetworkOptions(context, publisher)),
+    ...(port !== null && { tcp: port })
+  })
   const seeder = await openSeeder(
-    { operation: context, publisher, network: () => readNetworkOptions(context, publisher) },
+    { operation: context, publisher, network: readOptions },
     { releases: args, ...(mirror !== null && { mirror }), ...readUploadLimit(context) }
   )
   try {
-    const { address, trees: cores } = seeder
-    const data = { address: address || null, cores, network }
-    const at = address === '' ? '' : ` at ${address}`
+    const { address, tcpAddress: tcp, trees: cores } = seeder
+    const data = { address: address || null, ...(tcp && { tcp }), cores, network }
+    const at = address === '' ? '' : ` at ${address}${tcp ? ` and ${tcp}` : ''}`
     out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
     for (let lastText = ''; !signal.aborted; await sleep(publisher.clock, POLL_MS, signal)) {
       const [peers, census] = [seeder.peers(), seeder.nodes()]

@@ -18,6 +18,7 @@ releases of each channel. The cores of older ones are dropped.`,
         `upload limit per second for trees and patches, such as 500kB or 2MB; statements are not
         limited`
       ),
+      tcp: option('PORT', 'also accept peers on this TCP port'),
       ...networkFlags
     },
     args: { min: 0, max: 64, what: 'ids of releases' },

@@ -5,7 +5,10 @@ import type { Positionals } from '../../shared/program.ts'
 export const oneRelease: Positionals = { min: 1, max: 1, what: 'the id of a release' }
 
 export const swarmFlags = {
-  peers: repeatable('HOST:PORT#KEY,...', 'peers to always connect to'),
+  peers: repeatable(
+    'HOST:PORT#KEY,...',
+    'peers to always connect to; over TCP, tcp://HOST:PORT#KEY'
+  ),
   bootstrap: option(
     'HOST:PORT,...',
     'DHT nodes to use instead of the public DHT; "none" starts from --peers'

@@ -2,9 +2,9 @@
 import type { Agent, IncomingMessage } from 'node:http'
 import { pipeline, type Readable } from 'node:stream'
 import { createBrotliDecompress, createUnzip } from 'node:zlib'
-import ipaddr from 'ipaddr.js'
 import { errorCode, errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
+import { proxyFor } from '../../../core/base/proxy-settings.ts'
 
 const maxRedirects = 5
 const redirectStatuses: readonly unknown[] = [301, 302, 303, 307, 308]
@@ -67,40 +67,4 @@ async function proxyAgent(url: URL, proxy: URL, signal: AbortSignal): Promise<Ag
   return url.protocol === 'https:'
     ? new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, { signal })
     : new (await import('http-proxy-agent')).HttpProxyAgent(proxy, { signal })
-}
-
-type Environment = Readonly<Record<string, string | undefined>>
-
-/** The proxy for `url`, or null to connect directly. Throws `CONFIG_INVALID` for a bad setting. */
-export function proxyFor(url: URL, env: Environment): URL | null {
-  const read = (name: string): string => (env[name.toLowerCase()] || env[name] || '').trim()
-  const name = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'
-  const setting = read(name)
-  const exceptions = read('NO_PROXY')
-    .toLowerCase()
-    .split(/[\s,]+/)
-  if (setting === '' || exceptions.some((entry) => matches(url, entry))) return null
-  const address = setting.includes('://') ? setting : `http://${setting}`
-  if (/^https?:/i.test(address) && URL.canParse(address)) return new URL(address)
-  // The value is not shown, because it may contain a password.
-  throw new OtaError('CONFIG_INVALID', `${name} must be an address such as http://HOST:PORT`)
-}
-
-function matches(url: URL, entry: string): boolean {
-  if (entry === '*') return true
-  const host = withoutBrackets(url.hostname)
-  if (ipaddr.isValidCIDR(entry)) {
-    if (!ipaddr.isValid(host)) return false
-    const [address, range] = [ipaddr.parse(host), ipaddr.parseCIDR(entry)]
-    return address.kind() === range[0].kind() && address.match(range)
-  }
-  const [, name = entry, port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? []
-  const urlPort = url.port || (url.protocol === 'https:' ? '443' : '80')
-  if (port !== undefined && port !== urlPort) return false
-  const domain = withoutBrackets(name).replace(/^\*?\./, '')
-  return domain !== '' && (host === domain || host.endsWith(`.${domain}`))
-}
-
-function withoutBrackets(host: string): string {
-  return host.replace(/^\[(.*)\]$/, '$1')
 }

@@ -1,5 +1,4 @@
-import { connect, createServer, type Socket, type Server } from 'node:net'
-import SecretStream from '@hyperswarm/secret-stream'
+import { connect, type Socket } from 'node:net'
 import { compare, equal } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -8,15 +7,15 @@ import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { encodeData } from '../../../core/records/frames/connection.ts'
 import type { KeyPair } from '../../../core/trust/keys.ts'
-import { noop } from '../../../core/base/noop.ts'
-import type { Clock } from '../../../core/base/ports.ts'
+import { TcpListener } from '../tcp/listener.ts'
+import { openNoiseStream, type NoiseStream } from '../tcp/noise-stream.ts'
 import { TimerGroup } from '../timer-group.ts'
 import type { Peer } from '../peer.ts'
 import type { GossipOptions } from '../options.ts'
 import type { GossipContext } from '../context.ts'
 import { ReadCoalescer } from './read-coalescer.ts'
 
-/** Delay before redialling a peer that was unreachable or disconnected at once. */
+/** Delay before redialling a peer that was unreachable, disconnected at once or fell silent. */
 const redialDelayMs = 5 * MINUTE
 /** A connection that closes sooner than this counts as refused. */
 const minHealthyMs = 10 * SECOND
@@ -29,14 +28,10 @@ const idleBytes = 4_096
 /** Beyond this many pending handshakes, the oldest is dropped. */
 const maxPendingHandshakes = 32
 
-/** Time allowed for the three handshake messages. */
-const handshakeTimeoutMs = 2 * SECOND
-/** An idle side sends keep-alives, so longer silence means that the connection is dead. */
-const keepAliveMs = 5 * SECOND
-const idleTimeoutMs = 20 * SECOND
+const timing = { handshakeMs: 2 * SECOND, keepAliveMs: 5 * SECOND, silenceMs: 20 * SECOND }
 
 /** An encrypted data connection. Cores replicate over it as over a swarm stream. */
-export type DataStream = SecretStream
+export type DataStream = NoiseStream
 
 type Context = Pick<GossipContext, 'clock' | 'log'>
 type DataOptions = Pick<GossipOptions, 'host' | 'dataPort'>
@@ -74,7 +69,7 @@ export class DataConnections {
   readonly #options: DataOptions
   readonly #deps: DataConnectionsDeps
   readonly #states = new Map<Peer, PeerState>()
-  readonly #listener: DataListener
+  readonly #listener: TcpListener
   readonly #timers: TimerGroup
   readonly #readCoalescer: ReadCoalescer
 
@@ -84,8 +79,9 @@ export class DataConnections {
     this.#deps = deps
     this.#timers = new TimerGroup(context.clock)
     this.#readCoalescer = new ReadCoalescer(context.clock)
-    this.#listener = new DataListener({
-      isPeer: (host) => [...this.#states.keys()].some((peer) => peer.host === host),
+    this.#listener = new TcpListener({
+      pendingMax: maxPendingHandshakes,
+      accepts: (host) => [...this.#states.keys()].some((peer) => peer.host === host),
       greet: async (socket) => await this.#accept(socket)
     })
   }
@@ -113,6 +109,8 @@ export class DataConnections {
   }
 
   joined(peer: Peer): void {
+    // Its one connection already carries the blocks.
+    if (peer.isTcp) return
     const times = { openedMs: 0, untilMs: 0, usedMs: 0, bytes: 0 }
     const disconnected = { port: null, stream: null, outbound: false, isDialling: false }
     this.#states.set(peer, { peer, ...disconnected, ...times })
@@ -160,7 +158,7 @@ export class DataConnections {
     if (state.isDialling || clock.steadyMs() < state.untilMs) return
     state.isDialling = true
     const socket = connect({ host: peer.host, port })
-    const stream = await noiseHandshake(clock, socket, { isInitiator: true, pair })
+    const stream = await openNoiseStream(clock, socket, { isInitiator: true, pair, ...timing })
     state.isDialling = false
     if (stream !== null && equal(stream.remotePublicKey, peer.key)) {
       return this.#adopt(state, stream, socket, true)
@@ -172,8 +170,12 @@ export class DataConnections {
 
   async #accept(socket: Socket): Promise<void> {
     const pair = this.#deps.pair()
-    if (pair === null) return
-    const stream = await noiseHandshake(this.#context.clock, socket, { isInitiator: false, pair })
+    if (pair === null) return void socket.destroy()
+    const stream = await openNoiseStream(this.#context.clock, socket, {
+      isInitiator: false,
+      pair,
+      ...timing
+    })
     if (stream === null) return
     // After a reconnect the old entry lingers briefly, so use the newest.
     const state = [...this.#states.values()].findLast(({ peer }) =>
@@ -196,6 +198,10 @@ export class DataConnections {
     Object.assign(state, { stream, outbound, openedMs: nowMs, usedMs: nowMs, bytes: 0 })
     existing?.destroy()
     this.#readCoalescer.watch(socket)
+    // A path that drops large packets passes the handshake, and then hangs until the timeout.
+    stream.on('error', () => {
+      if (state.stream === stream) state.untilMs = this.#context.clock.steadyMs() + redialDelayMs
+    })
     stream.on('close', () => this.#onClose(state, stream))
     this.#context.log('gossip-data', { peer: peer.label, outbound, open: true })
     this.#deps.opened(stream, peer)
@@ -223,88 +229,4 @@ export class DataConnections {
     state.bytes = bytes
     if (nowMs - state.usedMs >= idleMs) state.stream.destroy()
   }
-}
-
-interface DataListenerDeps {
-  /** Whether a swarm peer has this address. Other connections are refused. */
-  readonly isPeer: (host: string) => boolean
-  /** Runs the handshake. Resolves once the peer is authenticated or the socket is closed. */
-  readonly greet: (socket: Socket) => Promise<void>
-}
-
-/**
- * The TCP server for data connections. A connection from an unknown address costs only an `accept`.
- * Pending handshakes are capped and evicted oldest first, so an honest one, which takes a single
- * round trip, completes even during a flood.
- */
-class DataListener {
-  readonly #deps: DataListenerDeps
-  readonly #handshaking = new Set<Socket>()
-  #server: Server | null = null
-
-  constructor(deps: DataListenerDeps) {
-    this.#deps = deps
-  }
-
-  /** Null while not listening. */
-  get port(): number | null {
-    const address = this.#server?.address() ?? null
-    return typeof address === 'object' ? (address?.port ?? null) : null
-  }
-
-  /** Port 0 picks a free port. Throws the system error if binding fails. */
-  async open(host: string, port: number): Promise<void> {
-    this.close()
-    const server = createServer((socket) => this.#accept(socket))
-    this.#server = server
-    await new Promise<void>((resolve, reject) => {
-      server.on('error', reject)
-      // The server may be closed before it starts listening.
-      server.once('close', resolve)
-      server.listen({ host, port }, resolve)
-    })
-  }
-
-  close(): void {
-    this.#server?.close()
-    this.#server = null
-    for (const socket of this.#handshaking) socket.destroy()
-  }
-
-  #accept(socket: Socket): void {
-    // A broken socket closes, and the peer falls back to the swarm connection.
-    socket.on('error', noop)
-    if (!this.#deps.isPeer(socket.remoteAddress ?? '')) {
-      socket.destroy()
-      return
-    }
-    const [oldest] = this.#handshaking
-    if (this.#handshaking.size >= maxPendingHandshakes) oldest?.destroy()
-    this.#handshaking.add(socket)
-    const untrack = (): boolean => this.#handshaking.delete(socket)
-    socket.once('close', untrack)
-    this.#deps.greet(socket).finally(untrack).catch(inBackground)
-  }
-}
-
-/** Runs a Noise handshake on a socket. On failure or timeout, closes it and returns null. */
-async function noiseHandshake(
-  clock: Clock,
-  socket: Socket,
-  { isInitiator, pair }: { readonly isInitiator: boolean; readonly pair: KeyPair }
-): Promise<DataStream | null> {
-  // Requests are small, so Nagle's algorithm would delay them.
-  socket.setNoDelay(true)
-  const stream = new SecretStream(isInitiator, socket, {
-    keyPair: { publicKey: pair.key, secretKey: pair.secret },
-    keepAlive: keepAliveMs
-  })
-  // The swarm connection takes over when a data connection fails.
-  stream.on('error', noop)
-  const cancel = clock.after(handshakeTimeoutMs, () => stream.destroy())
-  const isOpen = await stream.opened
-  cancel()
-  if (!isOpen) return null
-  stream.setTimeout(idleTimeoutMs)
-  return stream
 }

@@ -111,6 +111,8 @@ export class AddressExchange {
 
   /** Also for a refused peer, which may know nobody else. Older versions ignore the frame. */
   sendAddresses(to: Peer): void {
+    // A peer that uses TCP either cannot dial these addresses or wants to avoid their traffic.
+    if (to.isTcp) return
     const others = this.#options.peers().filter((peer) => peer !== to && this.#isShared(peer))
     const peers = sampleItems(this.#context.random, others, exchangeMax).map(addressOf)
     if (peers.length > 0) to.send(FRAME.addresses, encodeAddresses({ cannotDial: false, peers }))
@@ -140,7 +142,9 @@ export class AddressExchange {
   #introduce(peer: Peer): void {
     if (!peer.ready) return
     const frame = encodeAddresses({ cannotDial: !learnsAddresses(peer), peers: [addressOf(peer)] })
-    const others = this.#options.peers().filter((p) => p !== peer && p.ready && learnsAddresses(p))
+    const others = this.#options
+      .peers()
+      .filter((p) => p !== peer && p.ready && !p.isTcp && learnsAddresses(p))
     for (const other of sampleItems(this.#context.random, others, introductions))
       other.send(FRAME.addresses, frame)
   }

@@ -1,6 +1,6 @@
 import { alloc, equal, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { verifyPerPeerPerSecondMax } from '../../../core/base/limits.ts'
-import { SECOND } from '../../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { SetView } from '../../../core/evidence/gossip-interface.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { isSameSet, setKey, type SetRef } from '../../../core/records/frames/set-ref.ts'
@@ -32,6 +32,12 @@ const maxSlowdown = 100
  * round repeats what is still in transit.
  */
 const activeSlowdown = 10
+/**
+ * A TCP peer is told of every new item, and may be on a metered link. Once nothing has happened for
+ * `quietAfterMs`, rounds with it are this far apart.
+ */
+const quietTcpIntervalMs = 10 * MINUTE
+const quietAfterMs = 90 * SECOND
 /** SUM frames sent on connect; more sets come with later rounds. */
 const firstFrames = 8
 /** Time allowed for pushes to arrive after the last frame of a round. */
@@ -51,6 +57,8 @@ interface State {
   /** When the pending SUM was sent, or null if none is pending. */
   startedMs: number | null
   differs: boolean
+  /** When the last SUM was sent. */
+  sentMs: number
 }
 
 /** A completed SUM exchange. */
@@ -76,6 +84,7 @@ export class AntiEntropy {
   /** The multiple of the plan's shortest interval at which rounds run. */
   #slowdown = 1
   #nextRoundMs = 0
+  #activeMs = 0
 
   constructor(context: GossipContext, broadcast: Broadcast, scalesRounds = true) {
     this.#context = context
@@ -113,7 +122,7 @@ export class AntiEntropy {
     const perSecond = (): number => SECOND / this.#context.scaled(10 * SECOND)
     const sums = new TokenBucket(clock, 2 * firstFrames, perSecond)
     const steps = new TokenBucket(clock, 4 * firstFrames * sumMax, () => sumMax * perSecond())
-    const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false }
+    const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false, sentMs: 0 }
     this.#states.set(peer, { sums, steps, ...initial })
   }
 
@@ -148,7 +157,7 @@ export class AntiEntropy {
       .sets()
       .filter(({ ref }) => storesEvidence(peer, ref.type))
       .toSorted(byPriority)
-    state.startedMs = this.#context.clock.steadyMs()
+    state.startedMs = state.sentMs = this.#context.clock.steadyMs()
     state.differs = false
     for (let frame = 0; frame < frames; frame++) {
       if (state.offset >= views.length) state.offset = 0
@@ -257,6 +266,7 @@ export class AntiEntropy {
   }
 
   #limitSlowdown(max: number): void {
+    this.#activeMs = this.#context.clock.steadyMs()
     this.#slowdown = Math.min(this.#slowdown, max)
     const latestMs =
       this.#context.clock.steadyMs() + this.#delayMs(roundIntervalMs + roundJitterMs / 2)
@@ -270,17 +280,29 @@ export class AntiEntropy {
     return Math.min(everyMs, this.#slowdown * this.#context.scaled(everyMs))
   }
 
+  /** The peers with which a periodic round may start. */
+  #duePeers(): readonly Peer[] {
+    const nowMs = this.#context.clock.steadyMs()
+    const isQuiet = nowMs - this.#activeMs >= quietAfterMs
+    return [...this.#states]
+      .filter(
+        ([{ isTcp }, { sentMs }]) => !(isTcp && isQuiet) || nowMs - sentMs >= quietTcpIntervalMs
+      )
+      .map(([peer]) => peer)
+  }
+
   #schedule(): void {
     const { clock, random } = this.#context
     const delayMs = this.#delayMs(roundIntervalMs + (random.next() - 0.5) * roundJitterMs)
     this.#nextRoundMs = clock.steadyMs() + delayMs
     this.#timers.once('sum', delayMs, () => {
       this.#slowdown = Math.min(maxSlowdown, this.#slowdown * backoffFactor)
-      const counted = [...this.#states.keys()].filter((peer) => peer.counted)
+      const due = this.#duePeers()
+      const counted = due.filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
-      const [peer] = random.next() < 0.5 ? samplePeers(random, counted, 1) : []
-      if (peer === undefined) this.startSome(1)
-      else this.start(peer)
+      const preferred = random.next() < 0.5 ? samplePeers(random, counted, 1) : []
+      const [peer] = preferred.length > 0 ? preferred : sampleItems(random, due, 1)
+      if (peer !== undefined) this.start(peer)
       this.#schedule()
     })
   }

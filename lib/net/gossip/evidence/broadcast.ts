@@ -119,8 +119,12 @@ export class Broadcast {
     const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     if (offered.answer !== 'accepted') return offered
     if (offered.id !== null) this.wantList.markReceived(offered.id)
-    for (const peer of samplePeers(this.#context.random, this.#peers(), ownPush))
-      this.send(peer, item)
+    const pushed = samplePeers(this.#context.random, this.#peers(), ownPush)
+    for (const peer of pushed) this.send(peer, item)
+    this.#announce(
+      this.#peers().filter((peer) => peer.isTcp && !pushed.includes(peer)),
+      offered
+    )
     if (offered.isRoutine !== true) this.#context.accepted(item, offered.ref)
     return offered
   }
@@ -271,7 +275,8 @@ export class Broadcast {
     this.#timers.once('recent', recentMs, () => this.#recent.clear())
   }
 
-  #forward(source: Peer | null, item: Bytes, { id, ref, spread }: OfferResult): void {
+  #forward(source: Peer | null, item: Bytes, result: OfferResult): void {
+    const { id, ref, spread } = result
     // Peers that have announced the item keep their chance to be drawn, but are sent nothing.
     const holders = id === null ? [] : this.wantList.markReceived(id)
     if (spread === 'none') return
@@ -280,13 +285,23 @@ export class Broadcast {
     const pushed = spread === 'eager' ? samplePeers(random, others, eagerPush) : []
     for (const peer of pushed) if (!holders.includes(peer)) this.send(peer, item)
     if (id === null || ref === null) return
-    const name = setKey(ref)
     const remaining = others.filter((peer) => !pushed.includes(peer))
     const offered =
       spread === 'eager' ? samplePeers(random, remaining, eagerHave) : this.#lazyPeers(source)
-    for (const peer of offered) {
+    // A TCP peer may have no other peer from which to hear of it.
+    const told = [...offered, ...remaining.filter(({ isTcp }) => isTcp)]
+    this.#announce(
+      told.filter((peer) => !holders.includes(peer)),
+      result
+    )
+  }
+
+  #announce(peers: readonly Peer[], { id, ref }: OfferResult): void {
+    if (id === null || ref === null || peers.length === 0) return
+    const name = setKey(ref)
+    for (const peer of peers) {
       const state = this.#states.get(peer)
-      if (state === undefined || holders.includes(peer) || !storesEvidence(peer, ref.type)) continue
+      if (state === undefined || !storesEvidence(peer, ref.type)) continue
       const waiting = state.haves.get(name) ?? new Map<string, Bytes>()
       state.haves.set(name, waiting.set(peer.sid(id), id))
     }

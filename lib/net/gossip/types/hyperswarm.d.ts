@@ -6,7 +6,7 @@ declare module 'hyperswarm' {
     readonly publicKey: Uint8Array
     /** 64 bytes, equal on both ends, set once open. */
     readonly handshakeHash: Uint8Array
-    readonly rawStream: {
+    readonly rawStream?: {
       readonly remoteHost: string | null
       readonly remotePort: number | null
     } | null

@@ -12,6 +12,8 @@ declare module '@hyperswarm/secret-stream' {
     )
     /** Resolves to whether the handshake succeeded. */
     readonly opened: Promise<boolean>
+    readonly isInitiator: boolean
+    readonly handshakeHash: Uint8Array
     /** The local public key. */
     readonly publicKey: Uint8Array
     /** Set once open. */
@@ -21,7 +23,11 @@ declare module '@hyperswarm/secret-stream' {
     readonly destroyed: boolean
     /** Destroys the stream after `ms` without incoming data. */
     setTimeout(ms: number): void
-    on(event: 'close', fn: () => void): void
+    sendKeepAlive(): void
+    /** Receives every chunk from the socket. */
+    protected _onrawdata(data: Uint8Array): void
+    end(): void
+    on(event: 'close' | 'data', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void
     destroy(): void
   }

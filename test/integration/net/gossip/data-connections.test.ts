@@ -150,6 +150,27 @@ test('an unresponsive port is retried only after a backoff', async (t) => {
   await waitFor('dialled again', () => sockets.length === 2)
 })
 
+test('a connection that hung is not redialled until after a backoff', async (t) => {
+  const clock = new DrivenClock()
+  const [a, b] = [await createEndpoint(t, 'a', clock), await createEndpoint(t, 'b')]
+  const { atA } = introduce(a, b)
+  a.data.getOrDial(atA)
+  await waitFor('open', () => a.opened === 1)
+  await clock.advance(20 * SECOND)
+  firstStream(a)?.setTimeout(1)
+  await waitFor('the timeout', () => firstStream(a) === null)
+  const hungMs = clock.steadyMs()
+  await waitFor(
+    'the redial',
+    async () => {
+      if (a.data.getOrDial(atA) === null) await clock.advance(SECOND)
+      return a.opened === 2
+    },
+    { everyMs: 1 }
+  )
+  t.ok(clock.steadyMs() - hungMs >= 5 * MINUTE)
+})
+
 test('a flood of half-open connections does not lock out peers', async (t) => {
   const [node, peer] = [await createEndpoint(t, 'node'), await createEndpoint(t, 'peer')]
   const { atB } = introduce(node, peer)

@@ -16,7 +16,10 @@ const viewOf = (...bytes: number[]): SetView => ({
   members: bytes.map((byte) => ({ id: alloc(8).fill(byte), wire: alloc(0) }))
 })
 
-function setUp(settleMs: number): {
+function setUp(
+  settleMs: number,
+  isTcp = false
+): {
   antiEntropy: AntiEntropy
   /** Counts the rounds in this time, and calls `everySecond` meanwhile. */
   roundsIn: (ms: number, everySecond?: () => void) => Promise<number>
@@ -24,7 +27,7 @@ function setUp(settleMs: number): {
   const clock = new DrivenClock()
   let rounds = 0
   // Casts: periodic rounds use only these members.
-  const peer = { member: null, counted: true, send: () => (rounds += 1) } as unknown as Peer
+  const peer = { member: null, counted: true, isTcp, send: () => (rounds += 1) } as unknown as Peer
   const scaled = (ms: number): number => scaleInterval(ms, settleMs)
   const context = { clock, random: new SeededRandom(1), pool: { sets: () => [] }, scaled }
   const antiEntropy = new AntiEntropy(context as unknown as GossipContext, {} as Broadcast)
@@ -55,6 +58,15 @@ test('activity neither adds nor delays rounds under the default settle time', as
   const { antiEntropy, roundsIn } = setUp(MINUTE)
   const rounds = await roundsIn(10 * MINUTE, () => antiEntropy.hurry())
   t.ok(rounds >= 15 && rounds <= 30, `${rounds} rounds in ten minutes`)
+})
+
+test('rounds with a TCP peer are rare while nothing happens', async (t) => {
+  const { antiEntropy, roundsIn } = setUp(MINUTE, true)
+  await roundsIn(2 * MINUTE)
+  const idle = await roundsIn(60 * MINUTE)
+  t.ok(idle >= 5 && idle <= 6, `${idle} rounds in an hour`)
+  antiEntropy.hurry()
+  t.ok((await roundsIn(90 * SECOND)) >= 2, 'a waiting decision gets its two rounds')
 })
 
 test('a set is hashed once per peer until it changes', (t) => {
