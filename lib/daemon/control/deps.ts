@@ -22,6 +22,8 @@ export interface ControlDeps {
     GossipNetwork,
     'peers' | 'search' | 'searchStep' | 'behind' | 'relayAddress'
   > & {
+    readonly tcpAddress?: GossipNetwork['tcpAddress']
+    readonly tcpFailures?: GossipNetwork['tcpFailures']
     readonly reachesDht?: () => boolean | null | undefined
     readonly names?: Pick<GossipNetwork['names'], 'list'>
     readonly status?: { readonly hasClone: boolean }

@@ -140,6 +140,8 @@ export function createControlHandlers(
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
         relay,
+        tcp: deps.gossip.tcpAddress?.() ?? null,
+        tcpFailures: deps.gossip.tcpFailures?.() ?? [],
         reachesDht: deps.gossip.reachesDht?.(),
         behind,
         machine,

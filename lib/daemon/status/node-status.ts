@@ -1,4 +1,5 @@
 import type { MirrorView } from '../../net/feed/mirror/mirror-set.ts'
+import type { TcpPeerFailure } from '../../net/gossip/tcp/tcp-dialler.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { StatusView } from '../node/status/views.ts'
@@ -16,6 +17,10 @@ export interface NodeStatus extends StatusView {
   readonly slot: SlotView | null
   /** The address for `--relay-through`, if this node is a relay. */
   readonly relay?: string | null
+  /** `tcp://HOST:PORT#KEY`, if this node accepts peers over TCP. */
+  readonly tcp?: string | null
+  /** The configured TCP peers that cannot be reached. Older daemons omit it. */
+  readonly tcpFailures?: readonly TcpPeerFailure[]
   /** Absent without a DHT, and null until the first attempt to reach it has ended. */
   readonly reachesDht?: boolean | null | undefined
   /** Another machine uses this node's key. Older daemons omit it. */
