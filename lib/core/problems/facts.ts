@@ -49,6 +49,8 @@ export interface ChannelFacts {
   readonly rollout: {
     readonly release: string
     readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
+    /** Whether every node's turn has come, so that nothing is left to widen. */
+    readonly isImmediate?: boolean
     /** The keys of the canaries that have failed once and get another attempt. */
     readonly retrying: ReadonlySet<string>
   } | null

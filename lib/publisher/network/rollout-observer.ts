@@ -260,7 +260,7 @@ export class RolloutObserver {
 
   #channelFacts(
     { release, outcome, nodes }: ObservedRollout,
-    { hex, first, known }: ReleaseFacts,
+    { hex, first, known, rollout }: ReleaseFacts,
     inService: string | undefined
   ): ChannelFacts {
     const { channel } = known.body
@@ -269,6 +269,7 @@ export class RolloutObserver {
     const sinceMs =
       last === undefined ? -Infinity : last.release === inService ? last.sinceMs : nowMs
     this.#inService.set(channel, { release: inService, sinceMs })
+    const { connectedForMs } = this.nodes
     const retrying = this.#peer.pool.reporters(hex).filter(isRetrying)
     return {
       channel,
@@ -276,10 +277,14 @@ export class RolloutObserver {
       rollout: {
         release,
         outcome: outcome ?? (first ? 'completed' : null),
+        isImmediate: rollout.isImmediate,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
       inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },
-      nodes: nodes.filter(({ state }) => state !== 'offline' && state !== 'unknown')
+      // Until nodes have had the time to answer, a report of any age is shown as their state.
+      nodes: nodes.filter(
+        ({ state, ageMs }) => state !== 'offline' && state !== 'unknown' && ageMs <= connectedForMs
+      )
     }
   }
 

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { serveDashboard } from '../../../lib/publisher/dashboard/server.ts'
 import { chromiumPath, openPage, screenshot } from '../../support/publisher/dashboard/browser.ts'
-import { makeFleet, makeRow } from '../../support/publisher/dashboard/samples.ts'
+import { makeFleet, makeProblem, makeRow } from '../../support/publisher/dashboard/samples.ts'
 import { reservePort } from '../../support/ports.ts'
 
 const options = { timeout: 240_000, skip: chromiumPath === undefined }
@@ -36,6 +36,29 @@ test('the page searches and updates 1,000 nodes, and reconnects', options, async
   await page.getByRole('button', { name: 'Next' }).click()
   await page.getByText('51–100 of 1,000').waitFor()
   await screenshot(page, 'large')
+
+  t.is(await page.getByRole('region', { name: 'Problems' }).count(), 0)
+  const [production] = data.rollouts
+  const staging = { ...production!, channel: 'staging', label: '3.0.0', nodes: 1 }
+  data = {
+    ...data,
+    nodes: nodes.with(0, makeRow('retired', { member: false, revoked: true })),
+    problems: [markup, ...Array.from({ length: 7 }, (_, i) => `web-${i + 500}`)].map(makeProblem),
+    rollouts: [staging, { ...production!, troubled: 8 }],
+    releases: [{ ...data.releases[0]!, channel: 'staging' }]
+  }
+  await page.locator('main > :first-child').filter({ hasText: '8 problems' }).waitFor()
+  t.ok(/bold<\/b>: 25\.0 % of requests fail.*ota-publish abort two/s.test(await text('Problems')))
+  t.is(await page.locator('#markup').count(), 0)
+  t.ok(
+    /Channel stable.*failing.*Failing\s+8/s.test(await text('Rollout')),
+    'not the newest channel'
+  )
+  await page.getByRole('button', { name: 'Previous' }).click()
+  await rows.first().filter({ hasText: 'web-500' }).waitFor()
+  t.ok(/revoked/.test(await rows.filter({ hasText: 'retired' }).innerText()))
+  await screenshot(page, 'problems')
+  data = makeFleet('baking', nodes)
 
   await page.getByRole('searchbox').pressSequentially('RACK=r7 ')
   await page.getByText('1–50 of 100').waitFor()

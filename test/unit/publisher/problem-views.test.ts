@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { statusLines } from '../../../lib/cli/publish/commands/status.ts'
 import { ChangeFilter } from '../../../lib/cli/publish/output/change-filter.ts'
+import { nodeTable } from '../../../lib/cli/publish/output/nodes.ts'
 import { ProblemPrinter } from '../../../lib/cli/publish/output/problem-printer.ts'
 import { Output } from '../../../lib/cli/shared/output.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
@@ -9,9 +10,12 @@ import type { Problem } from '../../../lib/core/problems/types.ts'
 import { statusBodyBytesMax } from '../../../lib/core/records/frames/status.ts'
 import { decodeStatusReport, encodeStatusReport } from '../../../lib/core/records/status-report.ts'
 import { emptyView } from '../../../lib/core/rollout/decide/rollout-view.ts'
+import { toShortZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
+import { plainReason } from '../../../lib/net/replica/wait-reason.ts'
 import { formatFleetMetrics } from '../../../lib/publisher/dashboard/metrics.ts'
 import { ProblemEvents } from '../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../lib/publisher/dashboard/webhook-formats.ts'
+import { buildNodeRows } from '../../../lib/publisher/fleet/node-rows.ts'
 import { summarizeRollout } from '../../../lib/publisher/fleet/rollout-state.ts'
 import type { ChannelStatus } from '../../../lib/publisher/network/rollout-observer.ts'
 import {
@@ -105,6 +109,29 @@ test('progress names a few awaited nodes, and a log does not repeat it when they
     [0, 1, 2, 3].map((from) => filter.isNew(status as ChannelStatus, [summaryOf(from)])),
     [true, false, false, false]
   )
+})
+
+test('a row shows faults, names other nodes, and tells a revoked node from a stranger', (t) => {
+  const keys = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
+  const reason = plainReason('place', `waiting for ${toShortZ32(keys[1]!)} to report`)
+  const reports = [
+    makeReport({ name: 'a', reason, faults: { disk: { code: 'NO_SPACE', freeBytes: 0 } } }),
+    makeReport({ name: 'b' }),
+    makeReport({ name: 'c' })
+  ]
+  const rows = buildNodeRows({
+    statuses: reports.map((report, i) => ({ key: keys[i]!, ageMs: 0, report })),
+    known: new Map([[toZ32(keys[2]!), { name: 'c', isRevoked: true }]]),
+    census: [],
+    releases: [],
+    pool: { memberOf: () => null },
+    nowMs: 0,
+    ageMaxMs: SECOND
+  })
+  const detail = `out of disk space (0 B free); waiting for b (${toShortZ32(keys[1]!)}) to report`
+  t.is(rows[0]?.detail, detail)
+  const [, , stranger, revoked] = nodeTable(rows, false)
+  t.ok(stranger?.startsWith('b (no invite)') && /^c  .* revoked$/.test(revoked ?? ''), revoked)
 })
 
 test('the longest report with every fault fits, and a damaged fault is skipped', (t) => {

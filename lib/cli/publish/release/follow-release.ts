@@ -15,6 +15,7 @@ import { countCoreCopies } from '../../../publisher/network/release-cores.ts'
 import { isLockWanted } from '../../../publisher/home-locks.ts'
 import { releaseOf } from '../../../publisher/operations/propose.ts'
 import { equal } from '../../../core/base/bytes.ts'
+import type { Problem } from '../../../core/problems/types.ts'
 import { describeReason } from '../../../core/records/status-report.ts'
 import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 import { problemsOf } from '../../../publisher/fleet/snapshot.ts'
@@ -233,7 +234,7 @@ async function seedUntilCopied(
 }
 
 /**
- * Shows the channel's problems and state: in place on a terminal, and otherwise when it changes. Prints each
+ * Shows the fleet's problems and the channel's state: in place on a terminal, and otherwise when it changes. Prints each
  * node's failure once.
  */
 class ReleaseProgress {
@@ -268,7 +269,8 @@ class ReleaseProgress {
     const { publisher, authority } = this.#session
     const release = this.#release
     const list = this.#observer.nodes.read()
-    const status = this.#observer.poll(list).find(({ channel }) => channel === release.body.channel)
+    const channels = this.#observer.poll(list)
+    const status = channels.find(({ channel }) => channel === release.body.channel)
     const verdict = rolloutVerdict(release, status, this.#observer.outcomeOf(release))
     this.#isCopied ||= this.#hasCopy(list)
     if (status === undefined) return verdict
@@ -289,7 +291,7 @@ class ReleaseProgress {
     } else {
       const blocking = blockingRelease(authority.trustState, release, status)
       this.#printQueue(blocking)
-      this.#printStatus(status, list, verdict === null ? blocking : null)
+      this.#printStatus(status, list, verdict === null ? blocking : null, problemsOf(channels))
       this.#printFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
@@ -329,7 +331,12 @@ class ReleaseProgress {
     out.note(`  ${skipQueueHint(this.#origin, blocking)}`)
   }
 
-  #printStatus(status: ChannelStatus, list: NodeList, blocking: KnownRelease | null): void {
+  #printStatus(
+    status: ChannelStatus,
+    list: NodeList,
+    blocking: KnownRelease | null,
+    problems: readonly Problem[]
+  ): void {
     const { out } = this.#context
     // Until the earlier rollout has reports, the status mistakes this release for the live one.
     const isEarly = blocking !== null && !equal(blocking.id, status.release.id)
@@ -338,7 +345,6 @@ class ReleaseProgress {
       ? [`  ${releaseName(blocking)} is rolling out; no node has reported on it yet.`]
       : rolloutLines(this.#context, status).slice(1)
     const left = isEarly ? null : timeLeftText(status.progress)
-    const problems = problemsOf([status])
     const live = [
       ...this.#problems.lines(problems),
       ...lines,

@@ -40,7 +40,10 @@ function figures(rollout: RolloutSummary): ComponentChild {
     'figures',
     inService && figure('In service', inService.label),
     figure('On this release', `${running.toLocaleString()} of ${nodes.toLocaleString()}`),
-    figure('Failing or failed', Math.max(failures, troubled).toLocaleString()),
+    figure(
+      troubled > failures ? 'Failing' : 'Failed',
+      Math.max(failures, troubled).toLocaleString()
+    ),
     stages.length > 0 && figure('Stage', `${stage} of ${stages.length}`),
     leftMs !== null && figure('Time left', leftMs < 1_000 ? 'due' : `~${formatSpan(leftMs)}`),
     leftMs !== null && idle !== formatSpan(leftMs) && figure('Without traffic', `~${idle}`)
