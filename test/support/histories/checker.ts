@@ -108,7 +108,9 @@ export class Checker {
   }
 
   onHalted(server: Server, release: Published): void {
-    this.knowledge.learn(server, release.fact('stopped'))
+    // A server with a wrong clock publishes nothing, so the others cannot learn it from there.
+    if (server.rightClockMs <= this.#network.nowMs)
+      this.knowledge.learn(server, release.fact('stopped'))
     if (release.isAborted) return
     release.isHalted = true
     if (!release.mayHalt) this.fail('verdict', `${server.name} halts ${release.seq}, which is good`)

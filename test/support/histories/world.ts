@@ -242,7 +242,9 @@ class World implements ServerWorld, Playable<Server> {
       )
       if (hasFailedHere) return true
       if (release === undefined || release.seq < current.seq) return false
-      return release.looksGood && !release.isStopped
+      // Small limits may have pruned every earlier release before a new server heard of it.
+      const hasNoOther = this.#history.hasSmallLimits === true && !server.app.pointer?.prev
+      return release.isStopped ? hasNoOther && release.isImmediate : release.looksGood
     }
     const isSlow = this.#history.isStaged && this.traffic === 0
     const endMs = network.nowMs + (isSlow ? stagedConvergenceMs : convergenceMs)
