@@ -26,6 +26,7 @@ export interface ControlDeps {
     readonly tcpFailures?: GossipNetwork['tcpFailures']
     readonly reachesDht?: () => boolean | null | undefined
     readonly names?: Pick<GossipNetwork['names'], 'list'>
+    readonly whyNoPeers?: GossipNetwork['whyNoPeers']
     readonly status?: { readonly hasClone: boolean }
   }
   readonly mirrors: Pick<MirrorSet, 'views'>

@@ -143,6 +143,7 @@ export function createControlHandlers(
         tcp: deps.gossip.tcpAddress?.() ?? null,
         tcpFailures: deps.gossip.tcpFailures?.() ?? [],
         reachesDht: deps.gossip.reachesDht?.(),
+        whyNoPeers: deps.gossip.whyNoPeers?.() ?? null,
         behind,
         machine,
         self,

@@ -118,8 +118,9 @@ function checkFeeds({ feeds }: NetworkFacts): Finding {
   return finding('feeds', state, text, 'ask the signers to name another feed in the next trust')
 }
 
-function checkPeers({ peers: count, mirrors = [] }: NodeStatus, { config }: NetworkFacts): Finding {
-  if (count > 0) return finding('peers', 'ok', `${count} connected`)
+function checkPeers(status: NodeStatus, { config }: NetworkFacts): Finding {
+  const { peers: count, mirrors = [], whyNoPeers: why = null } = status
+  if (count > 0 && why === null) return finding('peers', 'ok', `${count} connected`)
   if (mirrors.some(({ dropped }) => dropped === null)) {
     const text = 'no peers connected: a mirror provides releases, but no turn in a rollout'
     return finding('peers', 'warn', text, 'install releases manually: ota-node apply --now')
@@ -130,6 +131,7 @@ function checkPeers({ peers: count, mirrors = [] }: NodeStatus, { config }: Netw
     const remedy = 'import releases from a file: ota-node import FILE'
     return finding('peers', 'warn', 'no peers connected, and none configured', remedy)
   }
+  if (why !== null) return finding('peers', 'fail', `no peers connected: ${why.text}`, why.remedy)
   const remedy = 'allow outbound UDP, or pass --peers HOST:PORT#KEY to setup or run'
   return finding('peers', 'fail', 'no peers connected', remedy)
 }

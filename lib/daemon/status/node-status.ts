@@ -8,6 +8,7 @@ import type { BehindView } from './newer-release.ts'
 import type { DeploymentView } from './deployment.ts'
 import type { SelfUpdateView } from '../self-update/status.ts'
 import type { SlotView } from './invite-slot.ts'
+import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 
 /** The response to `GET /status` on the control socket. */
 export interface NodeStatus extends StatusView {
@@ -23,6 +24,8 @@ export interface NodeStatus extends StatusView {
   readonly tcpFailures?: readonly TcpPeerFailure[]
   /** Absent without a DHT, and null until the first attempt to reach it has ended. */
   readonly reachesDht?: boolean | null | undefined
+  /** Null while a peer is connected or no cause is known. Older daemons omit it. */
+  readonly whyNoPeers?: NoPeersCause | null
   /** Another machine uses this node's key. Older daemons omit it. */
   readonly cloned?: boolean
   /** The configured mirrors, if any. */

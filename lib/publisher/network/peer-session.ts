@@ -1,5 +1,5 @@
 import type { Authority } from '../../core/authority/authority.ts'
-import { errorMessage } from '../../core/base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { inBackground } from '../../core/base/resource.ts'
@@ -16,6 +16,8 @@ import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
 import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
 import { formatBootstrap } from './settings.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
+import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 
 export interface SessionOptions extends PublisherHome {
   /** Null stays offline. */
@@ -55,6 +57,7 @@ export class PeerSession {
   /** The local addresses that an observer dials; null while it is not connected. */
   #observing: string | null = null
   #endpoint: HomeEndpoint | null = null
+  #lastCause: NoPeersCause | null = null
 
   constructor(
     operation: OperationOptions,
@@ -76,6 +79,13 @@ export class PeerSession {
   /** Whether the peer is online with the store open. */
   get hasStore(): boolean {
     return this.#storeLock !== null && this.peer.gossip !== null
+  }
+
+  /** Why the session has no peer, or had none when it went offline, with the remedy. */
+  get whyNoPeers(): string | null {
+    const { gossip } = this.peer
+    const why = gossip === null ? this.#lastCause : gossip.whyNoPeers()
+    return why && `${why.text}; ${why.remedy}`
   }
 
   /** Goes online. With a task, it becomes the home's seeder as soon as there is no other. */
@@ -214,6 +224,7 @@ export class PeerSession {
     try {
       await this.#stopTask?.()
       const connected = this.peer.gossip?.peers() ?? []
+      if (this.peer.gossip !== null) this.#lastCause = this.peer.gossip.whyNoPeers()
       await this.peer.disconnect()
       if (connected.length > 0)
         await saveReachedPeers(this.publisher, this.network?.peers ?? [], connected).catch(
@@ -237,9 +248,19 @@ export async function withSession<T>(
   try {
     await session.peer.ready()
     return await work(session)
+  } catch (error) {
+    throw withCause(error, session.whyNoPeers)
   } finally {
     await session.close()
   }
+}
+
+/** Adds the reason for having no peer to the hint of an error that it has caused. */
+function withCause(error: unknown, why: string | null): unknown {
+  const lacksPeers = isOtaError(error, 'NO_PEERS') || isOtaError(error, 'NOT_SEEDED')
+  if (why === null || !lacksPeers || error instanceof DelegatingError) return error
+  const hint = error.hint === null ? why : `${error.hint}. The cause: ${why}`
+  return new OtaError(error.code, error.message, { hint, facts: error.facts, cause: error.cause })
 }
 
 function localHost({ host }: PublisherNetworkOptions): string {

@@ -41,6 +41,7 @@ export async function syncFleet(operation: Operation, session: PeerSession): Pro
   }
   if (!isFirst) {
     operation.out.warn('no peer answered: continuing with the releases known to this home')
+    if (session.whyNoPeers !== null) operation.out.note(session.whyNoPeers)
   }
 }
 

@@ -51,7 +51,7 @@ export async function dialAsRogue(
   const dht = new HyperDHT({ bootstrap: [], host: '127.0.0.1', firewalled: false })
   t.teardown(() => dht.destroy({ force: true }))
   // Cast: hyperdht's stream is untyped.
-  const stream = dht.connect(key, { relayAddresses: [{ host, port }] }) as Stream
+  const stream = dht.connect(key, { relayAddresses: [{ host, port }] }) as unknown as Stream
   await new Promise<void>((resolve, reject) => {
     stream.on('open', resolve)
     stream.on('error', () => reject(new Error('no connection')))

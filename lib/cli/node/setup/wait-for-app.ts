@@ -107,6 +107,12 @@ interface StartState {
   readonly hint?: string
 }
 
+const unknownCause = {
+  text: 'found no peer',
+  remedy:
+    'another node, or the signer with ota-publish seed, must be online; allow outbound UDP, or pass --peers'
+}
+
 /** Conditions that only the operator lifts. */
 const operatorConditions = ['level', 'hold', 'pin', 'consent']
 /** A restart retries a failed release, and a peer sends releases after the trust. */
@@ -144,9 +150,8 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
     return { ...failure('checking the invite', settleMs, 'NOT_ELIGIBLE', message), hint }
   }
   if (status.peers === 0 && status.fetch === null && ['idle', 'admitted'].includes(status.state)) {
-    const hint =
-      'another node, or the signer with ota-publish seed, must be online; allow outbound UDP, or pass --peers'
-    return { ...failure('looking for peers', peerSearchMs, 'NO_PEERS', 'found no peer'), hint }
+    const { text, remedy: hint } = status.whyNoPeers ?? unknownCause
+    return { ...failure('looking for peers', peerSearchMs, 'NO_PEERS', text), hint }
   }
   if (status.trust !== null && why.release === null && worst !== 'APP_DOWN') {
     const message = `channel ${channel} has no release yet; the node will install the first one`

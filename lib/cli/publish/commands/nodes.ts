@@ -17,10 +17,11 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
   const { publisher, authority, network } = home
   const list = await withObserver(context, home, async ({ observer, sync }) => {
     await sync('nodes')
-    return observer.nodes.read()
+    context.signal.throwIfAborted()
+    const read = observer.nodes.read()
+    requirePeers(read, 'nodes')
+    return read
   })
-  context.signal.throwIfAborted()
-  requirePeers(list, 'nodes')
   const shown = list.nodes.filter(matches)
   const data = { ...list, nodes: shown }
   const table = nodeTable(shown, out.options.long)

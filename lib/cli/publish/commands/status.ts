@@ -18,14 +18,15 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
-  const fleet = await withObserver(context, home, async (view) => {
+  const { fleet, whyNoPeers } = await withObserver(context, home, async (view) => {
     await view.sync('rollouts')
-    return takeSnapshot(view.observer, authority.trustState)
+    const snapshot = takeSnapshot(view.observer, authority.trustState)
+    return { fleet: snapshot, whyNoPeers: view.session.whyNoPeers }
   })
   context.signal.throwIfAborted()
   if (fleet.trust?.warning) out.warn(fleet.trust.warning)
   await warnOfKeyRecord(context, publisher, authority.trustState)
-  requirePeers(fleet, 'fleet')
+  requirePeers(fleet, 'fleet', whyNoPeers)
   return out.conclude('status', fleet, out.completeHints(statusLines(fleet).join('\n')))
 }
 

@@ -12,10 +12,14 @@ export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
 }
 
 /** Throws `NO_PEERS` if there was nobody to ask about `subject`. */
-export function requirePeers({ peers }: Coverage, subject: 'nodes' | 'fleet'): void {
+export function requirePeers(
+  { peers }: Coverage,
+  subject: 'nodes' | 'fleet',
+  why: string | null = null
+): void {
   if (peers > 0) return
   throw new OtaError('NO_PEERS', `the state of the ${subject} is unknown: no peer answered`, {
-    hint: 'check --peers and --bootstrap, or wait longer with --timeout'
+    hint: why ?? 'check --peers and --bootstrap, or wait longer with --timeout'
   })
 }
 

@@ -1,15 +1,42 @@
 /* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
-import HyperDHT, { type ConnectOptions, type DhtAddress, type DhtRequest } from 'hyperdht'
+import HyperDHT, {
+  type ConnectOptions,
+  type DhtAddress,
+  type DhtReply,
+  type DhtRequest,
+  type DialledStream
+} from 'hyperdht'
 import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { proxyAddress } from '../../../core/base/container-addresses.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import type { StaticPeer } from './peer-address.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import { keepAliveMs } from './keep-alive.ts'
+import { isOwnAddress, withoutBridges } from './local-addresses.ts'
+import { dialFailureOf, type DialFailure } from './no-peers.ts'
 
 /** Asks for a node's swarm key. Far above the command numbers that hyperdht uses. */
 const keyCommand = 4_096
 
-/** A DHT node that dials peers at known addresses directly. */
+/** hyperdht pings its relays every three seconds. One in this time is sent. */
+const relayPingMs = keepAliveMs - 2 * SECOND
+/** hyperdht checks its routing table every 40 seconds. Queries do that too, so one in this many is made. */
+const tableChecksPerPing = 15
+const dialFailuresMax = 64
+/** A failure says nothing any more once the peer's announcement has expired. */
+const dialFailureMs = 20 * 60 * SECOND
+
+/**
+ * A DHT node that dials peers at known addresses directly, and sends little while it is idle. It
+ * relies on internals of the pinned dht-rpc version.
+ */
 export class DirectDialDht extends HyperDHT {
+  /** Called when a relay sees this node at another address than before. */
+  onNewAddress: () => void = noop
+  readonly #relayReplies = new Map<string, { readonly atMs: number; readonly reply: DhtReply }>()
+  readonly #dialFailures = new Map<string, { readonly atMs: number; readonly why: DialFailure }>()
+  #tableChecks = 0
   readonly #addresses = new Map<string, DhtAddress>()
   #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
 
@@ -62,15 +89,89 @@ export class DirectDialDht extends HyperDHT {
     for (const server of this.listening) server.refresh()
   }
 
-  override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
-    const address = this.#addresses.get(toHex(key))
+  /** How the last attempt failed, for each peer that was dialled lately and not reached. */
+  get dialFailures(): readonly DialFailure[] {
+    const sinceMs = performance.now() - dialFailureMs
+    return [...this.#dialFailures.values()]
+      .filter(({ atMs }) => atMs > sinceMs)
+      .map(({ why }) => why)
+  }
+
+  override connect(key: Uint8Array, options: ConnectOptions = {}): DialledStream {
+    const hex = toHex(key)
+    const address = this.#addresses.get(hex)
     // Using the peer as its own relay makes it answer the handshake directly.
-    return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
+    const direct = address ? { relayAddresses: [address] } : {}
+    const stream = super.connect(key, { ...options, ...direct, relayKeepAlive: keepAliveMs })
+    let isOpen = false
+    stream.once('open', () => {
+      isOpen = true
+      this.#dialFailures.delete(hex)
+    })
+    stream.once('error', ({ code }) => isOpen || this.#recordFailure(hex, dialFailureOf(code)))
+    return stream
+  }
+
+  #recordFailure(hex: string, why: DialFailure): void {
+    this.#dialFailures.delete(hex)
+    this.#dialFailures.set(hex, { atMs: performance.now(), why })
+    const [oldest = hex] = this.#dialFailures.keys()
+    if (this.#dialFailures.size > dialFailuresMax) this.#dialFailures.delete(oldest)
+  }
+
+  override createServer(
+    ...[options, onConnection]: Parameters<HyperDHT['createServer']>
+  ): ReturnType<HyperDHT['createServer']> {
+    return super.createServer({ ...options, relayKeepAlive: keepAliveMs }, onConnection)
+  }
+
+  override async ping(to: DhtAddress, options?: object): Promise<DhtReply> {
+    if (options !== undefined) return await super.ping(to, options)
+    // An older neighbour may offer the address of its Docker bridge, which is this host's too.
+    if (to.port === this.localAddress()?.port && !this.#isRelay(to) && isOwnAddress(to.host))
+      throw new Error(`${to.host} is an address of this machine`)
+    return this.#isRelay(to) ? await this.#pingRelay(to) : await super.ping(to)
+  }
+
+  /** Relays pass on the handshakes of peers, so they must know this node's address. */
+  #isRelay(to: DhtAddress): boolean {
+    return [...this.listening].some(({ relayAddresses }) =>
+      relayAddresses.some((relay) => isSameAddress(relay, to))
+    )
+  }
+
+  async #pingRelay(to: DhtAddress): Promise<DhtReply> {
+    const name = `${to.host}:${to.port}`
+    const last = this.#relayReplies.get(name)
+    const atMs = performance.now()
+    if (last !== undefined && atMs < last.atMs + relayPingMs) return last.reply
+    const reply = await super.ping(to)
+    // Another relay may have shown the same change meanwhile.
+    const hasMoved =
+      this.#relayReplies.has(name) && !isSameAddress(last?.reply.to ?? reply.to, reply.to)
+    for (const [other, entry] of this.#relayReplies)
+      if (hasMoved || entry.atMs < atMs - 2 * keepAliveMs) this.#relayReplies.delete(other)
+    this.#relayReplies.set(name, { atMs, reply })
+    if (hasMoved) this.#announceNewAddress()
+    return reply
+  }
+
+  #announceNewAddress(): void {
+    // Makes dht-rpc learn its public address anew.
+    this._onwakeup()
+    for (const server of this.listening) server.refresh()
+    this.onNewAddress()
+  }
+
+  protected override _pingSome(): void {
+    const isNeeded = !this.ephemeral || !this.online || this.toArray({ limit: 1 }).length === 0
+    if (isNeeded || ++this.#tableChecks % tableChecksPerPing === 0) super._pingSome()
   }
 
   /** Every host with a container has the proxy's address, so a peer would dial itself. */
   override async validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]> {
-    return await super.validateLocalAddresses(addresses.filter(({ host }) => host !== proxyAddress))
+    const usable = addresses.filter(({ host }) => host !== proxyAddress)
+    return await super.validateLocalAddresses(withoutBridges(usable))
   }
 
   /** dht-rpc never binds again after a failure. This leaves it suspended, so that it can. */
@@ -140,4 +241,8 @@ export class RendezvousDht extends DirectDialDht {
 
 function nodeId({ host, port }: DhtAddress): Bytes {
   return hash([Uint8Array.of(...host.split('.').map(Number), port & 0xff, port >> 8)])
+}
+
+function isSameAddress(a: DhtAddress, b: DhtAddress): boolean {
+  return a.host === b.host && a.port === b.port
 }

@@ -4,15 +4,18 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { peersOutMax } from '../../../core/base/limits.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
-import { SECOND } from '../../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { keyPairFromSeed, type KeyPair } from '../../../core/trust/keys.ts'
 import { hash } from '../../../core/trust/hash.ts'
-import { TimerGroup } from '../timer-group.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics, type OnError } from './joined-topics.ts'
 import { DelayingSwarm } from './delaying-swarm.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
+import { KeepAlive } from './keep-alive.ts'
+import { isIpv6Only } from './local-addresses.ts'
+import { explainNoPeers, type NoPeersCause } from './no-peers.ts'
+import { inBackground } from '../../../core/base/resource.ts'
 
 /**
  * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
@@ -32,12 +35,8 @@ const dnsRetryMs = 30 * SECOND
 /** Time allowed for unannouncing at shutdown. */
 const unannounceTimeoutMs = 1_500
 
-const tickMs = 5 * SECOND
-const connectionsPerTick = 6
-/** A NAT may forget an idle UDP mapping after 30 seconds. */
-const maxTicks = 4
-/** For hyperdht's own timer on each connection, which every write restarts. */
-const fallbackKeepAliveMs = (maxTicks + 1) * tickMs
+/** hyperdht's own timer on each connection. Without one, keep-alives would arrive as messages. */
+const fallbackKeepAliveMs = 10 * MINUTE
 
 export interface SwarmSettings {
   readonly network: Bytes
@@ -110,6 +109,8 @@ export interface SwarmAdapter {
   relayAddress?(): string | null
   /** Null while that is not known yet, and undefined without a DHT. */
   reachesDht?(): boolean | null | undefined
+  /** Why no peer is connected, if the attempts so far show it. */
+  whyNoPeers?(): NoPeersCause | null
   close(): Promise<void>
 }
 
@@ -155,7 +156,7 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   #detectOpenPort({ dht }: SwarmInstance, onError: OnError): void {
-    if (Array.isArray(this.#options.bootstrap)) dht.detectOpenPort().catch(onError)
+    if (this.#options.bootstrap !== 'none') dht.detectOpenPort().catch(onError)
   }
 
   setTopics(subscriptions: readonly TopicSubscription[], onError: OnError): void {
@@ -270,6 +271,16 @@ export class OwnedSwarm implements SwarmAdapter {
     return dht.online && dht.toArray({ limit: 1 }).length > 0
   }
 
+  whyNoPeers(): NoPeersCause | null {
+    const { dht } = this.#instance
+    return explainNoPeers({
+      isIpv6Only: this.#options.host?.startsWith('127.') !== true && isIpv6Only(),
+      reachesDht: this.reachesDht(),
+      isSymmetric: dht.randomized,
+      failures: dht.dialFailures
+    })
+  }
+
   relayAddress(): string | null {
     const address = this.#options.relay === true ? this.address() : null
     return address === null
@@ -295,7 +306,8 @@ export class OwnedSwarm implements SwarmAdapter {
       ...(host === null ? {} : { host }),
       ...(preferredPort === null ? {} : { port: preferredPort }),
       ...(port === null ? {} : { port, anyPort: false }),
-      ...(rendezvous ? { ephemeral: false } : {}),
+      // Otherwise a reachable node would route other people's queries after 20 minutes.
+      ephemeral: !rendezvous,
       // Skips NAT detection and dials from the listening port, so that peers see where to dial.
       ...(rendezvous || relay || isFoundByAddress || host?.startsWith('127.')
         ? { firewalled: false }
@@ -313,6 +325,7 @@ export class OwnedSwarm implements SwarmAdapter {
     })
     swarm.mayDial = this.#options.mayDial
     swarm.on('connection', this.#onConnection)
+    dht.onNewAddress = () => this.refresh(inBackground)
     return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
   }
 
@@ -390,34 +403,4 @@ export class OwnedSwarm implements SwarmAdapter {
 /** The relay needs its own key, because hyperswarm allows one connection per peer on the node's. */
 function relayPair({ secret }: KeyPair): KeyPair {
   return keyPairFromSeed(hash([fromText('upswell/relay/1'), secret]))
-}
-
-/**
- * Sends keep-alives on all connections at once, and less often the more there are. Waking up for
- * them is most of the work of an idle node, and only one with few peers must notice a loss quickly.
- */
-export class KeepAlive {
-  readonly #timers: TimerGroup
-  readonly #connections: () => Iterable<Pick<Connection, 'sendKeepAlive'>>
-  #ticks = 0
-
-  constructor(clock: Clock, connections: () => Iterable<Pick<Connection, 'sendKeepAlive'>>) {
-    this.#timers = new TimerGroup(clock)
-    this.#connections = connections
-  }
-
-  start(): void {
-    this.#timers.once('tick', tickMs, () => {
-      this.start()
-      const connections = [...this.#connections()]
-      this.#ticks += 1
-      if (this.#ticks < Math.min(maxTicks, connections.length / connectionsPerTick)) return
-      this.#ticks = 0
-      for (const connection of connections) connection.sendKeepAlive()
-    })
-  }
-
-  close(): void {
-    this.#timers.close()
-  }
 }

@@ -15,6 +15,15 @@ declare module 'hyperdht' {
   }
   export interface ConnectOptions {
     readonly relayAddresses?: readonly DhtAddress[] | null
+    readonly relayKeepAlive?: number
+  }
+  export interface DialledStream {
+    once(event: 'open', listener: () => void): void
+    once(event: 'error', listener: (error: { readonly code?: unknown }) => void): void
+  }
+  export interface DhtReply {
+    /** The address at which the other node saw this one. */
+    readonly to: DhtAddress
   }
   export interface DhtRequest {
     /** The address that the sender dialled. */
@@ -28,6 +37,8 @@ declare module 'hyperdht' {
     /** Public address as other nodes report it; null while unknown. */
     readonly host: string | null
     readonly port: number
+    /** Whether other nodes see this one at different ports. */
+    readonly randomized: boolean
     /** The socket library. `lookup` uses the system resolver. */
     readonly udx: {
       lookup(host: string, options: { readonly family: 4 }): Promise<{ readonly host: string }>
@@ -36,7 +47,10 @@ declare module 'hyperdht' {
     /** An ephemeral node makes queries, but stores nothing and has no id. */
     readonly ephemeral: boolean
     get id(): Uint8Array | null
-    protected readonly listening: Iterable<{ refresh(): void }>
+    protected readonly listening: Iterable<{
+      readonly relayAddresses: readonly DhtAddress[]
+      refresh(): void
+    }>
     protected readonly bootstrapNodes: DhtAddress[]
     protected readonly io: {
       /** The last attempt to bind, which every later operation awaits. */
@@ -49,6 +63,8 @@ declare module 'hyperdht' {
       get(target: Uint8Array): { readonly onpeerhandshake?: unknown } | null
       set(target: Uint8Array, route: object): void
     }
+    protected _pingSome(): void
+    protected _onwakeup(): void
     protected _natAdd(host: string, port: number): void
     protected _updateNetworkState(onlyFirewall?: boolean): Promise<boolean>
     protected _onrequest(request: DhtRequest, isExternal: boolean): void
@@ -68,7 +84,7 @@ declare module 'hyperdht' {
     createRawStream(options: object): object
     /** `firewall` returns true to refuse a connection. */
     createServer(
-      options: { readonly firewall: () => boolean },
+      options: { readonly firewall: () => boolean; readonly relayKeepAlive?: number },
       onConnection: (connection: Connection) => void
     ): { listen(keyPair: SwarmKeyPair): Promise<unknown> }
     bind(): Promise<void>
@@ -77,7 +93,8 @@ declare module 'hyperdht' {
     localAddress(): DhtAddress | null
     /** Selects the local addresses that handshakes offer to peers behind the same NAT. */
     validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]>
-    connect(key: Uint8Array, options?: ConnectOptions): unknown
+    connect(key: Uint8Array, options?: ConnectOptions): DialledStream
+    ping(to: DhtAddress, options?: object): Promise<DhtReply>
     /** Yields the peers announced on a topic, one result per DHT node. */
     lookup(
       topic: Uint8Array

@@ -13,6 +13,7 @@ declare module 'hyperswarm' {
     readonly destroyed: boolean
     on(event: 'close' | 'data', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void
+    readonly rawBytesRead: number
     sendKeepAlive(): void
     end(): void
     destroy(error?: Error): void

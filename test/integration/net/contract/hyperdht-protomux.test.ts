@@ -31,7 +31,9 @@ test('a dial to a known address needs no other DHT node; both ends share a hash'
     await server.destroy({ force: true })
   })
   const address = { host: '127.0.0.1', port: server.localAddress()!.port }
-  const stream = client.connect(listener.publicKey, { relayAddresses: [address] }) as Stream
+  const stream = client.connect(listener.publicKey, {
+    relayAddresses: [address]
+  }) as unknown as Stream
   stream.on('error', noop)
   await waitFor('both ends', () => accepted.length === 1 && stream.handshakeHash !== null)
   t.ok(equal(accepted[0]!.handshakeHash, stream.handshakeHash), 'one handshake hash')

@@ -4,7 +4,7 @@ import { alloc, fromHex, toHex, type Bytes } from '../../../../lib/core/base/byt
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { scaleInterval, type GossipContext } from '../../../../lib/net/gossip/context.ts'
-import { KeepAlive } from '../../../../lib/net/gossip/discovery/swarm.ts'
+import { KeepAlive } from '../../../../lib/net/gossip/discovery/keep-alive.ts'
 import { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { TimerGroup } from '../../../../lib/net/gossip/timer-group.ts'
@@ -16,24 +16,30 @@ import { DrivenClock } from '../../../support/clocks.ts'
 
 const scaled = (ms: number): number => scaleInterval(ms, SECOND)
 
-test('keep-alives slow down with more connections, to one in 20 seconds', async (t) => {
-  const expected = [
-    [1, 12],
-    [6, 12],
-    [7, 6],
-    [18, 4],
-    [48, 3]
-  ] as const
-  for (const [count, perMinute] of expected) {
+test('one end of an idle connection sends a keep-alive every 20 seconds', async (t) => {
+  for (let offsetMs = 100; offsetMs < 30 * SECOND; offsetMs += 3_700) {
     const clock = new DrivenClock()
-    let sent = 0
-    const connections = Array.from({ length: count }, () => ({ sendKeepAlive: () => (sent += 1) }))
-    const keepAlive = new KeepAlive(clock, () => connections)
-    keepAlive.start()
+    const sent: { end: number; atMs: number }[] = []
+    const ends = [0, 1].map((end) => ({
+      rawBytesRead: 0,
+      sendKeepAlive() {
+        sent.push({ end, atMs: clock.steadyMs() })
+        ends[1 - end]!.rawBytesRead += 20
+      }
+    }))
+    const timers = ends.map((end) => new KeepAlive(clock, () => [end]))
+    timers[0]!.start()
+    await clock.drive(offsetMs)
+    timers[1]!.start()
+    await clock.drive(5 * MINUTE)
+    const gaps = () => sent.slice(1).map(({ atMs }, i) => atMs - sent[i]!.atMs)
+    t.alike([...new Set(gaps())], [20 * SECOND])
+    const { end: sender } = sent.at(-1)!
+    timers[sender]!.close()
     await clock.drive(MINUTE)
-    keepAlive.close()
-    await clock.drive(MINUTE)
-    t.is(sent, count * perMinute, `${count} connections`)
+    timers[1 - sender]!.close()
+    t.is(sent.at(-1)!.end, 1 - sender, 'the other end takes over')
+    t.ok(Math.max(...gaps()) <= 25 * SECOND)
   }
 })
 
