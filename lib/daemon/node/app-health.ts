@@ -33,9 +33,9 @@ function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
   const slot = slots[live]
   // After an exclusive handover, the trial begins before the first passed probe.
   const isStarting = op?.state === 'trial' && slot?.status !== 'healthy'
-  if (isStarting || op?.state === 'back' || op?.state === 'stuck') {
-    return { loopedMs: null, isBad: false, isUndecided: true }
-  }
+  const undecided = { loopedMs: null, isBad: false, isUndecided: true }
+  if (op?.state === 'stuck') return { ...undecided, isStuck: true }
+  if (isStarting || op?.state === 'back') return undecided
   const isSwitching = op !== null && !isBefore(op.state, 'cutover')
   if (isSwitching || slot === null || slot.release !== pointer?.release) return null
   const isBad = slot.status === 'bad'

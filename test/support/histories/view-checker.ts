@@ -70,6 +70,8 @@ export class ViewChecker {
   async #checkWaiting(server: Server, release: Published): Promise<void> {
     const { nowMs, lossEndMs } = this.#network
     const { knowledge } = this.#checker
+    // A server with a wrong clock takes the records of others for too old or too new.
+    if (server.rightClockMs > nowMs - 10 * MINUTE) return
     const why = once(async () => JSON.stringify(await server.node!.why(null)))
     for (const [other, { atMs, limitMs }] of this.#departures) {
       // A node that has just arrived, or has no peer, cannot know yet.

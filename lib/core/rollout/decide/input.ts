@@ -153,6 +153,8 @@ export interface Health {
   readonly isUndecided?: boolean
   /** The app is failing because of the host, which says nothing about the release. */
   readonly isHostFault?: boolean
+  /** The upgrade has failed, and the previous version does not start either. */
+  readonly isStuck?: boolean
   /** When the process was last restarted, if that may have been the start of a crash loop. */
   readonly restartedMs?: number
 }

@@ -11,6 +11,7 @@ import {
   canariesOf
 } from '../stages/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { reportDueMs } from '../stages/small-plan-progress.ts'
 
 /** Whether the release is quarantined here because of this host. */
 export function hasHostFault({ input, facts }: RolloutContext): boolean {
@@ -44,6 +45,18 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
     isImmediate || (input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(policy))
   return (
     (arm === 'canary' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
+  )
+}
+
+/**
+ * Whether a canary of a small plan runs neither version when its result is due. That may be an
+ * outage, but a fix must not queue behind a rollout that waits for it.
+ */
+export function isStuckForGood(context: RolloutContext, { seq, enrolMs }: OwnEnrolment): boolean {
+  const { input, facts, wakeup } = context
+  if (input.node.health?.isStuck !== true || !facts.rollout.stagePlan.small) return false
+  return (
+    seq < reportSeq.success && wakeup.reached(enrolMs + reportDueMs(context, checkpoint.success))
   )
 }
 

@@ -22,6 +22,7 @@ import {
   allowsRetry,
   hasLastingHostFault,
   isOutcomeDeferred,
+  isStuckForGood,
   reportedTries
 } from './fault-attribution.ts'
 import { mustWithdraw } from './withdrawal.ts'
@@ -220,6 +221,12 @@ function canaryOutcome(
   if (upgrade.state === 'failed') {
     return isOwn ? failedUpgradeOutcome(context, run, enrolled, upgrade) : null
   }
+  if (isStuckForGood(context, enrolled))
+    return recordFailure(context, enrolled, {
+      seq: enrolled.seq + 1,
+      cause: 'taken-back',
+      tries: 1
+    })
   // After a resume, age counts from the new enrolment and earlier attempts are ignored.
   const sinceMs = isOwn ? upgrade.startedMs : enrolled.enrolMs
   return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? upgrade.tries : 0 })

@@ -128,6 +128,9 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // resume that waited for a quarantined server, a fleet without any app, and a clock set back.
   for (const seed of [196, 539, 671, 711, 734])
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A resume during the canary's handover, and canaries that their hosts keep from a result.
+  for (const seed of [1147, 1318, 1870])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
