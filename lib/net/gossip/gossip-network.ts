@@ -49,7 +49,7 @@ import { AntiEntropy } from './evidence/anti-entropy.ts'
 import { Broadcast } from './evidence/broadcast.ts'
 import { StatementSync } from './statement-sync.ts'
 import { VersionExchange } from './versions/version-exchange.ts'
-import type { NoPeersCause } from './discovery/no-peers.ts'
+import { explainTcpFailure, type NoPeersCause } from './discovery/no-peers.ts'
 
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
@@ -234,7 +234,9 @@ export class GossipNetwork extends Resource {
 
   /** Null if a peer is connected, or the attempts so far show no cause. */
   whyNoPeers(): NoPeersCause | null {
-    return this.peers().some(({ ready }) => ready) ? null : (this.#swarm.whyNoPeers?.() ?? null)
+    if (this.peers().some(({ ready }) => ready)) return null
+    const [failure] = this.tcpFailures()
+    return failure ? explainTcpFailure(failure) : (this.#swarm.whyNoPeers?.() ?? null)
   }
 
   relayAddress(): string | null {

@@ -292,8 +292,10 @@ export class Checker {
       this.#dividedMs = nowMs
       return
     }
-    const isEverywhere = judged.every((server) => this.#servedMs(server) >= inServiceMs)
-    if (isEverywhere && nowMs - this.#dividedMs >= inServiceMs)
+    // The last stage may wait for a server that cannot join it, and then bakes.
+    const certainMs = common.isStaged ? 2 * inServiceMs : inServiceMs
+    const isEverywhere = judged.every((server) => this.#servedMs(server) >= certainMs)
+    if (isEverywhere && nowMs - this.#dividedMs >= certainMs)
       for (const server of judged) this.knowledge.learn(server, common.fact('in service'))
   }
 

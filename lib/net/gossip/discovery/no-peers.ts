@@ -20,7 +20,7 @@ export interface ConnectionFacts {
 }
 
 export interface NoPeersCause {
-  readonly cause: 'ipv6' | 'udp' | 'symmetric' | 'blocked' | 'silent' | 'alone'
+  readonly cause: 'tcp' | 'ipv6' | 'udp' | 'symmetric' | 'blocked' | 'silent' | 'alone'
   readonly text: string
   readonly remedy: string
 }
@@ -33,6 +33,18 @@ const online = 'keep a node or "ota-publish seed" running'
 export function dialFailureOf(code: unknown): DialFailure {
   if (code === 'HOLEPUNCH_DOUBLE_RANDOMIZED_NATS') return 'symmetric'
   return typeof code === 'string' && /HOLEPUNCH|REMOTE_ABORTED/.test(code) ? 'blocked' : 'silent'
+}
+
+/** A TCP peer is named because nothing else works, so its failure is the cause that matters. */
+export function explainTcpFailure({
+  address,
+  error
+}: {
+  address: string
+  error: string
+}): NoPeersCause {
+  const text = `cannot reach ${address.split('#')[0]}: ${error}`
+  return { cause: 'tcp', text, remedy: 'check that it runs with --tcp, and that its port is open' }
 }
 
 /** Null if the attempts have shown nothing yet. */
