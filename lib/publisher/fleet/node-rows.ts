@@ -70,9 +70,7 @@ function statusRow(
   }
   const subject = report.state === 'failed' && target !== null ? `${labelOf(target)}: ` : ''
   const faults = isCurrent ? report.faults : undefined
-  const isRevoked =
-    membership === null &&
-    (input.known?.get(toZ32(key))?.isRevoked === true || reason?.code === 'revoked')
+  const isRevoked = membership === null && input.known?.get(toZ32(key))?.isRevoked === true
   const invite = report.hasInvite === true ? inviteDetail : ''
   const details = [
     isCurrent ? '' : `last reported: ${report.state}`,
@@ -88,7 +86,7 @@ function statusRow(
     labels: { ...ownLabels, ...membership?.labels },
     kind: report.kind,
     member: membership !== null,
-    ...(isRevoked && { revoked: true }),
+    ...((isRevoked || (membership === null && reason?.code === 'revoked')) && { revoked: true }),
     channel: report.channel,
     release: running && toZ32(running),
     version: running && labelOf(running),

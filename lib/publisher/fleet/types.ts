@@ -23,7 +23,7 @@ export type NodeRow = {
   readonly kind: 'daemon' | 'library' | null
   /** Whether its evidence counts in rollouts. */
   readonly member: boolean
-  /** Set if it is no member because its slots were revoked. */
+  /** Set if it is no member because it was revoked, or says so or that its invite has ended. */
   readonly revoked?: true
   readonly channel: string | null
   /** The running release and its label. */
