@@ -16,6 +16,7 @@ import { Shell } from '../install/shell.ts'
 import { readFlags } from '../../support/flags.ts'
 import { Cluster } from './cluster.ts'
 import { django } from './production/django.ts'
+import { Drills } from './production/drills.ts'
 import { nginx } from './production/nginx.ts'
 import { ProductionScenario } from './production/scenario.ts'
 import { Scenario } from './scenario.ts'
@@ -35,7 +36,7 @@ const { values: flags } = readFlags({
     ...matrixFlags
   }
 })
-const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio', 'vite'])
+const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio', 'vite', 'drills'])
 const users = select(flags.user, ['root', 'ordinary'])
 if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
 
@@ -60,13 +61,15 @@ async function runService(
   try {
     const cluster = new Cluster(shell, bootstrap, flags['no-patches'] ? ['--no-patches'] : [])
     const appUser = user === 'root' ? unprivileged : null
+    const context = { folder, account: isRoot ? { uid, gid } : undefined }
+    if (name === 'drills')
+      return await new Drills({ shell, service: await django(context), bootstrap, log }).run()
     if (name === 'vite') {
       await cluster.start(appUser, { nodes: 2 })
       return await runVite(cluster, log)
     }
     const options = { cluster, appUid: uid, log }
     const create = services[name]
-    const context = { folder, account: isRoot ? { uid, gid } : undefined }
     const scenario =
       create === undefined
         ? new ProductionScenario({
@@ -83,6 +86,7 @@ async function runService(
 
 const cases = scenarios.flatMap((name): Case[] => {
   if (name === 'verdaccio') return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
+  if (name === 'drills') return [{ name, run: (context) => runService(context, name, 'ordinary') }]
   return users.map((user) => ({
     name: `${name}-${user}`,
     run: (context) => runService(context, name, user)
