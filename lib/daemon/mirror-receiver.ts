@@ -1,5 +1,8 @@
 import { isPeerFault } from '../core/authority/peer-fault.ts'
 import { equal, toHex, type Bytes } from '../core/base/bytes.ts'
+import { orNull } from '../core/base/errors.ts'
+import { isVerdict } from '../core/evidence/durable-records.ts'
+import { decodeEvidence } from '../core/records/evidence/envelope.ts'
 import type { OfferResult } from '../core/evidence/gossip-interface.ts'
 import type { MirrorConsumer } from '../net/feed/mirror/mirror-set.ts'
 import type { GossipNetwork } from '../net/gossip/gossip-network.ts'
@@ -21,6 +24,13 @@ export function createMirrorReceiver(
       return !isPeerFault(verdict) && matchesId(verdict.id, id)
     },
     wantsEvidence: (id) => !ignored.has(toHex(id)) && pool.get(id) === null,
+    unknownSigner: (bytes) => {
+      const signer = isVerdict(bytes)
+        ? orNull(() => decodeEvidence(bytes, authority.trustState.network).signer)
+        : null
+      return signer !== null && pool.memberOf(signer) === null ? signer : null
+    },
+    takeMembership: (bytes) => network.publish(bytes).answer !== 'rejected',
     takeEvidence: (bytes, id) => {
       const offer = network.publish(bytes)
       if (offer.answer === 'ignored') {

@@ -257,6 +257,7 @@ function nodeOptions(
     zone: zoneOffset,
     urgentWaits: policy.urgent === 'no',
     consent: policy.consent,
+    hasMirror: config.mirrors.urls.length > 0,
     refusesRestart: policy.shamRestart === 'no',
     jitterMs: policy.jitter ?? 0,
     daemon: VERSION,

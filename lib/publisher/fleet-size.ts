@@ -1,4 +1,11 @@
-import { fromText, toText } from '../core/base/bytes.ts'
+import { fromText, toText, type Bytes } from '../core/base/bytes.ts'
+import { fromZ32 } from '../core/trust/z32.ts'
+import {
+  judgeSilence,
+  rememberedMembers,
+  silenceTimes,
+  type SilentMembers
+} from './channel-size.ts'
 import { HOUR } from '../core/base/units.ts'
 import type { PublisherContext } from './context.ts'
 import { readKnownNodes } from './fleet/known-nodes.ts'
@@ -16,6 +23,13 @@ export interface FleetSize {
   readonly warning: string | null
   /** The age of a recent census. */
   readonly ageMs?: number
+}
+
+/** The nodes of a channel, as counted with peers. */
+export interface ChannelCount extends SilentMembers {
+  readonly nodes: number
+  /** The keys of those that are known by name, in z-base-32. */
+  readonly keys: readonly string[]
 }
 
 /**
@@ -37,6 +51,14 @@ export async function estimateFleetSize(
   const remedy = 'pass --nodes, or count them: ota-publish watch --once'
   const nodes =
     match && (await channelShare(publisher, Number(match[1]), Number(match[2]), channel))
+  // The census lacks the nodes that no peer has heard for some hours.
+  const alone =
+    channel === null
+      ? 0
+      : (await silentMembers(publisher, trustState, channel)).counted.filter(
+          ({ isAlone }) => isAlone
+        ).length
+  if (alone > Math.max(1, nodes ?? 0)) return { nodes: alone, warning: null }
   if (nodes !== null && nodes > 0) {
     if (ageMs <= FRESH_MS) return { nodes, warning: null, ageMs }
     const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
@@ -50,6 +72,29 @@ export async function estimateFleetSize(
     nodes: planned,
     warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}`
   }
+}
+
+/** The nodes that can report on a release of the channel, as far as this home knows. */
+export async function findReporters(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string,
+  count: ChannelCount | null = null
+): Promise<readonly Bytes[]> {
+  // An open network has no verdicts.
+  if (trustState.trust?.body.membership === 'open') return []
+  if (count !== null) return count.keys.map(fromZ32)
+  const { counted, missing } = await silentMembers(publisher, trustState, channel)
+  return [...counted, ...missing].map(({ key }) => fromZ32(key))
+}
+
+async function silentMembers(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string
+): Promise<SilentMembers> {
+  const known = rememberedMembers(await readKnownNodes(publisher), trustState, channel)
+  return judgeSilence([], known, silenceTimes(trustState, channel, publisher.clock.wallMs()))
 }
 
 /** The census covers all channels. The nodes that were seen at its time tell how it divides. */

@@ -11,6 +11,7 @@ const labelsMax = 32
 const sharesFailuresTag = 129
 const versionTag = 131
 const hasInviteTag = 130
+const isAloneTag = 132
 
 /** Starts the text of a failure that the machine caused. Its code is like that of any other. */
 export const hostFaultPrefix = 'host fault: '
@@ -83,6 +84,8 @@ const reason = struct({
 export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   /** Whether it answers its signers' requests for its failures. */
   readonly sharesFailures?: boolean
+  /** Whether no other member is among its peers. Older nodes omit it. */
+  readonly isAlone?: boolean
   /** The node's version of Upswell. Older nodes omit it. */
   readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
@@ -148,6 +151,7 @@ const report = struct({
 export function encodeStatusReport(value: StatusReport): Bytes {
   const labels = value.labels.slice(0, labelsMax)
   const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
+  if (value.isAlone === true) flags.push({ tag: isAloneTag, bytes: alloc(0) })
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
@@ -171,6 +175,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
     ...(faults && { faults }),
     ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
     ...(isSharing && { sharesFailures: true }),
+    ...(extensions.some(({ tag }) => tag === isAloneTag) && { isAlone: true }),
     ...(invite && { hasInvite: invite.bytes[0] === 1 })
   }
 }

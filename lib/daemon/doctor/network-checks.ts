@@ -122,8 +122,13 @@ function checkPeers(status: NodeStatus, { config }: NetworkFacts): Finding {
   const { peers: count, mirrors = [], whyNoPeers: why = null } = status
   if (count > 0 && why === null) return finding('peers', 'ok', `${count} connected`)
   if (mirrors.some(({ dropped }) => dropped === null)) {
-    const text = 'no peers connected: a mirror provides releases, but no turn in a rollout'
-    return finding('peers', 'warn', text, 'install releases manually: ota-node apply --now')
+    const text = 'no peers connected: this node follows a mirror, after the rest of the fleet'
+    return finding(
+      'peers',
+      'warn',
+      text,
+      'to take part in rollouts, give it a peer; to skip the wait: ota-node apply --now'
+    )
   }
   const { peers: configured, bootstrap } = config.swarm
   const isOffline = configured.length === 0 && bootstrap === 'none'

@@ -80,6 +80,7 @@ export function buildDecisionInput(
       attest: options.attest ?? 0,
       eras: current.eras,
       absentFor: absentFor(memory, time.nowMs),
+      hasMirror: options.hasMirror ?? false,
       refusesRestart: options.refusesRestart ?? false
     },
     node: {

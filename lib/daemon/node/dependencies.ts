@@ -114,6 +114,7 @@ export interface NodeOptions {
   readonly consent?: 'none' | 'notify' | 'ask'
   /** Opts out of baseline restarts, even if a plan requests them. */
   readonly refusesRestart?: boolean
+  readonly hasMirror?: boolean
   /** Maximum random delay before installing a release. */
   readonly jitterMs?: number
   /** The daemon's version, checked against release requirements. */

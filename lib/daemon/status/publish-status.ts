@@ -54,6 +54,8 @@ export function publishStatus(
           reason: plainReason('revoked', 'revoked, or its invite has ended')
         }),
       hasInvite: name === null ? undefined : (await findInviteCopies(context)).length > 0,
+      isAlone:
+        status.member && !pool.isOpen && gossip.peers().every(({ member }) => member === null),
       sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
     }
   }

@@ -11,6 +11,7 @@ import { formatSize } from '../../core/base/units.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { collectCores, newestJoin } from './export-bundle.ts'
 import { selectEvidence, referencedCores } from './select-records.ts'
+import { selectVerdicts } from './mirror-outcomes.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 
 /** The mirror's contents after an export. Ids are z-base-32. */
@@ -68,19 +69,23 @@ export async function exportMirror(
     return bytes === null ? [] : [{ id, bytes }]
   })
   const { network } = trustState
-  const evidence = selectEvidence(storage).map((bytes) => {
-    return { id: evidenceId(decodeEvidence(bytes, network)), bytes }
-  })
+  const verdicts = selectVerdicts(storage)
+  const evidence = [...selectEvidence(storage), ...verdicts.map(({ wire }) => wire)].map(
+    (bytes) => {
+      return { id: evidenceId(decodeEvidence(bytes, network)), bytes }
+    }
+  )
   const keep = options.kept.flatMap((release) => referencedCores(release, null))
   const result = await writeMirror(disk, folder, {
     ...options,
     network,
     statements,
     evidence,
+    members: verdicts.map(({ signer, membership }) => ({ id: signer, bytes: membership })),
     cores,
     keep
   })
-  const counts = `${pluralize(statements.length, 'statement')}, ${pluralize(result.cores.length, 'core')}`
+  const counts = `${pluralize(statements.length, 'statement')}, ${pluralize(result.cores.length, 'download')}`
   return {
     folder,
     join: newestJoin(trustState),

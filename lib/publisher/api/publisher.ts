@@ -191,7 +191,7 @@ async function propose(
     const request = {
       ...settings,
       ...content,
-      nodes: nodes ?? (await countChannel(operation, peers, settings.channel)),
+      counted: nodes === null ? await countChannel(operation, peers, settings.channel) : null,
       defaultKind: 'code' as const,
       blocked: findBlockedRollout(peers, settings.channel)
     }

@@ -45,7 +45,7 @@ export async function waitForRollout(
       const status = observer.poll().find(({ channel }) => channel === release.body.channel)
       let verdict = clash ?? rolloutVerdict(release, status, observer.outcomeOf(release))
       if (verdict !== null && verdict !== 'pending') {
-        const home = { publisher, peer: session.peer, observer }
+        const home = { publisher, authority, peer: session.peer, observer }
         if (verdict.code === null) verdict = await confirmSuccess(operation, home, release, verdict)
         if (verdict.code !== null) throw verdictError(verdict)
         const { result, summary, lacking } = verdict

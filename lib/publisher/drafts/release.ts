@@ -24,6 +24,7 @@ import {
   inServiceExtension,
   type NamedOutcomes
 } from '../../core/records/authority/in-service-extension.ts'
+import { reportersExtension } from '../../core/records/authority/reporters-extension.ts'
 import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
 
 /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
@@ -48,6 +49,8 @@ export interface Proposal {
   readonly fixes: Bytes | null
   readonly floor: Floor
   readonly inService?: NamedOutcomes
+  /** The nodes that a plan for one is meant for. Null or absent: any node. */
+  readonly reporters?: readonly Bytes[] | null
   /** Labels of role `draw`. */
   readonly drawSigners: readonly string[]
   /** Null selects the next number not seen or signed locally. */
@@ -91,7 +94,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
-    ext: inServiceExtension(proposal.inService)
+    ext: [...inServiceExtension(proposal.inService), ...reportersExtension(proposal.reporters)]
   }
   return createDraft(trustState.network, { tag: 'release', release })
 }

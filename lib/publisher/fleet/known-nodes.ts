@@ -31,6 +31,10 @@ const nodeFormat = json.struct({
   channel: json.optional(json.string),
   /** Whether its last status said that its invite file is still on the machine. */
   hasInvite: json.optional(json.boolean),
+  /** Whether its last status said that no other member is among its peers. */
+  isAlone: json.optional(json.boolean),
+  /** The date of its earliest membership. */
+  joinedMs: json.optional(json.number),
   seenMs: json.number
 })
 const file = json.struct({ nodes: json.array(nodeFormat) }, { v: 1 })
@@ -66,7 +70,8 @@ export function mergeNodes(
     const entry = entryOf(toZ32(certificate.node))
     const claim = { invite: toZ32(certificate.invite), slot: certificate.slot }
     const slots = [claim, ...entry.slots.filter((other) => !isSameSlot(other, claim))]
-    nodes.set(entry.key, { ...entry, slots: slots.slice(0, maxSlots) })
+    const joinedMs = Math.min(entry.joinedMs ?? Infinity, certificate.issuedMs)
+    nodes.set(entry.key, { ...entry, joinedMs, slots: slots.slice(0, maxSlots) })
   }
   for (const status of statuses) {
     const entry = entryOf(toZ32(status.key))
@@ -77,12 +82,15 @@ export function mergeNodes(
     // A private name may not have arrived yet.
     const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
     const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
+    // Peers may pass on a status that is older than the one that this home saw.
+    const isAlone = seenMs > entry.seenMs ? status.report.isAlone === true : entry.isAlone
     const { channel, hasInvite = entry.hasInvite } = status.report
     nodes.set(entry.key, {
       ...entry,
       names,
       channel,
       seenMs,
+      ...((isAlone === true || entry.isAlone === true) && { isAlone }),
       ...(hasInvite !== undefined && { hasInvite })
     })
   }

@@ -18,6 +18,11 @@ import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const SYNC_MS = 15 * SECOND
+/**
+ * For a home that cannot go on without a peer. Behind a symmetric NAT, each side attempts one hole
+ * punch every 20 seconds, and not every attempt succeeds.
+ */
+const PUNCH_MS = 90 * SECOND
 /** Time for further peers to connect, since the first one may be outdated too. */
 const MORE_PEERS_MS = SECOND
 /** Time for peers with other statements to deliver one. They send at least one every 2.5 s. */
@@ -36,10 +41,13 @@ interface OpenHome {
 export async function syncStatements(
   { out, signal, timeoutMs }: OperationOptions,
   publisher: PublisherContext,
-  { peer, authority }: OpenHome
+  { peer, authority }: OpenHome,
+  isRequired = false
 ): Promise<boolean> {
   const { clock } = publisher
   if (peer.gossip === null || !peer.canHavePeers) return false
+  const isPatient = isRequired || (await isUnsynced(publisher, 'statements'))
+  const startMs = clock.steadyMs()
   let state = authority.trustState
   let changedMs = clock.steadyMs()
   let agreedMs: number | null = null
@@ -54,6 +62,10 @@ export async function syncStatements(
     const connected = (peer.gossip?.peers() ?? []).filter(({ ready }) => ready).length
     const agreeing = countCaughtUp({ peer, authority })
     agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
+    // A peer that arrives late still gets its time to answer.
+    const isPunching =
+      isPatient && timeoutMs === null && connected === 0 && peer.gossip?.reachesDht() === true
+    if (isPunching && nowMs - startMs < PUNCH_MS - SYNC_MS) changedMs = nowMs
     const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)
     const waitMs = agreeing < connected ? DISAGREEMENT_MS : MORE_PEERS_MS
     if (agreedMs !== null && (isLate || nowMs - agreedMs >= waitMs)) {

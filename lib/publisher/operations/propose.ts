@@ -7,6 +7,8 @@ import type { Floor } from '../../core/records/authority/common-fields.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { presets, withFixes } from '../../core/rollout/plan/presets.ts'
+import { reportersOf } from '../../core/records/authority/reporters-extension.ts'
+import { unreportedSpreadMs } from '../../core/rollout/stages/mirror-only.ts'
 import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
@@ -14,7 +16,12 @@ import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { createDraft, draftName, type Draft } from '../drafts/request.ts'
-import { estimateFleetSize, type FleetSize } from '../fleet-size.ts'
+import {
+  estimateFleetSize,
+  findReporters,
+  type ChannelCount,
+  type FleetSize
+} from '../fleet-size.ts'
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { signedNumbers } from '../keys/signing-journal.ts'
@@ -22,6 +29,7 @@ import type { Operation } from '../operation.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
 import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
 import { planOverrides } from '../plan-review.ts'
+import { reportSilence } from '../release/roll-call.ts'
 import { readPlan } from '../read-plan.ts'
 import { resolveInHome } from '../release-argument.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
@@ -57,6 +65,8 @@ type DraftRequest = ReleaseSettings &
   ReleaseContent & {
     /** The kind if none is given and the previous release is unavailable. Default: fail. */
     readonly defaultKind?: Release['kind']
+    /** What peers have just said about the channel. `nodes` takes precedence. */
+    readonly counted?: ChannelCount | null
     /** A rollout that can never finish. The release ends it, unless it ends another. */
     readonly blocked?: Bytes | null
   }
@@ -77,7 +87,8 @@ export async function draftRelease(
   trustState: TrustState,
   request: DraftRequest
 ): Promise<ProposedRelease> {
-  const given = request.nodes === null ? null : { nodes: request.nodes, warning: null }
+  const known = request.nodes ?? request.counted?.nodes ?? null
+  const given = known === null ? null : { nodes: known, warning: null }
   // A plan file may name the channel, but is compiled for the size.
   const hasPlanFile = request.plan !== null && !presets.some((name) => name === request.plan)
   const channel = request.channel ?? (hasPlanFile ? null : 'stable')
@@ -100,6 +111,9 @@ export async function draftRelease(
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
+  if (request.counted && request.nodes === null && policy.plan.nodes === nodes)
+    reportSilence(operation, request.counted, publisher.clock.wallMs())
+  if (!request.counted) warnOfUnreportedRollout(operation, release)
   if (ageMs >= MINUTE && policy.plan.nodes === nodes)
     operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
@@ -151,6 +165,11 @@ async function toProposal(
   const { network } = trustState
   const epoch = trustState.trust?.body.epoch ?? 1
   const { storedInService } = await import('../stored-evidence.ts')
+  const hasRollout = admittedReleases(trustState, channel).length > 0
+  const isForCountedNode = hasRollout && plan.policy.plan.nodes <= 1 && request.nodes === null
+  const reporters = isForCountedNode
+    ? await findReporters(publisher, trustState, channel, request.counted)
+    : null
   return {
     ...request,
     channel,
@@ -158,6 +177,8 @@ async function toProposal(
     policy: fixes === null ? policy : withFixes(policy),
     supersedes: supersedes ?? (fixes === null ? (request.blocked ?? null) : null),
     fixes,
+    // A rollback that nobody can report on does not wait.
+    reporters: request.rollsBack !== undefined && reporters?.length === 0 ? null : reporters,
     inService: await storedInService(publisher, trustState, channel),
     floor: await parseFloor(publisher, trustState, request.floor ?? plan.floor, channel),
     // A key never signs one number twice.
@@ -228,6 +249,14 @@ function warnEarlyEnd({ out }: Operation, policy: Policy, nowMs: number): void {
   const { startAtMs, endAtMs } = policy.time
   if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
   out.warn(`the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`)
+}
+
+function warnOfUnreportedRollout({ out }: Operation, release: Release): void {
+  if (reportersOf(release)?.length !== 0) return
+  const spread = formatDuration(unreportedSpreadMs(release.policy))
+  out.warn(
+    `no server is known to report, so a failure may not halt this release: servers that have only a mirror each install it within ${spread}, or at once with --nodes 1`
+  )
 }
 
 function warnShortBakes({ out }: Operation, { plan }: Policy): void {

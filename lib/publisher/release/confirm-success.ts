@@ -7,6 +7,7 @@ import { SECOND } from '../../core/base/units.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
+import { isRevoked } from '../fleet/find-node.ts'
 import { readKnownNodes, retentionMs, type KnownNode } from '../fleet/known-nodes.ts'
 import { answerMs } from '../fleet/node-poller.ts'
 import type { NodeList } from '../fleet/types.ts'
@@ -19,7 +20,7 @@ import { releaseName } from './select.ts'
 
 const describedMax = 10
 
-interface ObservedHome extends Pick<PeerSession, 'publisher' | 'peer'> {
+interface ObservedHome extends Pick<PeerSession, 'publisher' | 'authority' | 'peer'> {
   readonly observer: RolloutObserver
 }
 
@@ -53,6 +54,12 @@ export async function confirmSuccess(
       `${releaseName(release)} shares its number, so no further node installs it; unless another job settles this, run: ota-publish release ${toShortZ32(release.id)}`
     )
   }
+  const planned = release.body.policy.plan.nodes
+  const accounted = (status?.nodeRows.length ?? 0) + lacking.length - named.length
+  if (!list.sample && accounted < planned)
+    out.warn(
+      `${releaseName(release)} was planned for ${planned} nodes, but only ${accounted} of them are known`
+    )
   if (list.sample) out.warn(`only ${list.nodes.length} of about ${list.total} nodes were asked`)
   return { ...verdict, lacking }
 }
@@ -78,23 +85,30 @@ async function pollNodes(
 
 /** The members that this home saw before the release, and that its peers no longer list. */
 function unlistedNodes(
-  { peer: { pool } }: ObservedHome,
+  { peer: { pool }, authority }: ObservedHome,
   { nodes, sample, atMs }: NodeList,
   { body }: KnownRelease,
   known: readonly KnownNode[]
 ): readonly LackingNode[] {
   if (sample) return []
   const listed = new Set(nodes.map(({ key }) => key))
-  return known
-    .filter(({ key, channel }) => !listed.has(key) && channel === body.channel)
-    .filter(({ seenMs }) => seenMs < body.head.issuedMs && atMs - seenMs < retentionMs)
-    .filter(({ key }) => pool.memberOf(fromZ32(key)) !== null)
-    .filter(({ key }) => pool.presence.get(toHex(fromZ32(key)))?.state !== 'left')
-    .map(({ key, names, seenMs }) => ({
-      key,
-      name: names[0]?.name ?? toShortZ32(fromZ32(key)),
-      state: 'offline',
-      version: null,
-      detail: `offline, last seen ${formatAge(atMs - seenMs)}`
-    }))
+  return (
+    known
+      .filter(({ key, channel }) => !listed.has(key) && channel === body.channel)
+      .filter(({ seenMs }) => seenMs < body.head.issuedMs && atMs - seenMs < retentionMs)
+      // No peer may know the membership of a node that was alone.
+      .filter(
+        (node) =>
+          pool.memberOf(fromZ32(node.key)) !== null ||
+          (node.isAlone === true && node.slots.length > 0 && !isRevoked(node, authority.trustState))
+      )
+      .filter(({ key }) => pool.presence.get(toHex(fromZ32(key)))?.state !== 'left')
+      .map(({ key, names, seenMs }) => ({
+        key,
+        name: names[0]?.name ?? toShortZ32(fromZ32(key)),
+        state: 'offline',
+        version: null,
+        detail: `offline, last seen ${formatAge(atMs - seenMs)}`
+      }))
+  )
 }

@@ -8,11 +8,10 @@ import type { Operation } from '../operation.ts'
 import { isUnsynced } from '../restored-home.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
-import { pluralize } from '../../core/base/format-text.ts'
 import { sleep } from '../../core/base/sleep.ts'
-import { toHex } from '../../core/base/bytes.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
-import type { NodeRow } from '../fleet/types.ts'
+import type { ChannelCount } from '../fleet-size.ts'
+import { readKnownNodes } from '../fleet/known-nodes.ts'
+import { callRoll } from './roll-call.ts'
 
 /** A sole signer's first release has nobody to wait for. */
 const FIRST_RELEASE_MS = SECOND
@@ -33,7 +32,7 @@ export async function syncFleet(operation: Operation, session: PeerSession): Pro
   const isSolo = trust !== null && roleMembers(trust.body, 'release').length === 1
   const isFirst = isSolo && !isOutdated && releases.length === 0
   const options = { ...operation, timeoutMs: isFirst ? FIRST_RELEASE_MS : null }
-  if (await syncStatements(options, publisher, session)) return
+  if (await syncStatements(options, publisher, session, isOutdated)) return
   if (isOutdated) {
     throw new OtaError('NO_PEERS', 'no peer answered, and this home may lack the newest release', {
       hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
@@ -46,36 +45,41 @@ export async function syncFleet(operation: Operation, session: PeerSession): Pro
 }
 
 /**
- * Counts a channel's nodes, or returns null if none is known. The census alone would include other
- * channels and miss nodes that have just joined.
+ * Counts a channel's members, including silent ones that are probably running. Returns null if no
+ * peer answers or no node is known. The census alone would include other channels, and miss nodes
+ * that have just joined or that no peer can reach.
  */
 export async function countChannel(
   { out, signal }: Operation,
-  { publisher: { clock }, authority, peer }: PeerSession,
+  session: PeerSession,
   channel: string
-): Promise<number | null> {
+): Promise<ChannelCount | null> {
+  const { publisher, authority, peer } = session
+  const { clock } = publisher
   const poller = new NodePoller(clock, authority, peer)
+  const known = await readKnownNodes(publisher)
   const startMs = clock.steadyMs()
-  let [count, changedMs] = [0, startMs]
+  let count: ChannelCount = { nodes: 0, keys: [], counted: [], missing: [] }
+  let changedMs = startMs
   for (let tick = 0; clock.steadyMs() < startMs + COUNT_MS; tick++) {
     signal.throwIfAborted()
-    const { nodes, total, peers } = poller.read()
-    if (peers === 0) break
-    // Peers keep the status of a server for a week after it is gone.
-    const isGone = ({ key, state }: NodeRow): boolean =>
-      state === 'offline' || peer.pool.presence.get(toHex(fromZ32(key)))?.state === 'left'
-    const own = nodes.filter(
-      (node) => node.member && (node.channel ?? channel) === channel && !isGone(node)
+    const list = poller.read()
+    if (list.peers === 0) break
+    const { heard, counted, missing } = callRoll(session, channel, list, known)
+    const keys = [...heard, ...counted].map(({ key }) => key)
+    const nodes = Math.round(
+      (keys.length * Math.max(1, list.total)) / Math.max(1, list.nodes.length)
     )
-    const isSure = poller.isComplete || own.every(({ ageMs }) => ageMs <= poller.connectedForMs)
-    const estimate = Math.round((own.length * total) / Math.max(1, nodes.length))
-    if (estimate !== count) [count, changedMs] = [estimate, clock.steadyMs()]
+    if (nodes !== count.nodes) changedMs = clock.steadyMs()
+    count = { nodes, keys, counted, missing }
+    const isFresh = heard.every(({ seenMs }) => list.atMs - seenMs <= poller.connectedForMs)
+    const isSure = counted.length === 0 && (poller.isComplete || isFresh)
     if (clock.steadyMs() >= changedMs + STABLE_MS && isSure && peer.isSettled(startMs)) break
     // Memberships and the census that depends on them take separate rounds.
     if (tick % 2 === 0 && tick <= 4) peer.gossip?.startSyncRound()
-    out.progress('counting nodes', pluralize(count, 'node'))
+    out.progress('counting nodes', String(nodes))
     await sleep(clock, SECOND / 2, signal)
   }
   await peer.saveCensus()
-  return count === 0 ? null : count
+  return count.nodes === 0 ? null : count
 }

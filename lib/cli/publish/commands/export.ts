@@ -13,6 +13,11 @@ import {
 } from '../../../publisher/network/release-cores.ts'
 import { createExportDeps } from '../../../publisher/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+import { reportersOf } from '../../../core/records/authority/reporters-extension.ts'
+import { channelReleases } from '../../../core/rollout/decide/release-facts.ts'
+import type { BundleStorage } from '../../../net/offline/bundle-storage.ts'
+import { selectVerdicts } from '../../../net/offline/mirror-outcomes.ts'
+import { releaseName } from '../../../publisher/release/select.ts'
 import { loadStoredEvidence } from '../../../publisher/stored-evidence.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { exportPath } from '../../shared/bundle-path.ts'
@@ -40,9 +45,24 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
     const view = await (mirror === null
       ? exportBundle(deps, { file, release, channel: null, platform: null, signal, onBytes })
       : exportMirror(deps, { folder: file, releases, kept: served, signal, onBytes }))
+    if (mirror !== null) noteMissingOutcomes(context, deps)
     const lines = [view.message, `join    ${view.join}`]
     return out.conclude(mirror === null ? 'export' : 'mirror', { ...view }, lines)
   })
+}
+
+/** Nodes that have only the mirror wait for verdicts, which an early export lacks. */
+function noteMissingOutcomes({ out }: CommandContext, storage: BundleStorage): void {
+  const { trustState } = storage.authority
+  const decided = new Set(selectVerdicts(storage).map(({ release }) => release))
+  for (const { body } of newestPerChannel(servedReleases(trustState))) {
+    const facts = channelReleases(trustState, body.channel).at(-1)
+    if (facts === undefined || facts.first || facts.aborted || decided.has(facts.hex)) continue
+    if (body.policy.plan.nodes <= 1 && (reportersOf(body)?.length ?? 0) === 0) continue
+    out.warn(
+      `servers that have only this mirror wait until it says that the fleet has completed ${releaseName(facts.known)}: then run ota-publish status and export again; if no server can report, release with --nodes 1`
+    )
+  }
 }
 
 /** Expects `served` to be sorted newest first. */

@@ -22,6 +22,7 @@ import {
   publishRelease
 } from '../release/publish-release.ts'
 import { checkChannel, replacedOtaJson } from '../../../publisher/release/channel-defaults.ts'
+import type { ChannelCount } from '../../../publisher/fleet-size.ts'
 import { countChannel } from '../../../publisher/release/sync-fleet.ts'
 import { draftFromStatement } from '../../../publisher/drafts/request.ts'
 import { publishedContent } from '../../../publisher/release/published-trees.ts'
@@ -40,7 +41,7 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
     throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
   const channel = checkChannel(flags.text('to') ?? given.channel)
   return await publishRelease(context, publisher, 'files', async (session) => {
-    const { nodes, history } = await syncHistory(context, session, channel)
+    const { count, history } = await syncHistory(context, session, channel)
     const source = selectPromotion(
       session.authority.trustState,
       args[0] ?? '',
@@ -52,9 +53,9 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
     refuseObjection(context, history, source)
     return await draftCandidate(context, session, {
       artifacts,
+      count,
       settings: {
         ...given,
-        nodes: given.nodes ?? nodes,
         channel,
         label: given.label ?? label,
         notes: given.notes || notes
@@ -79,7 +80,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
     )
   const { channel } = given
   return await publishRelease(context, publisher, 'rollback', async (session) => {
-    const { nodes, history } = await syncHistory(context, session, channel)
+    const { count, history } = await syncHistory(context, session, channel)
     const { current, target, ended } = selectRollback(
       history,
       channel,
@@ -98,9 +99,9 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       out.note(`the rollback goes in stages, because ${staged}`)
     return await draftCandidate(context, session, {
       artifacts: target.body.artifacts,
+      count,
       settings: {
         ...given,
-        nodes: given.nodes ?? nodes,
         plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
@@ -122,9 +123,9 @@ async function syncHistory(
   context: CommandContext,
   session: PeerSession,
   channel: string
-): Promise<{ readonly nodes: number | null; readonly history: ReleaseHistory }> {
+): Promise<{ readonly count: ChannelCount | null; readonly history: ReleaseHistory }> {
   const { publisher, authority, peer } = session
-  const nodes = await countChannel(context, session, channel)
+  const count = await countChannel(context, session, channel)
   const { trustState } = authority
   const observer = new RolloutObserver(publisher, authority, peer)
   if ((peer.gossip?.peers().length ?? 0) === 0)
@@ -143,7 +144,7 @@ async function syncHistory(
   const seen = fleetHistory(fleet, peer.isSettled(0))
   const failureOf: ReleaseHistory['failureOf'] = (release) =>
     seen.failureOf(release) ?? failures.get(toHex(release.id)) ?? null
-  return { nodes, history: { ...seen, failureOf } }
+  return { count, history: { ...seen, failureOf } }
 }
 
 function refuseObjection(

@@ -25,6 +25,7 @@ import { ClashWatcher } from '../../../publisher/operations/settle-clash.ts'
 import { confirmSuccess } from '../../../publisher/release/confirm-success.ts'
 import { restoreCores } from '../../../publisher/release/published-trees.ts'
 import { blockingRelease } from '../../../publisher/release/queue.ts'
+import { warnIfOnlyPeer } from '../../../publisher/release/roll-call.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { conflictingReleases } from '../../../core/trust/state/release-order.ts'
@@ -137,7 +138,7 @@ async function followRollout(
   data: Data
 ): Promise<CommandResult | null> {
   const { flags, out, signal } = context
-  const { publisher, peer } = session
+  const { publisher, authority, peer } = session
   const { clock } = publisher
   const { release } = watcher
   const progress = new ReleaseProgress(context, session, { release, origin, observer })
@@ -149,7 +150,12 @@ async function followRollout(
     if (!hasEnded && watcher.find() !== null) return null
     verdict = await progress.update()
     if (verdict?.code === null) {
-      success ??= await confirmSuccess(context, { publisher, peer, observer }, release, verdict)
+      success ??= await confirmSuccess(
+        context,
+        { publisher, authority, peer, observer },
+        release,
+        verdict
+      )
       verdict = success
     }
     if (verdict !== null && isFailure(verdict)) await showFailure(progress.failedNodes)
@@ -176,6 +182,8 @@ async function followRollout(
       'this machine has the only copy of the release; nodes cannot install it until you run: ota-publish seed'
     )
   }
+  if (session.isSeeder && isUnfinished && !observer.isFirst(release))
+    await warnIfOnlyPeer(context, session, release.body, observer.nodes.read())
   const { result = null, summary = null, lacking = [] } = verdict ?? {}
   const final = { data: { ...data, result, summary, ...(verdict?.code === null && { lacking }) } }
   if (!flags.has('wait')) return final
@@ -195,7 +203,7 @@ function isFailure({ result }: RolloutVerdict): boolean {
 async function seedUntilCopied(
   context: CommandContext,
   session: PeerSession,
-  { watcher, endMs }: Watch,
+  { watcher, observer, endMs }: Watch,
   data: Data
 ): Promise<CommandResult | null> {
   const { out, signal, flags } = context
@@ -219,6 +227,9 @@ async function seedUntilCopied(
     if (!isDone()) await sleep(clock, 15 * SECOND, signal)
   }
   if (watcher.find() !== null) return null
+  const { release } = watcher
+  if (session.isSeeder && !observer.isFirst(release))
+    await warnIfOnlyPeer(context, session, release.body, observer.nodes.read())
   if (have >= need) {
     out.note(`${pluralize(have, 'peer')} with a full copy`)
     return { data: { ...data, copies: have } }

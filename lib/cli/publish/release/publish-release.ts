@@ -73,6 +73,7 @@ import { readSeedCount } from '../signing-helpers.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
+import type { ChannelCount } from '../../../publisher/fleet-size.ts'
 import type { OwnBuild } from '../../../publisher/review.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
@@ -89,6 +90,8 @@ import { onlineUnlessAlone } from '../network-options.ts'
 export interface Candidate {
   readonly artifacts: readonly Artifact[]
   readonly settings: ChannelSettings
+  /** Set if the channel has been counted already. */
+  readonly count?: ChannelCount | null
   /** Does the slow work. It is skipped if an earlier run has left a draft. */
   readonly prepare: () => Promise<ReleaseContent>
 }
@@ -226,7 +229,7 @@ async function unblock(
 export async function draftCandidate(
   context: CommandContext,
   session: PeerSession,
-  { artifacts, settings, prepare }: Candidate
+  { artifacts, settings, count, prepare }: Candidate
 ): Promise<Selection> {
   const { out, flags } = context
   const { publisher, authority } = session
@@ -251,13 +254,16 @@ export async function draftCandidate(
     out.warn(`unlike the previous release, this one has no build for ${platform}`)
   }
   if (isPrivateNetwork(authority.trustState)) requireUsableRecord(authority.trustState)
-  const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
+  const needsCount = settings.nodes === null && count === undefined
+  const counted = needsCount
+    ? await countChannel(context, session, settings.channel)
+    : (count ?? null)
   const content = await prepare()
   await fetchReplaced(context, session, settings.channel, content)
   await warnOfHiddenClients(context, session, settings.channel, content)
   await reloadStatements(publisher, authority)
   const blocked = findBlockedRollout(session, settings.channel)
-  const request = { ...settings, ...content, nodes, blocked, defaultKind: 'code' as const }
+  const request = { ...settings, ...content, counted, blocked, defaultKind: 'code' as const }
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)

@@ -14,6 +14,7 @@ import { isFastPlan } from '../../../core/rollout/plan/presets.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
+import { reportersTag } from '../../../core/records/authority/reporters-extension.ts'
 import type { Difference, FileChanges, FileLine } from '../../../publisher/diff.ts'
 import type { ImageReview } from '../../../publisher/image/review.ts'
 import type { ParamsReview } from '../../../publisher/params-review.ts'
@@ -58,7 +59,7 @@ export function releaseLines(
     ...planRows(review),
     ...approvalRows(out, review),
     ...orderWarnings(out, review),
-    ...extLines(release.ext, privacyTag, inServiceTag).map(warning),
+    ...extLines(release.ext, privacyTag, inServiceTag, reportersTag).map(warning),
     ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]

@@ -18,6 +18,7 @@ import {
 } from '../stages/context.ts'
 import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../stages/liveness.ts'
 import { isPacedSmall } from '../stages/modes.ts'
+import { isAtMirror } from '../stages/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { releaseInService } from './in-service.ts'
 import type { DecideInput } from './input.ts'
@@ -161,10 +162,15 @@ function acceptsVerdict(
   const { stagePlan } = facts.rollout
   if (verdict === 'halted' && stagePlan.small) return true
   const voters = input.pool.finalVerdicts(facts.hex)[verdict]
-  const nodes = Math.min(stagePlan.nodes, input.pool.census(input.nowMs).nodes)
+  // A mirror carries neither a census nor reports.
+  const isMirrored = isAtMirror(input, run)
+  const nodes = Math.min(
+    stagePlan.nodes,
+    isMirrored ? Infinity : input.pool.census(input.nowMs).nodes
+  )
   if (!stagePlan.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
     return false
-  if (isPast || run?.phase === 'ended') return true
+  if (isMirrored || isPast || run?.phase === 'ended') return true
   // Until it has synced, the node does not know who else still follows the rollout.
   if (run === null || rolloutStatus(input, facts) !== 'open' || !isSettled(context, run.seenMs))
     return false

@@ -57,6 +57,8 @@ export interface SelfFacts {
   readonly applied: readonly Bytes[]
   /** Releases given to `apply --now`. They skip stage, jitter and bake, and are not reported. */
   readonly appliedNow?: readonly Bytes[]
+  /** Whether a mirror is configured. Without peers, the node then follows the fleet's verdicts. */
+  readonly hasMirror?: boolean
   /** The node opts out of baseline restarts, even if the plan asks for them. */
   readonly refusesRestart?: boolean
   /** Whether it can install an older release that is not its previous one. Default: false. */

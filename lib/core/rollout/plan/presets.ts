@@ -16,7 +16,7 @@ export interface PlanCensus {
 export type StageDraft = Omit<Stage, 'minCanaries' | 'minBaseline'>
 
 /** Fleets up to this size upgrade in rank order instead of in stages. */
-const smallNodesMax = 50
+export const smallNodesMax = 50
 /** From this size on, a 5 % stage has enough nodes to measure. */
 const standardNodesMin = 2_000
 

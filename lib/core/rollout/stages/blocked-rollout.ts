@@ -13,6 +13,7 @@ import {
   canariesOf,
   isActive
 } from './context.ts'
+import { describeMirrorWait, skipsAtMirror } from './mirror-only.ts'
 import { nodeNames } from './node-names.ts'
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from './presence.ts'
 import { resourceHolders } from './resource-hold.ts'
@@ -42,7 +43,11 @@ export function yieldsTo(
   if (facts.equals > 0) return true
   if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
   if (run.phase === 'waiting')
-    return isLastNode(context, run, queued) || isOvertaken(context, run, queued)
+    return (
+      skipsAtMirror(input, facts, run, queued) ||
+      isLastNode(context, run, queued) ||
+      isOvertaken(context, run, queued)
+    )
   const { stagePlan } = facts.rollout
   const isFailureRare = stagePlan.small || stagePlan.nodes <= singleFailureNodesMax
   const { ok, failed } = input.pool.shadows(facts.hex)
@@ -138,6 +143,8 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   const isHere = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     !isGone(livenessOf(context, run, node))
   if (run.phase === 'waiting') {
+    const mirrorWait = describeMirrorWait(input, facts, run)
+    if (mirrorWait !== null) return mirrorWait
     if (input.network.peers > 0 || facts.rollout.policy.plan.nodes <= 1) return null
     const members = input.pool.members(input.nowMs)
     const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))

@@ -31,6 +31,7 @@ import { defaultPolicy } from '../plan/defaults.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from './liveness.ts'
+import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../decide/outcome.ts'
@@ -96,10 +97,13 @@ export function isInformed(context: RolloutContext, sinceMs: number): boolean {
 }
 
 /** Whether a rollout may start. A plan for one node may be outdated, so its node asks any peer. */
-export function mayStart(context: RolloutContext, { seenMs }: Run): boolean {
+export function mayStart(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
+  const { seenMs } = run
   const { network, pool, nowMs } = input
   if (facts.rollout.policy.plan.nodes > 1) return isInformed(context, seenMs)
+  const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
+  if (delayMs > 0) return delayMs < Infinity && wakeup.reached(seenMs + delayMs)
   if (network.peers === 0 || pool.presence.size < 2) return true
   if (wakeup.synced(network, seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
     return true

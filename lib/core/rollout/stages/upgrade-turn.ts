@@ -21,6 +21,7 @@ import {
 } from './returning-node.ts'
 import { armText } from './baseline-restart.ts'
 import { describeAwaited } from './blocked-rollout.ts'
+import { describeMirrorWait } from './mirror-only.ts'
 import { haveTurnsPassed } from './presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
@@ -102,7 +103,9 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     return {
       ...base,
       isAdmitted: false,
-      text: () => withAwaited(context, run, 'syncing with the fleet')
+      text: () =>
+        describeMirrorWait(context.input, context.facts, run) ??
+        withAwaited(context, run, 'syncing with the fleet')
     }
   const progress = smallPlanProgress(context, run)
   const ownKey = toHex(context.input.self.nodeKey)
@@ -143,9 +146,10 @@ function isDelayed(context: RolloutContext, run: Run): boolean {
 function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { stage, u } = position
   const text = () =>
-    isDelayed(context, run)
+    describeMirrorWait(context.input, context.facts, run) ??
+    (isDelayed(context, run)
       ? withAwaited(context, run, positionText(context, run, position))
-      : positionText(context, run, position)
+      : positionText(context, run, position))
   const isAdmitted = isActive(run) && stage !== null && stage <= run.stage
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
   const isOwn = stage === run.stage

@@ -40,6 +40,10 @@ export class MirrorClient {
     return await this.#readFile(`evidence/${toZ32(id)}`, evidenceBytesMax)
   }
 
+  async membership(nodeKey: Bytes): Promise<Bytes | null> {
+    return await this.#readFile(`members/${toZ32(nodeKey)}`, statementBytesMax)
+  }
+
   /** Reads a core's Merkle tree. Throws `HASH_MISMATCH` or `LENGTH_EXCEEDED` on a mismatch. */
   async tree(core: CoreRef): Promise<CoreMerkleTree | null> {
     const size = coreTableBytes(core.blocks)

@@ -25,6 +25,10 @@ export interface MirrorConsumer {
   /** Receives a requested statement. Returns false if it shows that the mirror misbehaves. */
   take(bytes: Bytes, id: Bytes): Promise<boolean>
   wantsEvidence(evidence: Bytes): boolean
+  /** The key of the node whose membership the evidence needs first, or null. */
+  unknownSigner?(evidence: Bytes): Bytes | null
+  /** Like `take`, for such a membership. */
+  takeMembership?(bytes: Bytes): boolean
   /** Like `take`, for evidence. */
   takeEvidence(bytes: Bytes, id: Bytes): boolean
   /** Whether the node also gets updates from peers. */
@@ -178,7 +182,14 @@ export class MirrorSet extends Resource {
     for (const id of missing.slice(0, maxFilesPerPoll)) {
       if (this.#stop.signal.aborted) return
       const bytes = await mirror.evidence(id)
-      if (bytes !== null && !consumer.takeEvidence(bytes, id)) throw invalidContentError('evidence')
+      if (bytes === null) continue
+      const signer = consumer.unknownSigner?.(bytes) ?? null
+      const membership = signer && (await mirror.membership(signer))
+      // The mirror may be in the middle of an update, so the evidence is requested again.
+      if (signer !== null && membership === null) continue
+      if (membership !== null && consumer.takeMembership?.(membership) === false)
+        throw invalidContentError('a membership')
+      if (!consumer.takeEvidence(bytes, id)) throw invalidContentError('evidence')
     }
   }
 

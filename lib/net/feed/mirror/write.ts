@@ -19,6 +19,8 @@ export interface MirrorContents extends TransferOptions {
   readonly network: Bytes
   readonly statements: readonly { readonly id: AuthId; readonly bytes: Bytes }[]
   readonly evidence: readonly { readonly id: Bytes; readonly bytes: Bytes }[]
+  /** The memberships that the evidence needs, by node key. */
+  readonly members?: readonly { readonly id: Bytes; readonly bytes: Bytes }[]
   /** Cores to write. Those already present are not rewritten. */
   readonly cores: readonly CoreSource[]
   /** Cores to keep if present. All other cores are removed. */
@@ -32,8 +34,8 @@ export interface WriteMirrorResult {
 }
 
 /**
- * Updates a mirror folder for a web server or file share: `statements/`, `evidence/`, `cores/` and
- * the index. Files are replaced atomically and the index last, so concurrent readers see either the
+ * Updates a mirror folder for a web server or file share: `statements/`, `evidence/`, `members/`,
+ * `cores/` and the index. Files are replaced atomically and the index last, so concurrent readers see either the
  * old or the new state. Throws `HASH_MISMATCH` if blocks do not match their core.
  */
 export async function writeMirror(
@@ -68,6 +70,11 @@ export async function writeMirror(
   for (const { id, bytes } of contents.evidence) {
     await writeIfChanged(disk, `${folder}/evidence/${toZ32(id)}`, bytes)
   }
+  const { members = [] } = contents
+  if (members.length > 0) await disk.makeFolder(`${folder}/members`, 0o755)
+  for (const { id, bytes } of members) {
+    await writeIfChanged(disk, `${folder}/members/${toZ32(id)}`, bytes)
+  }
   const statements = contents.statements.map(({ id }) => id)
   const evidence = contents.evidence.map(({ id }) => id)
   const coreKeys = cores.map(({ key }) => key)
@@ -75,6 +82,11 @@ export async function writeMirror(
   await writeIfChanged(disk, `${folder}/index`, index)
   await removeUnlisted(disk, `${folder}/cores`, coreKeys)
   await removeUnlisted(disk, `${folder}/evidence`, evidence)
+  await removeUnlisted(
+    disk,
+    `${folder}/members`,
+    members.map(({ id }) => id)
+  )
   return { cores, written }
 }
 
