@@ -1,4 +1,5 @@
 /** Opens the state of a home, and creates the store and network that depend on it. */
+import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Clock, Random, Disk, Log } from '../core/base/ports.ts'
 import { inBackground, Resource } from '../core/base/resource.ts'
@@ -21,8 +22,9 @@ import { createNetwork } from '../net/replica/network.ts'
 import { parseJoin, type Join } from '../core/trust/join-string.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { BoundedClock } from '../net/replica/bounded-clock.ts'
-import { alloc, equal } from '../core/base/bytes.ts'
-import { keyPairFromSeed } from '../core/trust/keys.ts'
+import { alloc, equal, fromText } from '../core/base/bytes.ts'
+import { hash } from '../core/trust/hash.ts'
+import { keyPairFromSeed, type KeyPair } from '../core/trust/keys.ts'
 import { Keyring } from '../core/trust/private/keyring.ts'
 import { isOtaError, OtaError } from '../core/base/errors.ts'
 import type { InviteFile } from '../core/records/signer-exchange.ts'
@@ -121,6 +123,8 @@ export async function createNodeNetwork(
   return createNetwork(replica, {
     ...swarm,
     keyPair,
+    ...(keyPair === null && { firstPair: lastingSwarmPair(context) }),
+    searchesLan: 'known',
     port: swarm.port === 0 ? null : swarm.port,
     tcp: swarm.tcp === 0 ? null : swarm.tcp,
     ...(swarm.proxy !== null && {
@@ -133,6 +137,12 @@ export async function createNodeNetwork(
     running,
     servesBytes: swarm.seed !== 'off'
   })
+}
+
+/** It depends on where the home is, so that a copy elsewhere has an address of its own. */
+function lastingSwarmPair({ identity, home }: DaemonContext): KeyPair {
+  const place = fromText(`upswell/swarm/1 ${hostname()}:${resolve(home)}`)
+  return keyPairFromSeed(hash([identity.pair.secret, place]))
 }
 
 /** Owns the resources that `open` registers, and closes them in reverse order. */

@@ -60,7 +60,7 @@ export function startCommand(
 export async function startDashboard(ceremony: Ceremony, root: string): Promise<string> {
   const viewer = { home: join(root, 'viewer'), passphrase: '' }
   await mkdir(viewer.home)
-  await publish(viewer, ['join', ceremony.join, '--bootstrap', 'none'])
+  await publish(viewer, ['join', ceremony.join, '--bootstrap', 'none', '--host', '127.0.0.1'])
   const port = await reservePort()
   startCommand(ceremony, viewer, ['dashboard', '--listen', String(port)])
   return `http://127.0.0.1:${port}/`

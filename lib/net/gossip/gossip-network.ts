@@ -1,6 +1,7 @@
 import type { Connection } from 'hyperswarm'
 import { alloc, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import { peersInMax } from '../../core/base/limits.ts'
 import type { Clock, Random, Log } from '../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
@@ -19,9 +20,11 @@ import {
 import { reachableHost } from './tcp/reachable-host.ts'
 import type { TcpPeerFailure } from './tcp/tcp-dialler.ts'
 import { TcpPeers } from './tcp/tcp-peers.ts'
-import { savedPort, AddressExchange } from './discovery/address-exchange.ts'
+import { savedPort, withOwnPort, AddressExchange } from './discovery/address-exchange.ts'
+import { LanSearch } from './discovery/lan-search.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { TimerGroup } from './timer-group.ts'
+import { TokenBucket } from './token-bucket.ts'
 import { ConnectionManager } from './connection-manager.ts'
 import { LookupRetry, SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
@@ -54,6 +57,8 @@ import { explainTcpFailure, type NoPeersCause } from './discovery/no-peers.ts'
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
 const cachedPeerDials = 4
+/** Losing more connections than this is a sign that another machine has the same swarm key. */
+const usualLosses = { burst: 2, perSecond: 1 / 120 }
 /** Reports, census and presence come from every node, and each notification costs a decision. */
 const frequentTypes: ReadonlySet<number> = new Set([32, 34, 37])
 
@@ -91,6 +96,9 @@ export class GossipNetwork extends Resource {
   readonly #peerCache: PeerCache
   readonly #maintenance: SwarmMaintenance
   readonly #lookups: LookupRetry
+  readonly #lan: LanSearch
+  readonly #savePort: () => void
+  readonly #usualLosses: TokenBucket
   readonly #timers: TimerGroup
   readonly #streamListeners = new Set<StreamListener>()
   readonly #listeners = new Set<(change: GossipChange) => void>()
@@ -128,7 +136,10 @@ export class GossipNetwork extends Resource {
     this.names = new NameGossip(this.#context, { status: this.status, options, swarmPair })
     this.failures = new FailureExchange(this.#context)
     this.#handlers = this.#createHandlers()
-    const cache = learnsAddresses(options) ? noPeerStore : (options.passive ?? noPeerStore)
+    const store = withOwnPort(options.passive ?? noPeerStore, () => this.#swarm.port())
+    this.#savePort = options.firstPair === undefined ? noop : store.savePort
+    const cache = learnsAddresses(options) ? noPeerStore : store
+    this.#lan = this.#createLanSearch(udpPeers)
     this.#peerCache = new PeerCache(this.#context, cache, this.#swarm)
     this.#search = new StatementSearch(this.#context, {
       ...this.#handlers,
@@ -148,6 +159,7 @@ export class GossipNetwork extends Resource {
       peerCount: () => this.#connections.peers.filter(({ ready }) => ready).length
     })
     this.#timers = new TimerGroup(clock)
+    this.#usualLosses = new TokenBucket(clock, usualLosses.burst, usualLosses.perSecond)
     const parts = [
       this.#swarm,
       this.#tcp,
@@ -156,7 +168,7 @@ export class GossipNetwork extends Resource {
       this.#maintenance,
       this.#lookups
     ]
-    for (const part of [...parts, this.#search, this.#connections]) this.own(part)
+    for (const part of [...parts, this.#lan, this.#search, this.#connections]) this.own(part)
     for (const handler of Object.values(this.#handlers)) this.own(handler)
   }
 
@@ -169,6 +181,8 @@ export class GossipNetwork extends Resource {
     await this.#tcp.open()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
+    this.#savePort()
+    this.#lan.start()
     this.#maintenance.start()
     this.#publishMembership()
     this.#lookups.start()
@@ -267,6 +281,7 @@ export class GossipNetwork extends Resource {
     this.#handlers.data.close()
     this.#handlers.addresses.close()
     this.#tcp.close()
+    this.#lan.close()
     await this.#swarm.suspend()
   }
 
@@ -282,6 +297,7 @@ export class GossipNetwork extends Resource {
     await this.#tcp.open()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
+    this.#lan.start()
     this.#maintenance.reconnect()
   }
 
@@ -339,11 +355,42 @@ export class GossipNetwork extends Resource {
     const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
     const isFoundByAddress = learnsAddresses(options)
     const store = options.passive ?? noPeerStore
-    const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
+    const keepsPort = isFoundByAddress || options.firstPair !== undefined
+    const preferredPort = options.preferredPort ?? (keepsPort ? savedPort(store) : null)
+    // A new key helps against an eclipse in a DHT. Elsewhere it only outdates the printed address.
+    const keepsAddress = (): boolean =>
+      options.firstPair !== undefined && options.bootstrap === 'none' && !this.status.hasClone
     const mayDial = (key: Bytes): boolean =>
       this.#connections.redialDelayMs(key) === 0 && this.#connections.peerWith(key)?.isTcp !== true
     const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort, mayDial }
-    return new OwnedSwarm(clock, own, accept)
+    return new OwnedSwarm(clock, { ...own, keepsAddress }, accept)
+  }
+
+  #createLanSearch(peers: readonly StaticPeer[]): LanSearch {
+    const { host, searchesLan } = this.#options
+    const isEnabled = searchesLan !== undefined && learnsAddresses(this.#options)
+    const isAlone = (): boolean => !this.#connections.peers.some(({ ready }) => ready)
+    return new LanSearch(this.#context, {
+      host,
+      searchesAll: searchesLan === 'all',
+      known: () => [...peers, ...this.#handlers.addresses.confirmed],
+      // Two new servers may find only each other at first.
+      needsPeers: () => isEnabled && (isAlone() || this.#context.catchingUp()),
+      found: (peer) => this.#handlers.addresses.add(peer)
+    })
+  }
+
+  /**
+   * Call after losing a peer. A copy of this machine may have the same first key. Peers keep one
+   * connection for each key, so the two would keep displacing each other.
+   */
+  #leaveSharedKey(): void {
+    const { firstPair } = this.#options
+    if (this.#usualLosses.take() || !this.status.hasClone) return
+    if (firstPair === undefined || this.#swarm.pair !== firstPair) return
+    const oldPeers = this.#connections.peers
+    const onError = this.#errorLogger('renew')
+    this.#swarm.renew(onError, () => this.#connections.leave(oldPeers)).catch(onError)
   }
 
   /** Creates the components that handle the frames of ready peers. */
@@ -441,6 +488,8 @@ export class GossipNetwork extends Resource {
   #onPeerLeft(peer: Peer): void {
     for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
     this.#lookups.peerLeft()
+    this.#lan.peerLeft()
+    if (peer.outbound) this.#leaveSharedKey()
     this.#emit('peers')
   }
 

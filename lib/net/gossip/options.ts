@@ -46,6 +46,11 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   readonly inboundMax?: number
   /** Whether to learn the addresses of further peers when there is no DHT. */
   readonly exchangesAddresses?: boolean
+  /**
+   * Without a DHT, the local subnets to search while no peer answers: those in which a peer is
+   * `known`, or `all`. By default none is searched.
+   */
+  readonly searchesLan?: 'known' | 'all'
   /** Storage for the peer cache. Without it, peers are forgotten on restart. */
   readonly passive?: PeerCacheStore
   /**

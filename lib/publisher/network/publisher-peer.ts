@@ -47,6 +47,8 @@ export interface PublisherNetworkOptions {
   readonly identity: Identity | null
   /** Whether to dial the nodes that earlier commands met, if there is no DHT. */
   readonly dialsKnownNodes?: boolean
+  /** `all` also searches local subnets in which no peer is known, if there is no DHT. */
+  readonly searchesLan?: 'known' | 'all'
 }
 
 interface Connection {
@@ -107,7 +109,8 @@ export class PublisherPeer extends Resource {
   /** False if it dials nobody and has no fixed address at which others could dial it. */
   get canHavePeers(): boolean {
     if (this.#network === null) return false
-    const { bootstrap, peers, port, tcp } = this.#network
+    const { bootstrap, peers, port, tcp, searchesLan } = this.#network
+    if (searchesLan === 'all') return true
     const isListening = port !== null || tcp !== undefined
     return bootstrap !== 'none' || peers.length > 0 || isListening || this.#knowsNodes
   }
@@ -195,6 +198,7 @@ export class PublisherPeer extends Resource {
     return createNetwork(
       { ...replica, identity, channel: null },
       {
+        searchesLan: 'known',
         ...connection,
         tcp: this.#store === null ? null : (network.tcp ?? null),
         passive,

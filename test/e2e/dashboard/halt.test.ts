@@ -27,7 +27,14 @@ test('the views follow a fleet through a halt', options, async (t) => {
   const webhook = await receiveWebhooks(t)
   const viewer = { ...ceremony.publisher, home: join(root, 'viewer') }
   await mkdir(viewer.home)
-  await publishInProcess(viewer, ['join', ceremony.join, '--bootstrap', 'none'])
+  await publishInProcess(viewer, [
+    'join',
+    ceremony.join,
+    '--bootstrap',
+    'none',
+    '--host',
+    '127.0.0.1'
+  ])
   const port = await reservePort()
   const url = `http://127.0.0.1:${port}/`
   const args = ['dashboard', '--listen', `${port}`, '--webhook', webhook.url, ...ceremony.network]

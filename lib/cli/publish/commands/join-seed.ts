@@ -20,6 +20,8 @@ import { syncIfConfigured, openHome } from '../home.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
+/** The same if it can only search the local network. */
+const LAN_MS = 5 * SECOND
 const POLL_MS = SECOND
 
 /** `join`: follows a network; without JOIN it prints the newest join string. */
@@ -40,11 +42,16 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   const heading = `following ${formatJoin(network).slice(0, 8)}`
   const state =
     trust === null
-      ? 'trust not available from peers yet; the next online command will fetch it'
+      ? 'reached no peer that has this network; the next online command tries again'
       : `trust ${trust.body.version} of ${trust.body.name}`
   context.out.result('join', data, `${heading}: ${state}`)
-  if (trust === null && context.flags.text('invite') === null) {
-    context.out.note('a members-only network requires --invite FILE')
+  if (trust === null) {
+    const invite = context.flags.has('invite')
+      ? ''
+      : '; a members-only network also needs --invite FILE'
+    context.out.warn(
+      `nothing was fetched: pass --peers with an address from "ota-node status"${invite}`
+    )
   }
   return { data }
 }
@@ -52,9 +59,13 @@ export async function join(context: CommandContext): Promise<CommandResult> {
 /** Finding no peers is not an error: the trust can be fetched later. */
 async function fetchTrust(context: CommandContext, home: PublisherHome): Promise<void> {
   const { publisher, authority } = home
-  const network = await readNetworkOptions(context, publisher)
-  if (network.bootstrap === 'none' && network.peers.length === 0) return
-  const options = { ...context, timeoutMs: context.timeoutMs ?? JOIN_MS }
+  const given = await readNetworkOptions(context, publisher)
+  const hasOnlyLan = given.bootstrap === 'none' && given.peers.length === 0
+  if (hasOnlyLan && given.host?.startsWith('127.') === true) return
+  // The nodes that it meets are remembered for later commands.
+  const searchesLan = hasOnlyLan ? 'all' : 'known'
+  const network = { ...given, dialsKnownNodes: true, searchesLan } as const
+  const options = { ...context, timeoutMs: context.timeoutMs ?? (hasOnlyLan ? LAN_MS : JOIN_MS) }
   const isSynced = await syncHome(options, publisher, { authority, network, feeds: true })
   if (!isSynced && authority.trustState.trust !== null) {
     context.out.warn('the sync did not finish, so releases may be missing: run join again')

@@ -132,6 +132,18 @@ export class AddressExchange {
     this.#dialDue()
   }
 
+  /** The addresses from which peers have been connected. */
+  get confirmed(): readonly HostPort[] {
+    return this.#book.confirmed
+  }
+
+  /** Dials a node that answered a search of the local network. */
+  add(peer: StaticPeer): void {
+    if (equal(peer.key, this.#swarm.key)) return
+    this.#book.claim(peer, { dueMs: this.#context.clock.steadyMs(), isUrgent: false })
+    this.#dialDue()
+  }
+
   /** A node with a DHT reveals only peers that take part in the exchange. */
   #isShared(peer: Peer): boolean {
     const hasAddress = peer.ready && isIpv4(peer.host) && peer.port !== 0
@@ -210,9 +222,27 @@ export class AddressExchange {
   }
 
   #save(): void {
-    const lines = [`port ${this.#swarm.port()}`, ...this.#book.confirmed.map(formatPeer)]
+    const lines = [portLine(this.#swarm.port()), ...this.#book.confirmed.map(formatPeer)]
     if (lines.join() !== this.#saved) this.#options.store.keep(lines)
     this.#saved = lines.join()
+  }
+}
+
+function portLine(port: number): string {
+  return `port ${port}`
+}
+
+/** A store that also keeps the node's own port. `savePort` writes it if it has changed. */
+export function withOwnPort(
+  store: PeerCacheStore,
+  port: () => number
+): PeerCacheStore & { savePort(): void } {
+  const saved = store.saved.filter((line) => !line.startsWith('port '))
+  const keep = (peers: readonly string[]): void => store.keep([portLine(port()), ...peers])
+  return {
+    saved,
+    keep,
+    savePort: () => (store.saved[0] === portLine(port()) ? undefined : keep(saved))
   }
 }
 

@@ -42,6 +42,8 @@ export interface SwarmSettings {
   readonly network: Bytes
   /** A persistent swarm key, or null to generate one at start and on each `renew`. */
   readonly keyPair: KeyPair | null
+  /** Without `keyPair`, the key to start with, so that the node's address outlasts a restart. */
+  readonly firstPair?: KeyPair
   /** Address to bind, or null for all. With a loopback address no traffic leaves the machine. */
   readonly host: string | null
   /** UDP port to bind, or null for any. */
@@ -62,6 +64,8 @@ interface SwarmOptions extends SwarmSettings {
   readonly isFoundByAddress: boolean
   /** Without `port`, the one to try first. */
   readonly preferredPort: number | null
+  /** Whether `renew` must keep the key and port, although neither is fixed. */
+  readonly keepsAddress: () => boolean
   /** False postpones a dial. */
   readonly mayDial: (key: Bytes) => boolean
 }
@@ -132,7 +136,9 @@ export class OwnedSwarm implements SwarmAdapter {
     this.#onConnection = onConnection
     this.#relays = (options.relayThrough ?? []).map(parsePeer)
     this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
-    this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
+    this.#instance = this.#createInstance(
+      options.keyPair ?? options.firstPair ?? options.freshPair()
+    )
     this.#keepAlive = new KeepAlive(clock, () => this.#instance.swarm.connections)
   }
 
@@ -201,7 +207,7 @@ export class OwnedSwarm implements SwarmAdapter {
   async #renew(onError: OnError, onLeaving: () => void): Promise<boolean> {
     const { keyPair, port, freshPair } = this.#options
     const old = this.#instance
-    if (keyPair !== null || port !== null) {
+    if (keyPair !== null || port !== null || this.#options.keepsAddress()) {
       await old.topics.leave()
       this.#join(old, onError)
       return false

@@ -45,7 +45,15 @@ test('a wrong build, a reused number, a wrong file and an unknown key are reject
   t.is(unknownKey.lines.at(-1)?.code, 'BAD_KEY')
   t.ok(errorOf(unknownKey).startsWith('no local key may sign trust 1'))
   const otherNetwork = 'y'.repeat(51) + 'o'
-  const other = await signers.run('a', 'join', otherNetwork, '--bootstrap', 'none')
+  const other = await signers.run(
+    'a',
+    'join',
+    otherNetwork,
+    '--bootstrap',
+    'none',
+    '--host',
+    '127.0.0.1'
+  )
   t.is(other.exit, 2)
   t.ok(errorOf(other).includes('follows network'))
 })

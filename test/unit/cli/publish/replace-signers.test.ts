@@ -90,7 +90,7 @@ test('a key without a role can sign only releases, with a warning', async (t) =>
   await signers.newKeys('d')
   // d joins the network but has no role in it.
   const { join } = await signers.must('a', 'join')
-  await signers.must('d', 'join', String(join), '--bootstrap', 'none')
+  await signers.must('d', 'join', String(join), '--bootstrap', 'none', '--host', '127.0.0.1')
   await signers.must('a', 'keys', 'new', '--label', 'late', '-o', 'file:late.card')
   const late = ['sign', release.slice(0, 8), '--key', 'late', '-y', '-o', 'file:r1.late.sig']
   const signed = await signers.run('a', ...late, '--json')

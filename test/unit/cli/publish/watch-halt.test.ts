@@ -127,7 +127,15 @@ test('watch offers to sign an abort after a halt', async (t) => {
 
   const name = `abort-${short}`
   const join = await signers.must('a', 'join')
-  await signers.must('b', 'join', String(join['join']), '--bootstrap', 'none')
+  await signers.must(
+    'b',
+    'join',
+    String(join['join']),
+    '--bootstrap',
+    'none',
+    '--host',
+    '127.0.0.1'
+  )
   const [second = ''] = await signers.sign(name, 'b')
   await signers.must('a', 'commit', `file:${name}.req`, `file:${name}.a.sig`, second, '--alone')
   t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
