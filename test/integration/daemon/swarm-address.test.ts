@@ -20,6 +20,8 @@ import { makeReport } from '../../support/publisher/dashboard/samples.ts'
 import { waitFor } from '../../support/wait.ts'
 
 const network = makeNetwork()
+/** Status records are numbered by the clock, so it must run. */
+const wallMs = (): number => nowMs + Math.round(performance.now())
 
 async function addressAfterStart(home: string, swarm: object): Promise<string> {
   const flags = { network: formatJoin(network.id), swarm: { host: '127.0.0.1', ...swarm } }
@@ -66,8 +68,6 @@ test('a node with a DHT tries its last port again', async (t) => {
 test('two copies of a machine that start with one key both stay connected', async (t) => {
   const knows = [network.first]
   const hub = await makeNode(t, network, { knows })
-  // Status records are numbered by the clock.
-  const wallMs = (): number => nowMs + Math.round(performance.now())
   const options = { knows, wallMs, peers: [hub.gossip.address()!], firstPair: pairOf('first') }
   const copies = [await makeNode(t, network, options), await makeNode(t, network, options)]
   for (const [index, { gossip }] of copies.entries())

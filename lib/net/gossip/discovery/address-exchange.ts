@@ -236,7 +236,7 @@ function portLine(port: number): string {
 export function withOwnPort(
   store: PeerCacheStore,
   port: () => number
-): PeerCacheStore & { savePort(): void } {
+): PeerCacheStore & { readonly savePort: () => void } {
   const saved = store.saved.filter((line) => !line.startsWith('port '))
   const keep = (peers: readonly string[]): void => store.keep([portLine(port()), ...peers])
   return {
