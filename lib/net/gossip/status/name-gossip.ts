@@ -26,7 +26,8 @@ const stateless = {
   target: null,
   reason: null,
   rollout: null,
-  rates: null
+  rates: null,
+  faults: undefined
 }
 
 interface NameGossipDeps {
