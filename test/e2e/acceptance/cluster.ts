@@ -89,6 +89,11 @@ export class Cluster {
     return String(lines.at(-1)?.data['release'])
   }
 
+  /** Runs a command of the publisher that signs, with the default plan. */
+  async publish(...args: readonly string[]): Promise<void> {
+    await this.shell.withKey(...args, '--seeds', '1', ...this.#network)
+  }
+
   /** Publishes the release before the current one again. */
   async rollBack(): Promise<void> {
     const options = ['--plan', 'plan.json', '--nodes', `${this.nodes.length}`, '--seeds', '1']
