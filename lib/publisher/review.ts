@@ -23,7 +23,7 @@ import { compareManifests, diffDocuments, type Difference, type FileChanges } fr
 import type { PublisherContext } from './context.ts'
 import type { ImageReview } from './image/review.ts'
 import { saveExcludePatterns } from './exclusions.ts'
-import { findEarlierReleases, type EarlierReleases } from './earlier-releases.ts'
+import type { EarlierReleases } from './earlier-releases.ts'
 import { matchingArtifact } from './previous-release.ts'
 import {
   cachePack,
@@ -127,7 +127,9 @@ export async function reviewRelease(
   const earlier =
     trustState === null
       ? { previous: null, last: null, higher: null }
-      : await findEarlierReleases(publisher, trustState, release, options.pool)
+      : await (
+          await import('./earlier-releases.ts')
+        ).findEarlierReleases(publisher, trustState, release, options.pool)
   const { last } = earlier
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {

@@ -10,7 +10,9 @@ import { isLifted, refusals, resumeNumber } from '../../core/trust/queries/relea
 import { createDraft, type Draft } from './request.ts'
 import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
 import { withImmediate } from '../../core/records/authority/pace-extension.ts'
-import { widenStage, type WidenTarget } from './widen.ts'
+
+/** A stage as `watch` counts them, 0 if none is given, or every node now. */
+export type WidenTarget = number | 'all'
 
 export interface ControlOptions {
   readonly action: Control['action']
@@ -141,4 +143,32 @@ export function currentTrust({ trust }: TrustState): KnownTrust {
 /** Builds the header shared by statement types 2 to 5. */
 export function statementHead(trust: KnownTrust, nowMs: number): Head {
   return { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
+}
+
+/** A widen targets stage 2 up to the last, or the only stage of a small plan. Returns the stage. */
+function widenStage({ id, body }: KnownRelease, stage: WidenTarget): number {
+  const { plan } = body.policy
+  const last = plan.stages.length
+  if (stage === 'all') return last
+  if (plan.small ? stage <= 1 : stage >= 2 && stage <= last) return Math.max(1, stage)
+  const what = `release ${toShortZ32(id)}`
+  const finish = 'to finish the rollout now, pass --all'
+  if (plan.small || last < 2) {
+    const reason = plan.small ? 'rolls out node by node' : 'has one stage'
+    throw new OtaError(
+      'CONTROL_OUT_OF_BOUNDS',
+      `${what} ${reason}: there is no stage to widen to`,
+      { hint: plan.small ? `to let a held rollout go on, leave out --to; ${finish}` : finish }
+    )
+  }
+  if (stage === 0) {
+    throw new OtaError('USAGE', `--to is required: ${what} has stages 2 to ${last} to widen to`, {
+      hint: finish
+    })
+  }
+  throw new OtaError(
+    'CONTROL_OUT_OF_BOUNDS',
+    `${what} can be widened to stage 2 to ${last} of its signed plan, not ${stage}`,
+    { facts: { stage, stages: last } }
+  )
 }

@@ -171,7 +171,7 @@ export function whyRollbackIsStaged(
   const { trustState, wasServed } = history
   const objection = findObjection(history, target)
   if (objection !== null) return `it ${objection}`
-  if ((wasServed(target) ?? target.body.seq === 1) !== true)
+  if (!(wasServed(target) ?? target.body.seq === 1))
     return 'it is not known to have been in service'
   const later = admittedReleases(trustState, target.body.channel).filter(
     ({ body }) => compareOrder(body, target.body) > 0

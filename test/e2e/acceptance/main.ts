@@ -19,6 +19,7 @@ import { django } from './production/django.ts'
 import { Drills } from './production/drills.ts'
 import { nginx } from './production/nginx.ts'
 import { ProductionScenario } from './production/scenario.ts'
+import { runRollback } from './rollback.ts'
 import { Scenario } from './scenario.ts'
 import { services } from './services.ts'
 import { runVerdaccio } from './verdaccio/scenario.ts'
@@ -36,7 +37,13 @@ const { values: flags } = readFlags({
     ...matrixFlags
   }
 })
-const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio', 'vite', 'drills'])
+const scenarios = select(flags.scenario, [
+  ...defaultScenarios,
+  'verdaccio',
+  'vite',
+  'drills',
+  'rollback'
+])
 const users = select(flags.user, ['root', 'ordinary'])
 if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
 
@@ -64,6 +71,10 @@ async function runService(
     const context = { folder, account: isRoot ? { uid, gid } : undefined }
     if (name === 'drills')
       return await new Drills({ shell, service: await django(context), bootstrap, log }).run()
+    if (name === 'rollback') {
+      await cluster.start(appUser, { nodes: 10 })
+      return await runRollback(cluster, log)
+    }
     if (name === 'vite') {
       await cluster.start(appUser, { nodes: 2 })
       return await runVite(cluster, log)
@@ -86,7 +97,8 @@ async function runService(
 
 const cases = scenarios.flatMap((name): Case[] => {
   if (name === 'verdaccio') return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
-  if (name === 'drills') return [{ name, run: (context) => runService(context, name, 'ordinary') }]
+  if (name === 'drills' || name === 'rollback')
+    return [{ name, run: (context) => runService(context, name, 'ordinary') }]
   return users.map((user) => ({
     name: `${name}-${user}`,
     run: (context) => runService(context, name, user)

@@ -64,8 +64,6 @@ export class ScriptedNetwork {
   /** Returns the summary, or the error code if nothing was imported. */
   async import(records: readonly Bytes[]): Promise<ImportSummary | string> {
     const path = `${this.node.home}.bundle`
-    const order = (a: Bytes, b: Bytes): number =>
-      compareSignedRecords(readSignedRecord(a), readSignedRecord(b))
     await writeBundle(path, this.id, { records, order })
     const { exit, final } = await this.node.command('import', path)
     // Cast: the command comes from this build.
@@ -95,3 +93,6 @@ export class ScriptedNetwork {
 
 /** The numbers from 1 to `count`. */
 export const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1)
+
+const order = (a: Bytes, b: Bytes): number =>
+  compareSignedRecords(readSignedRecord(a), readSignedRecord(b))

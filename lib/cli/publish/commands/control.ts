@@ -8,7 +8,8 @@ import {
   draftControl,
   activeBlockers,
   type ControlOptions,
-  type ReleaseBlocker
+  type ReleaseBlocker,
+  type WidenTarget
 } from '../../../publisher/drafts/control.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
 import { draftName } from '../../../publisher/drafts/request.ts'
@@ -23,7 +24,7 @@ import { normalizeNote } from '../../../core/base/user-text.ts'
 import { findControlledRelease } from '../find-release.ts'
 import { decide } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
-import { whyWidenMovesNothing, type WidenTarget } from '../../../publisher/drafts/widen.ts'
+import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64

@@ -58,8 +58,9 @@ export function onConfirmed(
   return true
 }
 
+const relax = (check: Op['shadow']): Op['shadow'] => (check === 'prefer' ? 'off' : check)
+
 function withoutPreferredChecks(step: StepBuilder, op: Op): Op {
-  const relax = (check: Op['shadow']): Op['shadow'] => (check === 'prefer' ? 'off' : check)
   const checks = { shadow: relax(op.shadow), egress: relax(op.egress) }
   if (step.state.op !== null) step.set({ op: { ...step.state.op, ...checks } })
   return { ...op, ...checks }

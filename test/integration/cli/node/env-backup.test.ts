@@ -12,13 +12,14 @@ import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import { idOf } from '../../../support/core/statements.ts'
 
+const run: typeof setupCommand.run = async (context) => {
+  const disk = realDisk()
+  await prepareHome(disk, await planHome(context, disk, { request: null, user: null }))
+  return { data: {} }
+}
+
 /** Returns the warnings. */
 async function setUp(home: string, envFile: string): Promise<string> {
-  const run: typeof setupCommand.run = async (context) => {
-    const disk = realDisk()
-    await prepareHome(disk, await planHome(context, disk, { request: null, user: null }))
-    return { data: {} }
-  }
   let printed = ''
   const output = { write: (text: string) => (printed += text) }
   const exit = await runProgram(

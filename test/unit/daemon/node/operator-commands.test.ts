@@ -265,14 +265,14 @@ test('rollback and clear accept labels', async (t) => {
   t.is(await harness.node.clear('2.0.0'), nameOf(second))
 })
 
-test('a release can be selected by unique label or by id', async (t) => {
+test('a release can be selected by label or by id', async (t) => {
   const harness = await running(t)
   const twin = release(4, { label: '2.0.0', supersedes: idOfStatement(second) })
   await harness.deliver(second)
   t.alike(await harness.node.skip('2.0.0', true), { release: nameOf(second), changed: true })
   t.is((await harness.node.why('1.0.0')).release, nameOf(first))
   await harness.deliver(twin)
-  t.is(await codeOf(harness.node.skip('2.0.0', true)), 'USAGE', 'ambiguous label')
+  t.is((await harness.node.why('2.0.0')).release, nameOf(twin), 'a shared label means the live one')
   t.is((await harness.node.skip(nameOf(twin).slice(0, 8), true)).release, nameOf(twin))
   for (const text of ['', '9.9.9', nameOf(first).slice(0, 5)]) {
     t.is(await codeOf(harness.node.skip(text, true)), 'USAGE', `"${text}"`)
