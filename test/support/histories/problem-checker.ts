@@ -54,7 +54,11 @@ export class ProblemChecker {
     const { network, checker } = this.#world
     const { nowMs } = network
     for (const server of checker.online) this.#follow(server)
-    const viewer = network.hosts.find((host) => host.process && host.rightClockMs < nowMs)
+    // A publisher's home always knows a release.
+    const viewer = network.hosts.find(
+      ({ process, rightClockMs }) =>
+        (process?.authority.trustState.releases.length ?? 0) > 0 && rightClockMs < nowMs
+    )
     if (viewer === undefined || network.gridMs > 0) return
     const connected = [viewer, ...checker.knowledge.reachableSince(viewer, listedAfterMs)].filter(
       (host) => host instanceof Server

@@ -49,6 +49,7 @@ import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { saveLastRegression } from './last-regression.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -87,18 +88,15 @@ export class AnalysisController {
     this.#deps = deps
     this.#traffic = services.traffic ?? noTraffic
     this.#store = new AnalysisStore(ports, `${services.deployer.home.path}/daemon/analysis`)
-    this.#sampler = new TrafficSampler(
-      ports.clock,
-      this.#traffic,
-      this.#store,
-      () => deps.executor.state.pointer?.release ?? ''
+    this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store, () =>
+      servingRelease(deps.executor.state)
     )
   }
 
   /** Set while the running version fails more requests than usual. No decision depends on it. */
   get errorRise(): ErrorWatch['rise'] {
     const { rise, windows } = this.#sampler.errors
-    return windows.at(-1)?.release === this.#deps.executor.state.pointer?.release ? rise : null
+    return windows.at(-1)?.release === servingRelease(this.#deps.executor.state) ? rise : null
   }
 
   get view(): AnalysisView | null {
@@ -327,6 +325,11 @@ function holdOf({ analysis }: Attempt): string | null {
 function milestoneOf(attempt: Attempt | null): string {
   if (attempt === null) return ''
   return [attempt.release, attempt.id, attempt.analysis.state, holdOf(attempt) !== null].join()
+}
+
+/** During a rollback, the pointer names the previous release while the failing one still serves. */
+function servingRelease({ slots, routed, pointer }: CutoverState): string {
+  return (routed && slots[routed]?.release) ?? pointer?.release ?? ''
 }
 
 /** Turns cumulative counters into windows and adds them to the history. */
