@@ -1,8 +1,8 @@
 /** The commands that end an incident, on simulated fleets with the default timers. */
 import test from 'brittle'
-import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { Flaw, HardHistory, HardStep } from '../../../support/histories/hardships.ts'
-import { play } from '../../../support/histories/world.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Flaw, HardHistory, HardStep } from '../../support/histories/hardships.ts'
+import { play } from '../../support/histories/world.ts'
 
 const timeout = 5 * MINUTE
 

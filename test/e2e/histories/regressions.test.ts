@@ -1,0 +1,22 @@
+/** Seeds that have found a fault. */
+import test from 'brittle'
+import { MINUTE } from '../../../lib/core/base/units.ts'
+import { drawHistory } from '../../support/histories/hardships.ts'
+import { drawBasicHistory } from '../../support/histories/history.ts'
+import { play } from '../../support/histories/world.ts'
+
+const timeout = 10 * MINUTE
+
+test('seeds that once failed pass', { timeout }, async (t) => {
+  // A resume that discarded the verdicts, a superseded release that a late server passed over, a
+  // resume that waited for a quarantined server, a fleet without any app, and a clock set back.
+  for (const seed of [196, 539, 671, 711, 734])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A resume during the canary's handover, canaries that their hosts keep from a result, and errors
+  // during a rollback.
+  for (const seed of [1147, 1318, 1870, 1343])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
+  for (const seed of [146, 1145])
+    t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+})
