@@ -242,7 +242,7 @@ test('a trust review lists added and removed signers and all other changes', asy
   const init = ['init', '--name', 'demo', ...cards, ...beacon, '--enroller', 'file:a.card']
   const created = await signers.run('a', ...init, '-o', 'file:t1.req')
   t.ok(
-    created.stdout.includes('1 of 1 organisation must attest; freshness needs 1 of 1 beacon'),
+    created.stdout.includes('1 of 1 organisation must attest; upgrades need 1 of 1 beacon'),
     created.stdout
   )
   const t1 = await signers.sign('t1', 'a', 'b', 'c', 'n')
