@@ -81,11 +81,16 @@ function risenErrors(subject: Subject): Finding | null {
   const { count, requests, spanMs, usualPpm } = errors
   const usual = usualPpm === null ? '' : `; usually ${formatShare(usualPpm)}`
   const counts = `${count} of ${requests} in ${roughly(spanMs)}${usual}`
+  // Its release may already be the previous one, while the failing version still serves.
+  const where =
+    subject.node.state === 'rolling-back'
+      ? 'while it rolls back'
+      : `on ${labelOf(subject.channel, release)}`
   return {
     kind: 'errors',
     severity: 'critical',
     release,
-    text: `${describeErrors(errors)} on ${labelOf(subject.channel, release)} (${counts})`,
+    text: `${describeErrors(errors)} ${where} (${counts})`,
     figure: { value: failedShare(errors), unit: 'ratio' },
     remedies: [...replaceVersion(subject), onNode(subject, 'to see the errors', 'ota-node logs')]
   }

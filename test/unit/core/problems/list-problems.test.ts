@@ -136,3 +136,8 @@ test('a reader adds the names that a text lacks', (t) => {
   t.is(nameNodes('waiting for b59jro6e, ybndrfg8 to report', names), named)
   t.is(nameNodes(named, names), named)
 })
+
+test('errors during a rollback are not blamed on the version that it returns to', (t) => {
+  const node = makeRow('web', { release: 'one', state: 'rolling-back', faults: errors(60) })
+  t.ok(list(null, node)[0]?.includes('of requests fail while it rolls back'))
+})
