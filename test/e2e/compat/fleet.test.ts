@@ -18,8 +18,7 @@ test(
     t.is(verdicts.length >= 4, true, `${verdicts.length} verdicts: two nodes judged two releases`)
     assertContract(t, '710d1f8/fleet-homes.json', await readFleet(w, current))
 
-    // The node `two` was not running, so its verdicts can only have come from the file.
     const learned = readFileSync(w.path('fresh/evidence'))
-    t.is(verdicts.filter((wire) => !learned.includes(wire)).length, 0, 'a new node gets them all')
+    t.is(verdicts.filter((wire) => !learned.includes(wire)).length, 0, 'a new node keeps them all')
   }
 )

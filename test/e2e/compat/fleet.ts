@@ -85,12 +85,19 @@ export function recordedVerdicts(file: Buffer): Buffer[] {
 export async function readFleet(w: Workspace, build: Build): Promise<Contract> {
   const seen = new Observations()
   const add = (subject: string, value: unknown): void => seen.add(subject, value, 'values')
+  const verdicts = recordedVerdicts(fs.readFileSync(w.path('one/evidence')))
   const address = await start(w, build, 'one')
 
   await w.node(build, 'join @fleet.invite --slot 2 --home @fresh')
   await w.start(build.root, 'fresh', ['--peers', address])
   await w.settled('fresh', { 'running.label': 'site-2', 'slot.state': 'held' })
   await w.until('the new node learns of the halt', () => isHalted(w, build, 'fresh'))
+  // The node `two` is not running, so its verdicts can only come from the file of `one`.
+  await w.until('the new node has stored every verdict', () => {
+    const path = w.path('fresh/evidence')
+    const stored = fs.existsSync(path) ? fs.readFileSync(path) : Buffer.alloc(0)
+    return verdicts.every((wire) => stored.includes(wire))
+  })
   add('new node', { data: w.read('fresh/data/index.html') })
   await w.stop('fresh')
 
