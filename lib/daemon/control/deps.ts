@@ -24,6 +24,7 @@ export interface ControlDeps {
   > & {
     readonly tcpAddress?: GossipNetwork['tcpAddress']
     readonly tcpFailures?: GossipNetwork['tcpFailures']
+    readonly hasTcpPeer?: GossipNetwork['hasTcpPeer']
     readonly reachesDht?: () => boolean | null | undefined
     readonly names?: Pick<GossipNetwork['names'], 'list'>
     readonly whyNoPeers?: GossipNetwork['whyNoPeers']

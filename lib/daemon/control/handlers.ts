@@ -142,6 +142,7 @@ export function createControlHandlers(
         relay,
         tcp: deps.gossip.tcpAddress?.() ?? null,
         tcpFailures: deps.gossip.tcpFailures?.() ?? [],
+        hasTcpPeer: deps.gossip.hasTcpPeer?.(),
         reachesDht: deps.gossip.reachesDht?.(),
         whyNoPeers: deps.gossip.whyNoPeers?.() ?? null,
         behind,

@@ -22,6 +22,8 @@ export interface NodeStatus extends StatusView {
   readonly tcp?: string | null
   /** The configured TCP peers that cannot be reached. Older daemons omit it. */
   readonly tcpFailures?: readonly TcpPeerFailure[]
+  /** Whether a configured TCP peer is connected. Older daemons omit it. */
+  readonly hasTcpPeer?: boolean | undefined
   /** Absent without a DHT, and null until the first attempt to reach it has ended. */
   readonly reachesDht?: boolean | null | undefined
   /** Null while a peer is connected or no cause is known. Older daemons omit it. */

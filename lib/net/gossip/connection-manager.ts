@@ -209,6 +209,18 @@ export class ConnectionManager {
     this.#disconnect(peer, BYE.leaving, HOUR / SECOND)
   }
 
+  /**
+   * Lets inbound peers count as outbound if this node would have dialled them, and has no other that
+   * counts. Two peers keep one connection, so which of them dialled is often chance.
+   */
+  chooseInbound(wouldDial: (key: Bytes) => boolean): void {
+    const peers = this.peers.filter(({ acceptsEvidence }) => acceptsEvidence)
+    if (peers.some(({ outbound, member }) => outbound || member !== null)) return
+    const candidates = peers.filter(({ key, isChosen }) => !isChosen && wouldDial(key))
+    const places = outboundLimit - peers.filter(({ isChosen }) => isChosen).length
+    for (const peer of sampleItems(this.#context.random, candidates, places)) peer.isChosen = true
+  }
+
   /** Disconnects peers that know this node by a swarm key it is giving up. */
   leave(peers: readonly Peer[]): void {
     for (const peer of peers) this.#disconnect(peer, BYE.leaving, 0)

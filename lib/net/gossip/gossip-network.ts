@@ -17,7 +17,7 @@ import {
   parseTcpPeer,
   type StaticPeer
 } from './discovery/peer-address.ts'
-import { reachableHost } from './tcp/reachable-host.ts'
+import { reachableHost } from './discovery/local-addresses.ts'
 import type { TcpPeerFailure } from './tcp/tcp-dialler.ts'
 import { TcpPeers } from './tcp/tcp-peers.ts'
 import { savedPort, withOwnPort, AddressExchange } from './discovery/address-exchange.ts'
@@ -242,6 +242,11 @@ export class GossipNetwork extends Resource {
     return this.#tcp.failures
   }
 
+  /** Whether a configured TCP peer is connected. */
+  hasTcpPeer(): boolean {
+    return this.#connections.peers.some(({ ready, isTcp, outbound }) => ready && isTcp && outbound)
+  }
+
   reachesDht(): boolean | null | undefined {
     return this.#swarm.reachesDht?.()
   }
@@ -316,8 +321,12 @@ export class GossipNetwork extends Resource {
     const query = { sinceSteadyMs, nowMs, isOpen: anyPeer || this.#context.authority.isOpen() }
     const { antiEntropy } = this.#handlers
     const isSettled = hasSettled(this.#connections.peers, antiEntropy.rounds, query)
-    if (!isSettled) antiEntropy.hurry()
-    return isSettled
+    if (isSettled) return true
+    this.#connections.chooseInbound(
+      (key) => this.#swarm.wouldDial?.(key) || this.#tcp.wouldDial(key)
+    )
+    antiEntropy.hurry()
+    return false
   }
 
   /**
@@ -482,6 +491,8 @@ export class GossipNetwork extends Resource {
     this.#startAntiEntropyIfInSync(peer)
     // Statements sync first, but start anti-entropy after a delay even if the digests differ.
     this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.startInitial(peer))
+    // A lookup shows whether this node would have dialled the peer itself.
+    if (!this.#connections.peers.some(({ counted }) => counted)) this.#lookups.start()
     this.#emit('peers')
   }
 

@@ -73,6 +73,8 @@ export class Peer {
   membership: Bytes | null = null
   /** Feed and reader keys that the peer holds. They count while the trust lists them. */
   readonly signerKeys: Bytes[] = []
+  /** The peer dialled in, but counts as outbound because this node would have dialled it. */
+  isChosen = false
   /** Whether our certificate has been sent to the peer. */
   proofSent = false
   readonly #disconnect: () => void
@@ -127,7 +129,7 @@ export class Peer {
 
   /** Only outbound peers and members count towards sync decisions, since anyone can dial in. */
   get counted(): boolean {
-    return this.acceptsEvidence && (this.outbound || this.member !== null)
+    return this.acceptsEvidence && (this.outbound || this.isChosen || this.member !== null)
   }
 
   /** Evidence is accepted from ready peers, unless they run a release that was never admitted. */

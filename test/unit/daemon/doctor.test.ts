@@ -3,6 +3,7 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { checkDht } from '../../../lib/daemon/doctor/dht-check.ts'
 import { diagnoseNetwork, type NetworkFacts } from '../../../lib/daemon/doctor/network-checks.ts'
 import { readConfig } from '../../../lib/host/config/read-config.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
@@ -250,4 +251,13 @@ test('doctor checks a real home without a daemon and exits with 1 on failure', a
   t.ok(findings.length >= 13, `${findings.length} checks ran`)
   const absent = await runNodeCli(['doctor', '--home', join(home, 'none'), '--json'])
   t.is(absent.exit, 1)
+})
+
+const dhtState = (facts: Partial<NodeStatus>) => checkDht(facts as NodeStatus)?.state
+
+test('an unreachable DHT is a warning unless a TCP peer is connected', (t) => {
+  t.is(dhtState({ reachesDht: false }), 'warn')
+  t.is(dhtState({ reachesDht: false, hasTcpPeer: false }), 'warn')
+  t.is(dhtState({ reachesDht: false, hasTcpPeer: true }), 'ok')
+  t.is(dhtState({ hasTcpPeer: true }), undefined)
 })

@@ -1,5 +1,9 @@
 /* oxlint-disable no-underscore-dangle -- names defined by hyperswarm */
 import Hyperswarm, { type PeerInfo } from 'hyperswarm'
+import { toHex } from '../../../core/base/bytes.ts'
+import { evictOldest } from '../collections.ts'
+
+const foundMax = 256
 
 /**
  * A hyperswarm that can postpone its dials to a peer. A ban would also refuse that peer's own dials.
@@ -7,6 +11,18 @@ import Hyperswarm, { type PeerInfo } from 'hyperswarm'
  */
 export class DelayingSwarm extends Hyperswarm {
   mayDial: (key: Uint8Array) => boolean = () => true
+  readonly #found = new Set<string>()
+
+  /** Whether a lookup has returned this key. */
+  hasFound(key: Uint8Array): boolean {
+    return this.#found.has(toHex(key))
+  }
+
+  protected override _handlePeer(peer: Pick<PeerInfo, 'publicKey'>, topic: Uint8Array): void {
+    this.#found.add(toHex(peer.publicKey))
+    evictOldest(this.#found, foundMax)
+    super._handlePeer(peer, topic)
+  }
 
   protected override _connect(peer: PeerInfo, isQueued: boolean): void {
     if (this.mayDial(peer.publicKey)) return super._connect(peer, isQueued)

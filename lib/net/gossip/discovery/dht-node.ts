@@ -12,9 +12,10 @@ import { hash } from '../../../core/trust/hash.ts'
 import type { StaticPeer } from './peer-address.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { SECOND } from '../../../core/base/units.ts'
+import { DialFailures } from './dial-failures.ts'
 import { keepAliveMs } from './keep-alive.ts'
 import { isOwnAddress, withoutBridges } from './local-addresses.ts'
-import { dialFailureOf, type DialFailure } from './no-peers.ts'
+import { dialFailureOf } from './no-peers.ts'
 
 /** Asks for a node's swarm key. Far above the command numbers that hyperdht uses. */
 const keyCommand = 4_096
@@ -23,9 +24,13 @@ const keyCommand = 4_096
 const relayPingMs = keepAliveMs - 2 * SECOND
 /** hyperdht checks its routing table every 40 seconds. Queries do that too, so one in this many is made. */
 const tableChecksPerPing = 15
-const dialFailuresMax = 64
-/** A failure says nothing any more once the peer's announcement has expired. */
-const dialFailureMs = 20 * 60 * SECOND
+/**
+ * hyperdht punches through a symmetric NAT for one peer at a time, and then pauses for 20 seconds.
+ * One peer that is out of reach would then block all others. Each punch holds up to 256 sockets.
+ */
+const symmetricPunchesMax = 4
+/** A connection that has received nothing for this long has no path, although it counts as open. */
+const noPathMs = 5 * SECOND
 
 /**
  * A DHT node that dials peers at known addresses directly, and sends little while it is idle. It
@@ -34,8 +39,10 @@ const dialFailureMs = 20 * 60 * SECOND
 export class DirectDialDht extends HyperDHT {
   /** Called when a relay sees this node at another address than before. */
   onNewAddress: () => void = noop
+  readonly dialFailures = new DialFailures(() => performance.now())
+  protected override _randomPunchLimit = symmetricPunchesMax
+  protected override _randomPunchInterval = 0
   readonly #relayReplies = new Map<string, { readonly atMs: number; readonly reply: DhtReply }>()
-  readonly #dialFailures = new Map<string, { readonly atMs: number; readonly why: DialFailure }>()
   #tableChecks = 0
   readonly #addresses = new Map<string, DhtAddress>()
   #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
@@ -89,34 +96,21 @@ export class DirectDialDht extends HyperDHT {
     for (const server of this.listening) server.refresh()
   }
 
-  /** How the last attempt failed, for each peer that was dialled lately and not reached. */
-  get dialFailures(): readonly DialFailure[] {
-    const sinceMs = performance.now() - dialFailureMs
-    return [...this.#dialFailures.values()]
-      .filter(({ atMs }) => atMs > sinceMs)
-      .map(({ why }) => why)
-  }
-
   override connect(key: Uint8Array, options: ConnectOptions = {}): DialledStream {
-    const hex = toHex(key)
-    const address = this.#addresses.get(hex)
+    const address = this.#addresses.get(toHex(key))
     // Using the peer as its own relay makes it answer the handshake directly.
     const direct = address ? { relayAddresses: [address] } : {}
     const stream = super.connect(key, { ...options, ...direct, relayKeepAlive: keepAliveMs })
-    let isOpen = false
-    stream.once('open', () => {
-      isOpen = true
-      this.#dialFailures.delete(hex)
+    let openedMs: number | null = null
+    stream.once('open', () => (openedMs = performance.now()))
+    stream.once('error', ({ code }) => {
+      if (openedMs === null) this.dialFailures.add(key, dialFailureOf(code))
     })
-    stream.once('error', ({ code }) => isOpen || this.#recordFailure(hex, dialFailureOf(code)))
+    stream.once('close', () => {
+      const isLate = openedMs !== null && performance.now() >= openedMs + noPathMs
+      if (isLate && stream.rawBytesRead === 0) this.dialFailures.add(key, 'blocked')
+    })
     return stream
-  }
-
-  #recordFailure(hex: string, why: DialFailure): void {
-    this.#dialFailures.delete(hex)
-    this.#dialFailures.set(hex, { atMs: performance.now(), why })
-    const [oldest = hex] = this.#dialFailures.keys()
-    if (this.#dialFailures.size > dialFailuresMax) this.#dialFailures.delete(oldest)
   }
 
   override createServer(
@@ -159,6 +153,7 @@ export class DirectDialDht extends HyperDHT {
   #announceNewAddress(): void {
     // Makes dht-rpc learn its public address anew.
     this._onwakeup()
+    this.dialFailures.clear()
     for (const server of this.listening) server.refresh()
     this.onNewAddress()
   }

@@ -1,5 +1,4 @@
 import { createSocket, type Socket } from 'node:dgram'
-import { networkInterfaces } from 'node:os'
 import ipaddr from 'ipaddr.js'
 import { concat, copy, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
@@ -7,6 +6,7 @@ import { noop } from '../../../core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { GossipContext } from '../context.ts'
 import { TimerGroup } from '../timer-group.ts'
+import { localSubnets } from './local-addresses.ts'
 import { isLoopback, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic } from './topic-shards.ts'
 
@@ -84,12 +84,7 @@ export class LanSearch {
 
   #broadcast(): void {
     const { host, searchesAll, known, found } = this.#options
-    const subnets = Object.values(networkInterfaces())
-      .flatMap((addresses) => addresses ?? [])
-      .filter(({ family, internal }) => family === 'IPv4' && !internal)
-      .filter(({ address }) => host === null || host === '0.0.0.0' || host === address)
-      .flatMap(({ cidr }) => cidr ?? [])
-    const targets = broadcastTargets(subnets, known(), searchesAll)
+    const targets = broadcastTargets(localSubnets(host), known(), searchesAll)
     if (targets.length === 0) return
     this.#stopListening()
     const socket = (this.#socket = createSocket('udp4').on('error', noop))

@@ -72,9 +72,13 @@ export function explainNoPeers(facts: ConnectionFacts): NoPeersCause | null {
   if (reachesDht === true) {
     const text =
       failures.length === 0
-        ? 'the DHT is reachable, but no other machine of this network is online'
+        ? 'the DHT is reachable, but lists no other machine of this network'
         : `the DHT lists ${pluralize(failures.length, 'peer')}, but none is online any more`
-    return { cause: 'alone', text, remedy: online }
+    return {
+      cause: 'alone',
+      text,
+      remedy: `${online}; if the others cannot use the DHT, ${overTcp}`
+    }
   }
   if (failures.length === 0 || reachesDht === null) return null
   const text = `no answer from ${pluralize(failures.length, 'known peer')}: offline, or UDP is blocked`

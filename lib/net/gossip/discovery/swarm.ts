@@ -106,6 +106,8 @@ export interface SwarmAdapter {
   requestKey(peer: StaticPeer): Promise<Bytes | null>
   /** Stops redialling a key, unless it belongs to a static peer. */
   forget(key: Bytes): void
+  /** Whether this node dials a key of its own accord: it is configured, or a lookup returned it. */
+  wouldDial?(key: Bytes): boolean
   /** The bound UDP port, or 0 if it is unknown. */
   port(): number
   address(): string | null
@@ -253,6 +255,10 @@ export class OwnedSwarm implements SwarmAdapter {
     this.#instance.dht.removeAddress(key)
   }
 
+  wouldDial(key: Bytes): boolean {
+    return this.#isStatic(key) || this.#instance.swarm.hasFound(key)
+  }
+
   #isStatic(key: Bytes): boolean {
     return [...this.#options.peers, ...this.#relays].some((peer) => equal(peer.key, key))
   }
@@ -283,7 +289,7 @@ export class OwnedSwarm implements SwarmAdapter {
       isIpv6Only: this.#options.host?.startsWith('127.') !== true && isIpv6Only(),
       reachesDht: this.reachesDht(),
       isSymmetric: dht.randomized,
-      failures: dht.dialFailures
+      failures: dht.dialFailures.causes
     })
   }
 
@@ -329,8 +335,14 @@ export class OwnedSwarm implements SwarmAdapter {
       // Always offered, because a small DHT has too few nodes to detect a symmetric NAT.
       ...(relayKeys.length > 0 ? { relayThrough: () => relayKeys } : {})
     })
-    swarm.mayDial = this.#options.mayDial
-    swarm.on('connection', this.#onConnection)
+    const isAlone = (): boolean => ![...swarm.connections].some(hasReceived)
+    swarm.mayDial = (key) => this.#options.mayDial(key) && dht.dialFailures.mayDial(key, isAlone)
+    swarm.on('connection', (stream) => {
+      stream.on('close', () => {
+        if (hasReceived(stream)) dht.dialFailures.delete(stream.remotePublicKey)
+      })
+      this.#onConnection(stream)
+    })
     dht.onNewAddress = () => this.refresh(inBackground)
     return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
   }
@@ -404,6 +416,10 @@ export class OwnedSwarm implements SwarmAdapter {
     timer.cancel()
     if (!isDestroyed) await swarm.destroy({ force: true })
   }
+}
+
+function hasReceived({ rawBytesRead }: Connection): boolean {
+  return rawBytesRead > 0
 }
 
 /** The relay needs its own key, because hyperswarm allows one connection per peer on the node's. */

@@ -71,6 +71,10 @@ export class TcpPeers {
     return this.#dialler.failures
   }
 
+  wouldDial(key: Bytes): boolean {
+    return this.#deps.peers.some((peer) => equal(peer.key, key))
+  }
+
   /** Listens, if configured, and dials. Throws `CONFIG_INVALID` if the port is taken. */
   async open(): Promise<void> {
     const { host, tcp = null } = this.#options

@@ -18,7 +18,8 @@ declare module 'hyperdht' {
     readonly relayKeepAlive?: number
   }
   export interface DialledStream {
-    once(event: 'open', listener: () => void): void
+    readonly rawBytesRead: number
+    once(event: 'open' | 'close', listener: () => void): void
     once(event: 'error', listener: (error: { readonly code?: unknown }) => void): void
   }
   export interface DhtReply {
@@ -63,6 +64,9 @@ declare module 'hyperdht' {
       get(target: Uint8Array): { readonly onpeerhandshake?: unknown } | null
       set(target: Uint8Array, route: object): void
     }
+    /** Limits on punching through a symmetric NAT: how many at once, and the pause in ms. */
+    protected _randomPunchLimit: number
+    protected _randomPunchInterval: number
     protected _pingSome(): void
     protected _onwakeup(): void
     protected _natAdd(host: string, port: number): void

@@ -48,6 +48,8 @@ declare module 'hyperswarm' {
     protected readonly _timer: { add(peer: PeerInfo): boolean }
     /** Makes every outbound connection. */
     protected _connect(peer: PeerInfo, isQueued: boolean): void
+    /** Receives every result of a lookup, also of a peer that is connected. */
+    protected _handlePeer(peer: { readonly publicKey: Uint8Array }, topic: Uint8Array): void
     protected _flushMaybe(peer: PeerInfo): void
     protected _shouldRequeue(peer: PeerInfo): boolean
     protected _maybeDeletePeer(peer: PeerInfo): void

@@ -1,8 +1,10 @@
 // A publisher on a network without a DHT: its own address, and the peers that it remembers.
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
+import { subscribe } from '../../../../lib/library/subscribe/subscribe.ts'
 import { Signers } from '../../../support/cli/signers.ts'
 import { loopback } from '../../../support/cli/in-process-cli.ts'
+import { reservePort } from '../../../support/ports.ts'
 
 const signing = ['--passphrase-fd', '3', '--yes']
 
@@ -55,4 +57,32 @@ test('a home keeps its address, and others remember it', { timeout: 240_000 }, a
   t.is(await peersOf('c'), 1, 'a peer that answered is dialled again')
   const alone = await signers.run('c', 'nodes', ...loopback, '--timeout', '1s')
   t.ok(alone.stderr.includes('no peer answered'), 'but not if flags say where to connect')
+})
+
+test('the library downloads from "seed --tcp"', { timeout: 240_000 }, async (t) => {
+  const signers = new Signers(await t.tmp())
+  const network = await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
+  await signers.must('a', 'release', 'build', '--alone', ...signing)
+  const port = await reservePort()
+  const seed = await signers.start('a', 'seed', 'seed', '--tcp', `${port}`, ...loopback)
+  t.teardown(seed.stop)
+  const address = String(seed.line.data['tcp'])
+  t.ok(address.startsWith(`tcp://127.0.0.1:${port}#`), address)
+  // The library would use a proxy that this machine has set.
+  const { env } = process
+  process.env = { ...env, no_proxy: '*' }
+  t.teardown(() => void (process.env = env))
+  const folder = signers.file('follower')
+  const subscription = subscribe({
+    network,
+    folder,
+    host: '127.0.0.1',
+    bootstrap: [],
+    peers: [address]
+  })
+  t.teardown(() => subscription.close(), { order: -1 })
+  while (subscription.releases().length === 0) await subscription.once('release')
+  await subscription.fetch(subscription.releases()[0]!.id, signers.file('app'))
+  t.alike(readdirSync(signers.file('app')), readdirSync(signers.file('build')))
 })

@@ -1,8 +1,10 @@
 /** Pins the internals of hyperdht and dht-rpc with which an idle node saves traffic. */
+import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import HyperDHT from 'hyperdht'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { keyPairFromSeed } from '../../../../lib/core/trust/keys.ts'
+import { DelayingSwarm } from '../../../../lib/net/gossip/discovery/delaying-swarm.ts'
 import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { waitFor } from '../../../support/wait.ts'
 
@@ -58,5 +60,32 @@ test('a dial that finds nobody is recorded', async (t) => {
   const { dht } = await listeningNode(t)
   const { key } = keyPairFromSeed(alloc(32).fill(1))
   await new Promise((resolve) => dht.connect(key).once('error', resolve))
-  t.alike(dht.dialFailures, ['silent'])
+  t.alike(dht.dialFailures.causes, ['silent'])
+})
+
+test('the limits on punching through a symmetric NAT replace those of hyperdht', (t) => {
+  const limitsOf = (dht: HyperDHT): readonly unknown[] => {
+    t.teardown(() => dht.destroy({ force: true }))
+    return ['_randomPunchLimit', '_randomPunchInterval'].map((name) => Reflect.get(dht, name))
+  }
+  t.alike(limitsOf(new HyperDHT({ host, bootstrap: [] })), [1, 20_000])
+  t.alike(limitsOf(new DirectDialDht({ host, bootstrap: [] })), [4, 0])
+})
+
+test('a swarm knows which keys its lookups have returned', async (t) => {
+  const { bootstrap } = await createTestnet(3, t)
+  const dht = new HyperDHT({ host, bootstrap })
+  const [announced, own] = [1, 2].map((byte) => {
+    const { key, secret } = keyPairFromSeed(alloc(32).fill(byte))
+    return { publicKey: key, secretKey: secret }
+  })
+  const topic = alloc(32).fill(3)
+  await dht.announce(topic, announced!).finished()
+  const limits = { maxPeers: 1, maxClientConnections: 0, backoffs: [1, 1, 1, 1] }
+  const swarm = new DelayingSwarm({ ...limits, keyPair: own!, dht })
+  t.teardown(() => swarm.destroy(), { order: -1 })
+  t.absent(swarm.hasFound(announced!.publicKey))
+  swarm.join(topic, { server: false, client: true })
+  await waitFor('the lookup', () => swarm.hasFound(announced!.publicKey))
+  t.absent(swarm.hasFound(topic))
 })

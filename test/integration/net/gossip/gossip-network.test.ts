@@ -5,6 +5,7 @@ import createTestnet from '@hyperswarm/testnet'
 import test, { type TestContext } from 'brittle'
 import type { Authority } from '../../../../lib/core/authority/authority.ts'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { PoolOptions } from '../../../../lib/core/evidence/pool-view.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { censusInterval } from '../../../../lib/core/evidence/census/census-set.ts'
@@ -19,7 +20,8 @@ import {
   nowMs,
   pairOf,
   sameTrustState,
-  type Node
+  type Node,
+  type NodeOptions
 } from '../../../support/net/test-network.ts'
 import { reservePort } from '../../../support/ports.ts'
 import { waitFor } from '../../../support/wait.ts'
@@ -193,3 +195,22 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
   )
   t.absent(nodes.some(({ events }) => events.some(({ event }) => event === 'gossip-reject')))
 }
+
+test('a peer that dialled in settles a node only if that node would have dialled it', async (t) => {
+  const network = makeNetwork()
+  const keyPair = pairOf('publisher')
+  const start = (options: NodeOptions) =>
+    makeNode(t, network, { knows: [network.first], ...options })
+  // Its dials lead nowhere, so the connection is inbound.
+  const port = await reservePort()
+  const naming = await start({ peers: [`127.0.0.1:${port}#${toZ32(keyPair.key)}`] })
+  const other = await start({})
+  await start({ keyPair, peers: [naming.gossip.address()!, other.gossip.address()!] })
+  await waitFor('the node that names it', () => naming.gossip.settled(0))
+  await waitFor('two rounds on the other', () => other.gossip.settled(0, { anyPeer: true }))
+  t.alike(
+    naming.gossip.peers().map(({ outbound }) => outbound),
+    [false]
+  )
+  t.absent(other.gossip.settled(0))
+})

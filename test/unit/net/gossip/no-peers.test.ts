@@ -33,6 +33,15 @@ test('a machine that reaches the DHT is never told to allow UDP', (t) => {
   }
 })
 
+test('every cause names a TCP peer as a remedy, since the other side may lack UDP', (t) => {
+  for (const reachesDht of [true, false, undefined]) {
+    for (const failures of [[], ['silent'], ['blocked'], ['symmetric']] as const) {
+      const why = explain({ failures, reachesDht })
+      if (why !== null) t.ok(why.remedy.includes('tcp://'), why.text)
+    }
+  }
+})
+
 const offered = (...hosts: string[]) =>
   withoutBridges(hosts.map((host) => ({ host }))).map(({ host }) => host)
 
