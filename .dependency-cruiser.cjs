@@ -10,7 +10,7 @@ const modules = {
     ['records'],
     ['trust'],
     ['evidence'],
-    ['rollout', 'cutover', 'authority', 'artifact'],
+    ['rollout', 'cutover', 'authority', 'artifact', 'variables'],
     ['problems']
   ],
   net: [['feed', 'gossip', 'control'], ['replica'], ['offline']],

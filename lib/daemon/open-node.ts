@@ -33,7 +33,7 @@ import type { ReleaseStore } from '../net/feed/release-store.ts'
 import { isReleaseName } from '../core/records/current-pointer.ts'
 import { noop } from '../core/base/noop.ts'
 import { Node } from './node/node.ts'
-import type { NodeOptions, NodeDeps } from './node/dependencies.ts'
+import { type VariablesPort, type NodeOptions, type NodeDeps } from './node/dependencies.ts'
 import { createBundleService } from './bundles/bundle-service.ts'
 import { platform, createHomeStorage } from './bundles/home-storage.ts'
 import type { ControlDeps } from './control/deps.ts'
@@ -50,6 +50,9 @@ import { explainIncompatibility } from './status/incompatibility.ts'
 import type { EraPorts } from './node/eras/ports.ts'
 import { suspendedAtStart } from './node/eras/startup-check.ts'
 import type { Own } from '../net/replica/replication.ts'
+import { VariablesStore } from '../host/deploy/home/variables-store.ts'
+import { ChannelVariables } from '../host/deploy/spec/channel-variables.ts'
+import { serveSigners } from './remote/serve-signers.ts'
 
 export interface OpenNodeOptions {
   readonly own: Own
@@ -76,7 +79,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   // A daemon release runs on the daemon's Node.
   const facts = options.isSelfUpdate ? hostFacts : { ...hostFacts, node: appNodeVersion() }
   const source = createRepairSource(context, store, opened)
-  const deployer = createDeployer(context, { ...options, facts }, readings, source)
+  const stored = await VariablesStore.open({ ...context, channel: config.channel })
+  const variables = new ChannelVariables(stored.memory)
+  const deployer = createDeployer(context, { ...options, facts, variables }, readings, source)
   await own(deployer).ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
     network: context.join.network,
@@ -101,6 +106,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       gossip,
       homes: config.mirrors.homes,
       builder: config.policy.build ? await loadSourceBuilder(disk) : null,
+      variables: options.isSelfUpdate ? undefined : variablesPort(stored, local, deployer),
       eras: createEraAdapter(disk, deployer)
     },
     nodeOptions(context, options),
@@ -116,6 +122,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   await node.attach()
   own({ close: () => node.leave() })
   own(publishStatus(context, node, gossip, deployer))
+  if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))
   await own(mirrors).ready()
   mirrors.follow(createMirrorReceiver(context, gossip))
   // Owned again, so that its downloads end before the store closes.
@@ -155,6 +162,7 @@ function createControlServer(
     inviteFiles: () => findInviteCopies(context),
     machine: (names) => readDeploymentView(disk, deployer, user, names),
     params: (release, running) => previewParamsChange(disk, deployer.home, { release, running }),
+    restart: () => deployer.settings.restart(),
     quit: (quitOptions) => deployer.quit(quitOptions)
   }
   const handlers = createControlHandlers(node, deps, bundles)
@@ -163,7 +171,10 @@ function createControlServer(
 
 function createDeployer(
   context: DaemonContext,
-  options: OpenNodeOptions & { readonly facts: typeof hostFacts },
+  options: OpenNodeOptions & {
+    readonly facts: typeof hostFacts
+    readonly variables: ChannelVariables
+  },
   readings: MetricHistory,
   source: TreeSource
 ): Deployer {
@@ -176,6 +187,7 @@ function createDeployer(
     home,
     source,
     local: () => local,
+    variables: options.variables,
     facts: options.facts,
     release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
@@ -228,6 +240,28 @@ function deployerDeps(deployer: Deployer) {
     describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),
     verify: async (release) => await deployer.verify(release)
   } satisfies Partial<NodeDeps>
+}
+
+const handoverStates = {
+  unknown: 'pending',
+  pending: 'pending',
+  trial: 'done',
+  applied: 'done',
+  failed: 'failed',
+  restart: 'restart'
+} as const
+
+function variablesPort(
+  store: VariablesStore,
+  { env }: LocalApp,
+  deployer: Deployer
+): VariablesPort {
+  return {
+    store,
+    own: env,
+    apply: (variables) => deployer.assignVariables(variables),
+    handover: () => handoverStates[deployer.settings.view.state]
+  }
 }
 
 /** The host properties that a release's requirements are checked against. */

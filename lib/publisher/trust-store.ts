@@ -191,6 +191,8 @@ function referencedTrustId({ body }: Draft): Bytes | null {
       return body.era.head.trustId
     case 'revoke':
       return body.revoke.head.trustId
+    case 'variables':
+      return body.variables.head.trustId
     case 'trust':
     default:
       return null

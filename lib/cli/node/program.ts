@@ -68,6 +68,7 @@ Daily commands
   logs [-f]                show the app's output
   exec COMMAND             run a console or a script as the app runs
   why                      explain why a release is not installed
+  restart                  hand over to a fresh process of the app
   rollback                 roll this node back to the previous version
   doctor                   check this machine for problems
 
@@ -109,6 +110,7 @@ Control upgrades
   skip, unskip RELEASE     skip one release
   apply [RELEASE]          approve a release; --now: install immediately
   vote RELEASE yes|no      vote on a release
+  restart                  hand over to a fresh process of the app
   rollback                 roll back to the previous version
   keep                     keep the running release after a stuck upgrade
   quarantine ls | clear    list or clear quarantined releases

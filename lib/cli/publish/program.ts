@@ -5,6 +5,7 @@ import { releaseCommands } from './definitions/release.ts'
 import { rolloutCommands } from './definitions/rollout.ts'
 import { setupCommands } from './definitions/setup.ts'
 import { signingCommands } from './definitions/signing.ts'
+import { remoteCommands } from './definitions/remote.ts'
 
 /** Defines `ota-publish`. Commands import their handlers when they run, to keep startup fast. */
 export function publishProgram(): Program {
@@ -18,6 +19,7 @@ export function publishProgram(): Program {
       ...releaseCommands,
       ...signingCommands,
       ...fleetCommands,
+      ...remoteCommands,
       ...rolloutCommands,
       versionCommand('ota-publish', VERSION)
     ],
@@ -41,6 +43,8 @@ Daily commands
   release DIR                 pack, sign and publish a new version
   status                      show what is in service and what is rolling out
   nodes                       list the servers; dashboard: as a live web page
+  env set NAME                set a secret or other variable on every server
+  logs [NODE] [-f]            show the app's output
   rollback                    publish the previous version again
   abort RELEASE               end a rollout and roll its nodes back
   revoke NODE                 remove a server
@@ -84,6 +88,11 @@ Single steps and progress
   watch                    follow a rollout, with its evidence
   nodes, dashboard         show every node, as a table or a live web page
   why NODE                 show a node's last failures with their output
+
+Servers
+  env set NAME             set a variable; also env import, unset, ls
+  logs [NODE]              show the app's output
+  restart [NODE]           hand over to a fresh process, one server at a time
 
 Rollout control
   brake RELEASE            hold a rollout for up to a day, with one key

@@ -33,6 +33,8 @@ export interface Decision {
   readonly file: string
   /** Completes "sign and publish". */
   readonly subject: string
+  /** As `--alone` does. */
+  readonly staysOffline?: boolean
   /** Printed once the request is written. */
   readonly result: {
     readonly tag: string
@@ -92,11 +94,11 @@ export async function decide(
 async function publishDraft(
   context: CommandContext,
   publisher: PublisherContext,
-  { draft, subject }: Decision,
+  { draft, subject, staysOffline = false }: Decision,
   path: string
 ): Promise<boolean> {
   const { flags, out, terminal } = context
-  const wait = readSeedCount(context, 1)
+  const wait = staysOffline ? 'alone' : readSeedCount(context, 1)
   const loaded = await loadTrusts(publisher, draft)
   if (draft.body.tag === 'trust' && loaded.trustState !== null)
     warnOfTrustChange(context, loaded.trustState, draft.body.trust)

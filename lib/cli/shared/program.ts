@@ -22,6 +22,8 @@ export interface Terminal {
   readonly signal: AbortSignal
   /** Whether another job has the terminal, so that a prompt would suspend this process. */
   readonly isInBackground?: () => Promise<boolean>
+  /** Opens the terminal's keyboard, for a command whose standard input is a pipe. */
+  readonly openKeyboard?: () => Promise<InputStream | null>
 }
 
 /** The arguments, output and abort signal passed to a command. */
@@ -242,6 +244,30 @@ function createContext(
     timeoutMs: flags.duration('timeout'),
     home: flags.text('home'),
     config: flags.text('config'),
+    ...createPrompts(terminal, out, yes)
+  }
+}
+
+/** For a command that has read a pipe: lets it prompt on the terminal that shows its output. */
+export async function withKeyboard(context: CommandContext): Promise<CommandContext> {
+  const { terminal, out, yes } = context
+  const isPiped = terminal.stdin.isTTY !== true && terminal.stderr.isTTY === true
+  const stdin = isPiped ? await terminal.openKeyboard?.() : null
+  if (!stdin) return context
+  return {
+    ...context,
+    terminal: { ...terminal, stdin },
+    ...createPrompts({ ...terminal, stdin }, out, yes)
+  }
+}
+
+function createPrompts(
+  terminal: Terminal,
+  out: Output,
+  yes: boolean
+): Pick<CommandContext, 'confirm' | 'secret'> {
+  const { signal } = terminal
+  return {
     confirm: async (question, patienceMs) => {
       out.clear()
       return (

@@ -38,7 +38,9 @@ export async function runMain(program: Program, graceMs = GRACE_MS): Promise<voi
     stdout: process.stdout,
     stderr: process.stderr,
     signal: stop.signal,
-    isInBackground: async () => (await import('../../host/system/proc.ts')).isInBackground()
+    isInBackground: async () => (await import('../../host/system/proc.ts')).isInBackground(),
+    openKeyboard: async () =>
+      (await import('../../host/system/controlling-terminal.ts')).openControllingTerminal()
   })
   clearInterval(keepAlive)
   process.exitCode = code

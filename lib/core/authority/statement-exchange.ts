@@ -113,9 +113,9 @@ function sortByUrgency(ids: readonly AuthId[], version: number): readonly AuthId
   return [...newest, ...between, ...recent, ...others, ...old.slice(recentTrusts)]
 }
 
-/** Controls and key records sort first, so that they arrive before their release. */
+/** Controls, key records and variables sort first, so that they arrive before their release. */
 function typePriority({ type }: AuthId): number {
-  return type === STATEMENT.control || type === keyPartType ? 0 : 1
+  return [STATEMENT.control, keyPartType, STATEMENT.variables].includes(type) ? 0 : 1
 }
 
 function toAuthId({ parsed }: HeldStatement): AuthId {

@@ -115,7 +115,9 @@ export const diskMarginBytes = 64 * MIB
 
 // A node's variables and commands
 
-export const envFileVariablesMax = 160 // Variables in an environment file.
+export const envFileVariablesMax = 160 // Variables in an environment file, or of a channel.
+/** The names and values in one `ota-publish env` command, less 17 bytes for each earlier change. */
+export const variableChangeBytesMax = 11 * KIB
 export const localVariablesMax = 1_024 // Variables in that file and `app.env` together.
 /** Their names and values together. A placeholder counts as 256 bytes, and a single quote as 4. */
 export const environmentBytesMax = 1_280 * KIB

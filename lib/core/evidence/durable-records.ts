@@ -7,6 +7,7 @@ import { compareOrder } from '../trust/state/release-order.ts'
 import type { RolloutEvidence } from './reports/rollout-evidence.ts'
 import type { FinalVerdicts } from './reports/verdict-set.ts'
 import type { PersistedRecord } from './roles/types.ts'
+import type { TrialReport } from './change-trials.ts'
 
 /** For each channel: the release in service, and those to which rollbacks would return. */
 const completedKept = 4
@@ -18,13 +19,14 @@ export class DurableRecords {
   #verdicts: readonly Bytes[] = []
   #records: readonly PersistedRecord[] = []
 
-  /** The records of roles, then final verdicts and the memberships that peers need to accept them. */
+  /** The records of roles, then final verdicts, results of trials, and the memberships that peers need to accept them. */
   select(
     roles: readonly PersistedRecord[],
     rollouts: readonly RolloutEvidence[],
+    trials: readonly Pick<TrialReport, 'key' | 'wire'>[],
     membershipOf: (key: Bytes) => Bytes | null
   ): readonly PersistedRecord[] {
-    const finals = recentOutcomes(rollouts)
+    const finals = [...recentOutcomes(rollouts), ...trials]
     const verdicts = finals.map(({ wire }) => wire)
     const isSame =
       verdicts.length === this.#verdicts.length &&
@@ -59,6 +61,10 @@ export function isVerdict(wire: Bytes): boolean {
   return wire[0] === 0x01 && wire[1] === EVIDENCE.verdict
 }
 
+function isTrial(wire: Bytes): boolean {
+  return wire[0] === 0x01 && wire[1] === EVIDENCE.trial
+}
+
 /** Sorts stored records by kind. Damaged verdicts are left out. */
 export function splitRecords(
   records: readonly PersistedRecord[],
@@ -66,6 +72,7 @@ export function splitRecords(
 ): {
   readonly memberships: readonly Bytes[]
   readonly verdicts: readonly Evidence[]
+  readonly trials: readonly Bytes[]
   readonly others: readonly PersistedRecord[]
 } {
   const wires = records.map(({ wire }) => wire)
@@ -75,6 +82,9 @@ export function splitRecords(
   return {
     memberships: wires.filter((wire) => wire[0] === membershipPrefix),
     verdicts,
-    others: records.filter(({ wire }) => wire[0] !== membershipPrefix && !isVerdict(wire))
+    trials: wires.filter(isTrial),
+    others: records.filter(
+      ({ wire }) => wire[0] !== membershipPrefix && !isVerdict(wire) && !isTrial(wire)
+    )
   }
 }

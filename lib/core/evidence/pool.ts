@@ -54,6 +54,7 @@ import { heldByWeight, isHeavy, totalWeight, type MemberNode } from './weight-de
 import { PresenceStore, type PresenceView } from './presence-store.ts'
 import { DurableRecords, splitRecords } from './durable-records.ts'
 import { evidenceId } from '../trust/ids.ts'
+import { ChangeTrials } from './change-trials.ts'
 
 const noMembers: readonly MemberNode[] = []
 
@@ -75,6 +76,7 @@ export class Pool implements EvidencePool, PoolView {
   readonly #roles: RoleEvidence
   readonly #rollouts: ReportStore
   readonly #presence = new PresenceStore()
+  readonly trials: ChangeTrials
   readonly #durable = new DurableRecords()
   #deferred: Evidence[] = []
   readonly #budget: EvidenceBudget
@@ -86,6 +88,7 @@ export class Pool implements EvidencePool, PoolView {
     this.#memberships = new MembershipStore(trustState, options.own, options.places)
     this.#census = new CensusStore(trustState.network)
     this.#eraCensus = new CensusStore(trustState.network, tenMinutes)
+    this.trials = new ChangeTrials(trustState)
     this.#verify = options.verify ?? verifyEvidence
     this.#roles = new RoleEvidence(trustState, this.#verify)
     this.#rollouts = new ReportStore(trustState, ({ hex, key }) => this.#member(hex, key))
@@ -103,6 +106,7 @@ export class Pool implements EvidencePool, PoolView {
     this.#trustState = trustState
     this.#memberships.setTrustState(trustState)
     this.#rollouts.setTrustState(trustState)
+    this.trials.setTrustState(trustState)
     this.#dropNonMembers()
   }
 
@@ -131,6 +135,7 @@ export class Pool implements EvidencePool, PoolView {
       if (this.#deferred.length > maxDeferred) this.#deferred.shift()
       return ignored
     }
+    if (tag === 'trial') return this.#store(evidence, this.trials.read(evidence, hex))
     if (tag !== 'verdict' && this.#budget.isFull()) return ignored
     if (tag === 'census') return this.#store(evidence, this.#readCensus(evidence, nowMs))
     const entry = this.#rollouts.entryFor(evidence, hex)
@@ -156,6 +161,7 @@ export class Pool implements EvidencePool, PoolView {
       ...reports,
       ...preflights,
       ...censuses,
+      ...this.trials.views(),
       ...this.#roles.views()
     ]
     return views.filter((view) => view.count > 0)
@@ -312,14 +318,22 @@ export class Pool implements EvidencePool, PoolView {
   /** What to store and pass to `restore`: `kept`, and outcomes. The same array until it changes. */
   durable(): readonly PersistedRecord[] {
     const membershipOf = (key: Bytes): Bytes | null => this.#memberships.membershipOf(key)
-    return this.#durable.select(this.kept(), this.#rollouts.all, membershipOf)
+    return this.#durable.select(
+      this.kept(),
+      this.#rollouts.all,
+      this.trials.results(),
+      membershipOf
+    )
   }
 
   /** Loads stored or imported records. A verdict is kept even if its signer is no member. */
   restore(records: readonly PersistedRecord[], nowMs: number): void {
-    const { memberships, verdicts, others } = splitRecords(records, this.#trustState.network)
+    const { memberships, verdicts, trials, others } = splitRecords(
+      records,
+      this.#trustState.network
+    )
     this.#roles.restore(others, nowMs)
-    for (const wire of memberships) this.offer(wire, nowMs)
+    for (const wire of [...memberships, ...trials]) this.offer(wire, nowMs)
     for (const verdict of verdicts) {
       const hex = toHex(verdict.signer)
       this.#store(verdict, this.#rollouts.entryFor(verdict, hex)?.readVerdict(verdict, hex))
@@ -391,6 +405,7 @@ export class Pool implements EvidencePool, PoolView {
 
   #dropNonMembers(): void {
     for (const entry of this.#rollouts.all) entry.dropNonMembers()
+    this.trials.retain(({ hex, key }) => this.#member(hex, key) !== null)
     this.#presence.retain(({ hex, key }) => this.#member(hex, key) !== null)
   }
 }

@@ -23,3 +23,20 @@ export function roughly(ms: number): string {
   const unit = ms < MINUTE - SECOND ? SECOND : MINUTE
   return formatDuration(Math.max(1, Math.round(ms / unit)) * unit)
 }
+
+const variablesTexts = new Map([
+  ['applied', 'the app has the current values'],
+  ['waiting', 'a change is waiting for its turn or its verdict'],
+  ['trying', 'the app is trying other values'],
+  ['failed', 'the app fails here with the current values, and keeps its earlier ones'],
+  ['restart', 'the app gets the current values only after a restart of the service'],
+  [
+    'unreadable',
+    'this node cannot decrypt them: it is revoked, or its invite is for another channel'
+  ],
+  ['incomplete', 'a change is missing, or no current signer has signed it']
+])
+
+export function describeVariables(state: string): string {
+  return variablesTexts.get(state) ?? state
+}

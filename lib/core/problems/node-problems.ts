@@ -3,7 +3,13 @@ import { formatShare } from '../base/quantities.ts'
 import { PPM, SECOND } from '../base/units.ts'
 import { analysisCodes, describeReason, isHostFaultReason } from '../records/status-report.ts'
 import { graceMs, type NodeFacts } from './facts.ts'
-import { describeDisk, describeErrors, failedShare, roughly } from './fault-text.ts'
+import {
+  describeVariables,
+  describeDisk,
+  describeErrors,
+  failedShare,
+  roughly
+} from './fault-text.ts'
 import {
   abort,
   acceptResources,
@@ -20,7 +26,7 @@ const minShownShare = 0.01
 
 type Finding = Omit<Problem, 'channel' | 'node'>
 
-/** A node is listed once for what its users get, and once for why it lacks a release. */
+/** A node is listed once for what its users get, for why it lacks a release, and for its variables. */
 export function nodeProblems(subject: Subject): readonly Problem[] {
   const { key, name } = subject.node
   const service = noApp(subject) ?? risenErrors(subject)
@@ -28,7 +34,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const rest = upgrade ?? resourceHold(subject) ?? behind(subject)
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
-  return [service, isSame && service !== null ? null : rest]
+  return [service, isSame && service !== null ? null : rest, variablesFault(subject)]
     .filter((finding) => finding !== null)
     .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
 }
@@ -109,6 +115,31 @@ function diskFault(subject: Subject): Finding | null {
     text: `${describeDisk({ code, freeBytes })}, so it ${lag(subject) ?? 'cannot install a release'}`,
     figure: freeBytes === null ? null : { value: freeBytes, unit: 'bytes' },
     remedies: [onNode(subject, purpose, 'ota-node doctor')]
+  }
+}
+
+function variablesFault(subject: Subject): Finding | null {
+  const { key, faults: { variables } = {} } = subject.node
+  if (variables === undefined) return null
+  const { channel } = subject.channel
+  const logs = subject.isLocal ? 'ota-node logs' : `ota-publish logs ${key.slice(0, 8)}`
+  const list = `ota-publish env ls${channel === 'stable' ? '' : ` --channel ${channel}`}`
+  const remedies = new Map([
+    ['failed', { purpose: 'to see the failure', command: logs }],
+    ['restart', onNode(subject, 'to apply them', "systemctl restart 'ota-node@*'")]
+  ])
+  const remedy = remedies.get(variables.state) ?? {
+    purpose: 'to see the changes and their readers',
+    command: list
+  }
+  const text = `lacks its channel's variables: ${describeVariables(variables.state)}`
+  return {
+    kind: 'variables',
+    severity: 'warning',
+    release: null,
+    text,
+    figure: null,
+    remedies: [remedy]
   }
 }
 

@@ -7,6 +7,7 @@ export const problemKinds = [
   'regression',
   'failed',
   'disk',
+  'variables',
   'resources',
   'behind'
 ] as const

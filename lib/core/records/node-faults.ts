@@ -28,6 +28,8 @@ export type NodeFaults = {
   }
   /** The node knows that a release after the running one has completed. */
   readonly behind?: { readonly forMs: number }
+  /** The app lacks its channel's variables: `failed`, `restart`, `unreadable` or `incomplete`. */
+  readonly variables?: { readonly state: string }
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

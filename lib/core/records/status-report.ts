@@ -3,7 +3,7 @@ import { alloc, fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
 import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
-import { id, oneOf, text, u8, uint } from './codec/primitives.ts'
+import { fixed, id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 
@@ -12,6 +12,9 @@ const sharesFailuresTag = 129
 const versionTag = 131
 const hasInviteTag = 130
 const isAloneTag = 132
+const variablesTag = 146
+/** A node names this many of the newest changes of variables that its app has. */
+export const reportedChangesMax = 8
 
 /** Starts the text of a failure that the machine caused. Its code is like that of any other. */
 export const hostFaultPrefix = 'host fault: '
@@ -90,9 +93,14 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
   readonly hasInvite?: boolean | undefined
+  /** Absent if its channel has no variables. Older nodes omit it. */
+  readonly variables?: Infer<typeof variables> | undefined
   /** Absent if it has none. Older nodes omit them. */
   readonly faults?: NodeFaults | undefined
 }
+
+/** `changes` are the first eight bytes of their ids. */
+const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
 
 type Faults = Required<NodeFaults>
 
@@ -105,7 +113,8 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   disk: [141, struct({ code: clipped(32), freeBytes: opt(uint) })],
   app: [142, struct({ health: clipped(16), forMs: uint })],
   behind: [143, struct({ forMs: uint })],
-  regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })]
+  regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
+  variables: [145, struct({ state: clipped(16) })]
 }
 const faultNames = Object.keys(faultFields) as readonly (keyof Faults)[]
 
@@ -155,6 +164,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
+  if (value.variables !== undefined)
+    flags.push({ tag: variablesTag, bytes: encodeWhole(variables, value.variables, 'status') })
   flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
@@ -170,9 +181,12 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const invite = extensions.find(({ tag }) => tag === hasInviteTag)
   const version = extensions.find(({ tag }) => tag === versionTag)
   const faults = decodeFaults(extensions)
+  const listed = extensions.find(({ tag }) => tag === variablesTag)
+  const applied = listed && orNull(() => decodeWhole(variables, listed.bytes, options))
   return {
     ...value,
     ...(faults && { faults }),
+    ...(applied && { variables: applied }),
     ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
     ...(isSharing && { sharesFailures: true }),
     ...(extensions.some(({ tag }) => tag === isAloneTag) && { isAlone: true }),

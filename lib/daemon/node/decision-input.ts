@@ -1,4 +1,4 @@
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { type Bytes } from '../../core/base/bytes.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
@@ -10,7 +10,6 @@ import type {
   NodeFacts
 } from '../../core/rollout/decide/input.ts'
 import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
@@ -24,6 +23,7 @@ import {
   type OperatorOverrides
 } from './operator/overrides.ts'
 import { appHealth } from './app-health.ts'
+import { hasStatementsOf } from '../../net/replica/network.ts'
 
 /** Thresholds on the responsibility scale of 0 to 100. */
 const [tier1Threshold, tier2Threshold] = [34, 67]
@@ -118,9 +118,8 @@ function networkFacts(
     settledSince: (sinceMs, peers) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), peers),
     coverage: (release, resume) => gossip.coverage(release, resume),
     lacksStatements() {
-      const own = authorityDigest(trustState)
-      const digests = gossip.peers().flatMap(({ digest }) => digest ?? [])
-      return digests.length > 0 && !digests.some((digest) => equal(digest, own))
+      const peers = gossip.peers().filter(({ digest }) => digest !== null)
+      return peers.length > 0 && !peers.some(hasStatementsOf(trustState))
     },
     clockSkewMs: gossip.clockSkewMs(),
     trustSettled

@@ -19,12 +19,25 @@ import type { EraPorts } from './eras/ports.ts'
 import type { MetricHistory } from '../../net/replica/metric-history.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { Keyring } from '../../core/trust/private/keyring.ts'
+import type { AppFacts } from '../../core/variables/trial.ts'
+import type { VariablesStore } from '../../host/deploy/home/variables-store.ts'
+import type { AssignedVariables } from '../../host/deploy/spec/channel-variables.ts'
 
 /** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
+}
+
+/** How the channel's variables reach the app. */
+export interface VariablesPort {
+  readonly store: VariablesStore
+  /** The operator's own, which win. */
+  readonly own: Readonly<Record<string, string>>
+  /** Starts a handover if the installed release's values change. */
+  apply(variables: AssignedVariables): void
+  handover(): AppFacts['handover']
 }
 
 export interface NodeDeps {
@@ -75,6 +88,8 @@ export interface NodeDeps {
   readonly canMigrateDown?: (pointer: Pointer) => Promise<boolean>
   /** Describes the requirements of a release that this host does not meet. */
   readonly explainIneligible?: (release: string) => Promise<string>
+  /** Without it the node ignores its channel's variables. */
+  readonly variables?: VariablesPort | undefined
   /** Host support for eras. Without it the app is neither checked nor notified. */
   readonly eras?: EraPorts
   readonly gossip: Pick<

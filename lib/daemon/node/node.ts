@@ -37,6 +37,7 @@ import { EventPublisher, type Listener } from './event-publisher.ts'
 import type { StatusView, WhyView } from './status/views.ts'
 import { explainRelease } from './status/why.ts'
 import type { HoldOptions, ApplyOptions } from './operator/overrides.ts'
+import { variablesFault } from './variables-controller.ts'
 
 /** The release a command referred to, and whether the command changed anything. */
 interface ChangeResult {
@@ -195,13 +196,15 @@ export class Node extends Resource {
     })
     const about = snapshot.decision?.about
     const errors = this.#controller.analysis.errorRise
+    const variables = this.#controller.variables.view
     const faults = {
+      ...variablesFault(variables),
       ...(errors && { errors }),
       ...(disk && { disk }),
       ...this.#faults.read(snapshot.authorityInput.nowMs),
       ...regressionFault(status, about ? toZ32(about) : null)
     }
-    return { ...status, faults }
+    return { ...status, faults, ...(variables && { variables }) }
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../core/base/bytes.ts'
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
 import { nextDeadlineMs } from '../../core/cutover/edges/deadlines.ts'
@@ -38,6 +38,8 @@ import { rolloutNote } from './journal-notes.ts'
 import type { NodeTime } from './node-time.ts'
 import { firstInstallAlarm, lateFailureAlarm } from './app-health.ts'
 import { PresenceReporter } from './presence-reporter.ts'
+import { VariablesController } from './variables-controller.ts'
+import type { Event } from '../../core/cutover/events.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 20
@@ -67,6 +69,7 @@ export interface RolloutControllerDeps {
  */
 export class RolloutController {
   readonly analysis: AnalysisController
+  readonly variables: VariablesController
   readonly #deps: RolloutControllerDeps
   readonly #firstInstall = new FirstInstallCheck()
   readonly #sources = new FirstInstallSources()
@@ -98,6 +101,7 @@ export class RolloutController {
         this.#decision?.completed.some((id) => toZ32(id) === release) ?? false,
       onChange: () => this.scheduleReconcile()
     })
+    this.variables = new VariablesController({ ...deps, analysis: this.analysis })
     this.#diskSpace = new DiskSpaceMonitor({
       executor,
       describeShortfall: services.describeDiskShortfall ?? (() => Promise.resolve(''))
@@ -230,6 +234,7 @@ export class RolloutController {
     for (const event of retryEvents(executor.state, executor.persisted, trustState))
       await executor.step(event)
     await this.analysis.reconcile()
+    await this.variables.reconcile(nowMs)
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()
     const state = this.#decisionState(leftMs === 0)
@@ -239,11 +244,22 @@ export class RolloutController {
     for (const { event, facts } of decisionEvents(this.#decision, decision))
       events.publish(event, facts)
     this.#decision = decision
-    const pending = cutoverEvents(decision, executor.state, trustState)
+    const pending = cutoverEvents(decision, executor.state, trustState).filter(
+      (event) => !this.#waitsForVariables(event)
+    )
     for (const event of pending) await executor.step(event)
     const hasAnnounced = this.#presence.update(decision, input.node.running)
     if (hasPublished || hasAnnounced) this.scheduleReconcile()
     this.#armTimer(nowMs, leftMs)
+  }
+
+  /** A release may need the variables that were set just before it. A rollback does not wait. */
+  #waitsForVariables(event: Event): boolean {
+    if (!this.variables.delaysUpgrade || (event.tag !== 'upgrade' && event.tag !== 'shadow'))
+      return false
+    const { services, executor } = this.#deps
+    const isImmediate = services.pool.rollout(toHex(fromZ32(event.release)))?.isImmediate === true
+    return executor.state.pointer === null || !isImmediate
   }
 
   /** Until the first install, finds out which releases the node can obtain. */
@@ -322,7 +338,8 @@ export class RolloutController {
     const until = this.#decision?.untilMs ?? null
     // 0 means already settled, which needs no timer.
     const settled = settleMs === null || settleMs === 0 ? null : nowMs + settleMs
-    const times = [due, until, settled, this.#deps.operator.holdEndMs]
+    const { dueInMs } = this.variables
+    const times = [due, until, settled, dueInMs && nowMs + dueInMs, this.#deps.operator.holdEndMs]
     const nextMs = Math.min(nowMs + maxIntervalMs, ...times.filter((ms) => ms !== null))
     this.#cancelTimer = ports.clock.after(Math.max(1, nextMs - nowMs), () => {
       queue.push(async () => await this.#wake())

@@ -9,8 +9,9 @@ import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
-import type { Failure, FailureStore } from '../../host/deploy/diagnostics/failure-store.ts'
+import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import {
+  reportedChangesMax,
   analysisCodes,
   hostFaultPrefix,
   type StatusReason,
@@ -29,16 +30,19 @@ import { findInviteCopies } from '../identity/invite-copies.ts'
 import type { StatusView, WhyView } from '../node/status/views.ts'
 import { readLastRegression } from '../node/analysis/last-regression.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
+import { fromHex } from '../../core/base/bytes.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
   context: DaemonContext,
   node: Node,
   gossip: GossipNetwork,
-  { failures, services, folders: { command } }: Pick<Deployer, 'failures' | 'folders' | 'services'>
+  deployer: Pick<Deployer, 'failures' | 'folders' | 'services' | 'hideVariables'>
 ): Closable {
+  const { failures, services } = deployer
+  const { command } = deployer.folders
   const { authority, config, identity, pool } = context
-  shareFailures(context, gossip, failures)
+  shareFailures(context, gossip, deployer)
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && !pool.isOpen)
@@ -119,6 +123,14 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     rates:
       reportedRates(analysis, target) ??
       reportedRates(analysis, state === 'failed' ? null : (rollout?.release ?? null)),
+    ...(status.variables && {
+      variables: {
+        state: status.variables.state,
+        changes: status.variables.changes
+          .slice(-reportedChangesMax)
+          .map((ref) => fromHex(ref.slice(0, 16)))
+      }
+    }),
     ...(Object.keys(status.faults ?? {}).length > 0 && { faults: status.faults })
   }
 }
@@ -203,7 +215,7 @@ function idleState({ status, why }: FleetReportInput, target: string | null): Re
 function shareFailures(
   { authority, config, disk, home, identity: { pair }, random }: DaemonContext,
   gossip: Pick<GossipNetwork, 'failures'>,
-  store: Pick<FailureStore, 'all'>
+  { failures: store, hideVariables }: Pick<Deployer, 'failures' | 'hideVariables'>
 ): void {
   gossip.failures.serve({
     pair,
@@ -212,7 +224,11 @@ function shareFailures(
       if (trust === undefined || !sharesFailures(config.policy, trust)) return null
       const regression = await readLastRegression(disk, home)
       const failures = [
-        ...reportedFailures(store.all),
+        ...reportedFailures(store.all).map((failure) => ({
+          ...failure,
+          output: hideVariables(failure.output),
+          probe: failure.probe && hideVariables(failure.probe)
+        })),
         ...(regression === null ? [] : [regression])
       ]
       const newestFirst = failures.toSorted((a, b) => b.atMs - a.atMs)

@@ -24,6 +24,8 @@ export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
   readonly warnings?: readonly ConfigError[]
+  /** The environment file, and the variables that it sets. */
+  readonly envFile?: { readonly path: string; readonly names: readonly string[] }
   /** The path of the environment file, if that sets no variable. */
   readonly emptyEnvFile?: string
 }
@@ -150,7 +152,16 @@ async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<
   )
   const warnings = [...(loaded.warnings ?? []), ...located(ambiguities)]
   const empty = Object.keys(env).length === 0 && { emptyEnvFile: origin }
-  return { loaded: { config, origins, warnings, ...empty }, errors }
+  return {
+    loaded: {
+      config,
+      origins,
+      warnings,
+      envFile: { path: origin, names: Object.keys(env) },
+      ...empty
+    },
+    errors
+  }
 }
 
 /** Formats as `swarm.port (/etc/x.toml:12): message`. */

@@ -3,10 +3,15 @@ import type { MetricListener } from './supervisor/process-executor.ts'
 import type { FileExecutorOptions } from './install/file-executor.ts'
 import type { TreeSource } from './repair/tree-repair.ts'
 import type { PreInstallOptions } from './shadow/options.ts'
+import type { ChannelVariables } from './spec/channel-variables.ts'
 
-export interface DeployerOptions extends Omit<FileExecutorOptions, 'renews' | 'log' | 'failures'> {
+export interface DeployerOptions extends Omit<
+  FileExecutorOptions,
+  'renews' | 'log' | 'failures' | 'variablesOf'
+> {
   /** Absolute path. */
   readonly home: string
+  readonly variables?: ChannelVariables
   /** Supplies the files to repair a damaged tree with. */
   readonly source?: TreeSource
   /** For tests: crash after journaling these edges. */

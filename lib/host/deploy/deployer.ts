@@ -46,6 +46,9 @@ import { Migrator, type StateCommand } from './state/migrator.ts'
 import type { RunnerSet } from './runner/runner-set.ts'
 import type { PreInstallOptions } from './shadow/options.ts'
 import type { HomeContext } from './spec/installation.ts'
+import type { AssignedVariables } from './spec/channel-variables.ts'
+import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
+import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -97,7 +100,13 @@ export class Deployer extends Resource {
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
     const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
-    this.#files = new FileExecutor(disk, this.home, { ...options, ...launcher, log, failures })
+    const variablesOf = (release: string) => {
+      const { pointer, lateFailure } = this.#state ?? {}
+      // A test of the previous version tells nothing if it has other values.
+      return options.variables?.of(lateFailure && pointer ? pointer.release : release) ?? []
+    }
+    const own = { ...launcher, log, failures, variablesOf }
+    this.#files = new FileExecutor(disk, this.home, { ...options, ...own })
     const parts = this.#parts()
     this.traffic = new AppMeasurements({
       ...parts,
@@ -179,8 +188,23 @@ export class Deployer extends Resource {
     const work = this.#taskFor(command)
     if (work === null) return false
     this.#hostFaults.onCommand(command)
-    this.#enqueue(async () => await (this.repair.guard?.run(command, work) ?? work()))
+    this.#enqueue(async () => {
+      await this.#refreshVariables(command)
+      await (this.repair.guard?.run(command, work) ?? work())
+    })
     return true
+  }
+
+  /** Replaces the values of the channel's variables in text that leaves the machine. */
+  readonly hideVariables = (text: string): string => this.#options.variables?.hide(text) ?? text
+
+  /** Hands the app over if its values change. */
+  assignVariables(next: AssignedVariables): void {
+    const state = this.#state ?? this.recovered.state
+    const installed = state.pointer?.release ?? null
+    if (this.#options.variables?.assign(next, installed) !== true || installed === null) return
+    this.settings.onChanged()
+    if (awaitsNewSettings(state)) this.#hostFaults.forward({ tag: 'reconfigured' })
   }
 
   /** Sends a line to every app that has a control stream. */
@@ -317,6 +341,18 @@ export class Deployer extends Resource {
       // An internal error: crash, and let the next start recover.
       throw error
     })
+  }
+
+  /**
+   * A staged or previous release has a run spec from the time of its download, so a rollback would
+   * bring old values back. A handover to the same release writes its own.
+   */
+  async #refreshVariables(command: Command): Promise<void> {
+    const { op } = this.#state ?? this.recovered.state
+    if (this.#options.variables?.isInUse !== true || (op !== null && isRestartOp(op))) return
+    if (command.tag === 'start') await this.settings.reapply(command.release)
+    else if (op !== null && ['snapshot', 'migrate'].includes(command.tag))
+      await this.#files.reapplyConfig(op.release)
   }
 
   #taskFor(command: Command): (() => Promise<void>) | null {

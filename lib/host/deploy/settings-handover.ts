@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { compareText } from '../../core/base/bytes.ts'
 import { isOtaError, orNull, attempt } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
-import { mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
+import { awaitsNewSettings, mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
 import { isSettingsHandover } from '../../core/cutover/edges/operation.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
@@ -13,6 +13,7 @@ import type { RunnerSet } from './runner/runner-set.ts'
 import type { HomeContext } from './spec/installation.ts'
 import type { RunSpec } from './spec/runspec-format.ts'
 import { readRunSpec, writeRunSpec } from './spec/runspec.ts'
+import { RequestedRestart } from './requested-restart.ts'
 
 const pollMs = SECOND
 const beginEdge = 13
@@ -53,6 +54,9 @@ export class SettingsHandover {
   #rejected: { readonly settings: string; readonly view: SettingsView } | null = null
   /** The pointer for which nothing is left to do. */
   #settledSeq: number | null = null
+  #restart: RequestedRestart | null = null
+  /** Counts changes, so that a check which began before one does not report on it. */
+  #changes = 0
   #hasRecovered = false
   #cancelPoll: (() => void) | null = null
   #isClosed = false
@@ -90,7 +94,25 @@ export class SettingsHandover {
     this.#settledSeq = null
   }
 
+  /** Call it when the wanted settings have changed while the daemon runs. */
+  onChanged(): void {
+    this.#changes++
+    this.#rejected = null
+    this.view = { state: 'pending' }
+    this.#run(async () => await this.#check())
+  }
+
+  /** Hands over to a fresh process as soon as that is possible. Rejects if the old one stays. */
+  async restart(): Promise<void> {
+    if (this.#restart?.isOpen !== true) {
+      this.#restart = new RequestedRestart(this.#deps.clock)
+      this.onChanged()
+    }
+    await this.#restart.result
+  }
+
   close(): void {
+    this.#restart?.follow({ state: 'restart', fault: 'the daemon has stopped' })
     this.#isClosed = true
     this.#cancelPoll?.()
   }
@@ -102,6 +124,7 @@ export class SettingsHandover {
       const { code, message: fault } = error
       if (code === 'CONFIG_INVALID') this.view = { state: 'failed', fault }
       else this.view = code === 'HELD' ? { state: 'restart', fault } : { state: 'restart' }
+      this.#restart?.follow({ ...this.view, fault })
     })
   }
 
@@ -114,7 +137,9 @@ export class SettingsHandover {
     await writeRunSpec(disk, this.#backup, await readRunSpec(disk, home.runSpec(release)))
     await writeRunSpec(disk, home.runSpec(release), spec)
     this.#rejected = null
-    log('settings-changed', { text: 'handing over to a process with the new settings' })
+    const what = this.#restart?.isDue ? 'a fresh process' : 'a process with the new settings'
+    this.#restart?.begin()
+    log('settings-changed', { text: `handing over to ${what}` })
   }
 
   async #restore(hasFailed: boolean): Promise<void> {
@@ -128,7 +153,9 @@ export class SettingsHandover {
     const failure = failures.all.findLast((entry) => entry.release === release)
     // The release is not at fault.
     failures.clear(release)
-    const fault = `the app failed with the new settings: ${failure?.message ?? 'it did not take over'}`
+    const cause = failure?.message ?? 'it did not take over'
+    this.#restart?.onFallback(cause)
+    const fault = `the app failed with the new settings: ${cause}`
     const view = { state: 'failed', fault, ...(failure && { failure }) } as const
     this.#rejected = { settings: this.#settingsOf(tried), view }
     log('config-not-in-force', { release, message: fault })
@@ -136,7 +163,11 @@ export class SettingsHandover {
 
   async #check(): Promise<void> {
     const state = this.#deps.state()
-    this.view = await this.#advance(state)
+    const changes = this.#changes
+    const view = await this.#advance(state)
+    if (changes !== this.#changes) return
+    this.view = view
+    this.#restart?.follow(view)
     const isSettled = this.view.state !== 'pending' && this.view.state !== 'trial'
     this.#settledSeq = isSettled ? (state.pointer?.seq ?? 0) : null
     this.#cancelPoll?.()
@@ -155,7 +186,9 @@ export class SettingsHandover {
     const wanted = await files.currentSpec(pointer.release)
     const isOwn = op !== null && isSettingsHandover(op)
     if (movesListener(running, wanted)) return needsRestart
-    if (this.#settingsOf(wanted) === this.#settingsOf(running)) {
+    if (this.#restart?.isDue && awaitsNewSettings(state))
+      this.#restart.follow({ state: 'failed', fault: 'it keeps crashing, and restarts by itself' })
+    if (!this.#restart?.isDue && this.#settingsOf(wanted) === this.#settingsOf(running)) {
       if (!isOwn) return applied
       return { state: op.state === 'trial' && state.routed === op.slot ? 'trial' : 'pending' }
     }

@@ -27,7 +27,7 @@ import {
   waitOf
 } from './requests.ts'
 import { RouteMemory } from './measure/route-memory.ts'
-import { OutputLog } from './output-log.ts'
+import { TimedOutputLog } from './output-times.ts'
 import { endStrays } from './process-group.ts'
 import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
 import { Confinement } from './confinement.ts'
@@ -62,7 +62,7 @@ export class Launcher {
   readonly #confinement: Confinement
   readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
-  #output: OutputLog | null = null
+  #output: TimedOutputLog | null = null
   readonly #server: ControlServer
   readonly #daemon: DaemonSupervisor
   readonly #selector: DaemonSelector | null
@@ -122,7 +122,7 @@ export class Launcher {
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
-    this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
+    this.#output = new TimedOutputLog(join(this.#config.home, 'log'))
     this.#routes.load(join(this.#run, 'routes'), performance.now())
     this.#front.loadAssets(this.#config.home, this.#routes)
     await this.#confinement.init()
@@ -196,8 +196,8 @@ export class Launcher {
       routes: this.#routes,
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
       socket: (socket) => this.#front.descriptor(socket),
-      output: (bytes) => {
-        this.#output?.write(bytes)
+      output: (bytes, release) => {
+        this.#output?.write(bytes, release)
         this.#onOutput(name, bytes)
       },
       confine: async (order) => await this.#confinement.confine(name, order),

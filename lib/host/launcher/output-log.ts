@@ -27,6 +27,12 @@ export interface OutputBounds {
   readonly filesKept: number
 }
 
+/** Where a chunk begins. */
+export interface OutputPosition {
+  readonly inode: bigint
+  readonly offset: number
+}
+
 /**
  * Writes app output to the rotating `log/NAME.log`. A disk error loses output but never stops the
  * app. Other programs may rename, truncate or delete the file, or write to it.
@@ -42,16 +48,21 @@ export class OutputLog {
     bestEffort(() => mkdirSync(folder, { recursive: true, mode: 0o700 }))
   }
 
-  write(bytes: Uint8Array): void {
+  /** Returns null if the chunk is lost. */
+  write(bytes: Uint8Array): OutputPosition | null {
     try {
       const size = this.#checkSize()
-      if (size > 0 && size + bytes.byteLength > this.#bounds.fileBytesMax) this.#rotate()
+      const isFull = size > 0 && size + bytes.byteLength > this.#bounds.fileBytesMax
+      if (isFull) this.#rotate()
       // Keep the end of a chunk that exceeds a whole file.
       const kept = bytes.subarray(Math.max(0, bytes.byteLength - this.#bounds.fileBytesMax))
-      writeSync(this.#open(), kept)
+      const { fd, inode } = this.#open()
+      writeSync(fd, kept)
+      return { inode, offset: isFull ? 0 : size }
     } catch (error) {
       if (errorCode(error) === null) throw error
       this.close()
+      return null
     }
   }
 
@@ -67,13 +78,13 @@ export class OutputLog {
     return Number(found?.size ?? 0)
   }
 
-  #open(): number {
+  #open(): { readonly fd: number; readonly inode: bigint } {
     if (this.#file === null) {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
       const fd = openSync(this.#path, 'a', 0o600)
       this.#file = { fd, inode: fstatSync(fd, { bigint: true }).ino }
     }
-    return this.#file.fd
+    return this.#file
   }
 
   #rotate(): void {

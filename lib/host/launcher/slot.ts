@@ -50,7 +50,7 @@ export interface SlotOptions {
   readonly name: 'a' | 'b'
   readonly pids: string
   readonly routes: RouteMemory
-  readonly output: (bytes: Uint8Array) => void
+  readonly output: (bytes: Uint8Array, release: string) => void
   readonly emit: (emit: LauncherEventDraft) => void
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
@@ -268,7 +268,8 @@ export class AppSlot {
   }
 
   async #spawn(order: SpawnOrder): Promise<void> {
-    const { name, incarnation, emit, output, pids, socket } = this.#options
+    const { name, incarnation, emit, pids, socket } = this.#options
+    const output = (bytes: Uint8Array): void => this.#options.output(bytes, order.release)
     this.#markWaiting()
     await this.#cleanup
     const confine = await this.#options.confine(order)

@@ -11,6 +11,9 @@ import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import { orNull } from '../../core/base/errors.ts'
+import { allChanges, variablesDigest } from '../../core/trust/state/variable-changes.ts'
+import type { RemoteRequest } from '../../core/records/frames/remote.ts'
+import { maySend } from '../../core/trust/queries/remote-permission.ts'
 
 /** The members of the authority that gossip uses. */
 export type GossipAuthority = Pick<
@@ -49,6 +52,8 @@ export function createAuthoritySource(authority: GossipAuthority) {
   return {
     /** Version of the trust (0: none yet) and authority digest. */
     heads: currentHeads,
+    variablesDigest: () => variablesDigest(authority.trustState),
+    hasVariables: () => allChanges(authority.trustState).length > 0,
     access: () => authority.trustState.trust?.body.access ?? 'any',
     /** `unknown` until there is a trust, and until it has reached the join string's checkpoint. */
     privacy(): 'unknown' | 'public' | 'private' {
@@ -58,6 +63,10 @@ export function createAuthoritySource(authority: GossipAuthority) {
     },
     /** Whether the trust lists this feed, or a signer with this reader key. */
     isSignerKey: (key: Bytes) => signerKeysOf(authority.trustState).has(toHex(key)),
+    maySend(request: RemoteRequest): boolean {
+      const { trust } = authority.trustState
+      return trust !== null && maySend(trust.body, request)
+    },
     /** Whether nodes report without an invite. */
     isOpen: () => authority.trustState.trust?.body.membership === 'open',
     /** Minimum protocol version required by the trust. */

@@ -1,6 +1,11 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { decodeAddresses } from '../../core/records/frames/addresses.ts'
-import { decodeAuthIds, decodeAuthWant, decodeHeads } from '../../core/records/frames/authority.ts'
+import {
+  decodeAuthIds,
+  decodeAuthWant,
+  decodeVariablesDigest,
+  decodeHeads
+} from '../../core/records/frames/authority.ts'
 import { decodeHave, decodePush, decodeWant } from '../../core/records/frames/evidence.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
 import { decodeData, decodeExchange } from '../../core/records/frames/connection.ts'
@@ -25,6 +30,8 @@ import type { StatementSync } from './statement-sync.ts'
 import type { Broadcast } from './evidence/broadcast.ts'
 import type { VersionExchange } from './versions/version-exchange.ts'
 import type { AntiEntropy } from './evidence/anti-entropy.ts'
+import { remoteAnswerFrame, remoteRequestFrame } from '../../core/records/frames/remote.ts'
+import type { RemoteExchange } from './status/remote-exchange.ts'
 
 /** Ignored from peers whose evidence is not accepted. Statements are exchanged with all peers. */
 const evidenceFrames: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
@@ -40,6 +47,7 @@ export interface FrameHandlers {
   readonly status: StatusGossip
   readonly names: NameGossip
   readonly failures: FailureExchange
+  readonly remote: RemoteExchange
 }
 
 export interface Frame {
@@ -74,6 +82,12 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
     case FRAME.heads:
       statements.handleHeads(peer, decodeHeads(bytes))
       return antiEntropy.completeRound(peer)
+    case FRAME.variables:
+      return statements.handleVariables(peer, decodeVariablesDigest(bytes))
+    case FRAME.remoteRequest:
+      return handlers.remote.handleRequest(peer, remoteRequestFrame.decode(bytes))
+    case FRAME.remoteAnswer:
+      return handlers.remote.handleAnswer(remoteAnswerFrame.decode(bytes))
     case FRAME.authIds:
       return statements.handleIds(peer, decodeAuthIds(bytes))
     case FRAME.authWant:

@@ -53,6 +53,7 @@ import { Broadcast } from './evidence/broadcast.ts'
 import { StatementSync } from './statement-sync.ts'
 import { VersionExchange } from './versions/version-exchange.ts'
 import { explainTcpFailure, type NoPeersCause } from './discovery/no-peers.ts'
+import { RemoteExchange } from './status/remote-exchange.ts'
 
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
@@ -86,6 +87,7 @@ export class GossipNetwork extends Resource {
   readonly status: StatusGossip
   readonly names: NameGossip
   readonly failures: FailureExchange
+  readonly remote: RemoteExchange
   readonly #context: GossipContext
   readonly #options: GossipOptions
   readonly #swarm: SwarmAdapter
@@ -135,6 +137,7 @@ export class GossipNetwork extends Resource {
     this.status = new StatusGossip(this.#context)
     this.names = new NameGossip(this.#context, { status: this.status, options, swarmPair })
     this.failures = new FailureExchange(this.#context)
+    this.remote = new RemoteExchange(this.#context)
     this.#handlers = this.#createHandlers()
     const store = withOwnPort(options.passive ?? noPeerStore, () => this.#swarm.port())
     this.#savePort = options.firstPair === undefined ? noop : store.savePort
@@ -415,6 +418,7 @@ export class GossipNetwork extends Resource {
       status: this.status,
       names: this.names,
       failures: this.failures,
+      remote: this.remote,
       antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
       versions: new VersionExchange(context, options),
       data: new DataConnections(context, options, { pair: () => swarm.pair, opened }),
@@ -553,6 +557,7 @@ function toPeerView(peer: Peer): PeerView {
     protoHigh: hello?.high ?? 0,
     trustVersion: heads?.trustVersion ?? 0,
     digest: heads?.digest ?? null,
+    variables: peer.variables,
     offers: peer.offers,
     skewMs,
     member,

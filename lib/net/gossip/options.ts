@@ -79,6 +79,8 @@ export interface PeerView {
   readonly trustVersion: number
   /** The peer's authority digest, or null before HELLO. Equal digests mean equal trust states. */
   readonly digest: Bytes | null
+  /** The digest of its changes of variables; null or absent for an older peer. */
+  readonly variables?: Bytes | null
   /** The statements the peer last listed, if any. */
   readonly offers?: readonly AuthId[]
   /** The peer's clock minus ours, as of its last frame. 0 before HELLO. */

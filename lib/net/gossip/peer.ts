@@ -61,6 +61,8 @@ export class Peer {
   isOutdated = false
   /** The trust version and authority digest the peer last reported. */
   heads: Heads | null = null
+  /** The digest of its changes of variables. Null until it is sent, which older peers never do. */
+  variables: Bytes | null = null
   /** The statements the peer last listed. It sends a list only if the digests differ. */
   offers: readonly AuthId[] = []
   /** The peer's clock minus ours, as of its last frame. */
@@ -113,6 +115,11 @@ export class Peer {
   /** Whether the peer's HELLO has this bit of `HELLO_ROLE`. */
   hasRole(role: number): boolean {
     return ((this.hello?.roles ?? 0) & role) !== 0
+  }
+
+  /** Whether the peer's HELLO has this bit of `HELLO_FEATURE`. */
+  hasFeature(feature: number): boolean {
+    return ((this.hello?.features ?? 0) & feature) !== 0
   }
 
   get ready(): boolean {
@@ -183,7 +190,13 @@ export class Peer {
   }
 }
 
+const featureByType: ReadonlyMap<number | undefined, number> = new Map([
+  [EVIDENCE.presence, HELLO_FEATURE.presence],
+  [EVIDENCE.trial, HELLO_FEATURE.remote]
+])
+
 /** Older peers would request records of a type that they do not know again in every round. */
 export function storesEvidence({ hello }: Pick<Peer, 'hello'>, type: number | undefined): boolean {
-  return type !== EVIDENCE.presence || ((hello?.features ?? 0) & HELLO_FEATURE.presence) !== 0
+  const feature = featureByType.get(type)
+  return feature === undefined || ((hello?.features ?? 0) & feature) !== 0
 }

@@ -9,6 +9,7 @@ import {
   authWantMax,
   encodeAuthIds,
   encodeHeads,
+  encodeVariablesDigest,
   encodeAuthWant,
   type AuthId,
   type Heads
@@ -20,6 +21,7 @@ import { TimerGroup } from './timer-group.ts'
 import type { Peer } from './peer.ts'
 import { sampleItems, evictOldest } from './collections.ts'
 import type { GossipContext } from './context.ts'
+import { HELLO_FEATURE } from '../../core/records/frames/hello.ts'
 
 /** Batches the announcements of statements that arrive together. */
 const headsDelayMs = 20
@@ -80,11 +82,13 @@ export class StatementSync {
   /** Encoded id lists by the peer's trust version. Cleared when the trust state changes. */
   readonly #listCache = new Map<number, Bytes>()
   #heads: Heads
+  #variables: Bytes
 
   constructor(context: GossipContext, penalize: (peer: Peer, reason: string) => void) {
     this.#context = context
     this.#penalize = penalize
     this.#heads = context.authority.heads()
+    this.#variables = context.authority.variablesDigest()
     this.#timers = new TimerGroup(context.clock)
     this.#requests = new StatementRequester(context)
     this.#unsubscribe = context.authority.onChange(() => this.#onAuthorityChange())
@@ -119,7 +123,11 @@ export class StatementSync {
       cancel: null,
       cancelServe: null
     })
-    if (this.#context.catchingUp()) this.#sendIds(peer)
+    const { authority } = this.#context
+    const knowsVariables = peer.hasFeature(HELLO_FEATURE.remote)
+    if (knowsVariables) peer.send(FRAME.variables, encodeVariablesDigest(this.#variables))
+    if (this.#context.catchingUp() || (!knowsVariables && authority.hasVariables()))
+      this.#sendIds(peer)
     else this.#compare(peer)
     if (this.#context.searching()) this.#requestIds(peer)
   }
@@ -146,9 +154,16 @@ export class StatementSync {
     this.#timers.once(`compare ${peer.label}`, compareDelayMs, () => this.#compare(peer))
   }
 
-  /** Whether the peer's authority digest equals ours. */
-  isInSync(peer: Peer): boolean {
-    return peer.heads !== null && equal(peer.heads.digest, this.#heads.digest)
+  handleVariables(peer: Peer, digest: Bytes): void {
+    peer.variables = digest
+    if (this.isInSync(peer)) return
+    this.#timers.once(`compare ${peer.label}`, compareDelayMs, () => this.#compare(peer))
+  }
+
+  /** Whether the peer's digests equal ours. */
+  isInSync({ heads, variables }: Peer): boolean {
+    const hasVariables = variables === null || equal(variables, this.#variables)
+    return heads !== null && equal(heads.digest, this.#heads.digest) && hasVariables
   }
 
   /** Handles AUTH_IDS. An empty list is a request for ours. */
@@ -211,6 +226,12 @@ export class StatementSync {
     const heads = this.#context.authority.heads()
     this.#listCache.clear()
     this.#requests.changed()
+    const variables = this.#context.authority.variablesDigest()
+    if (!equal(variables, this.#variables)) {
+      this.#variables = variables
+      const delayMs = this.#requests.hasPending ? catchUpDelayMs : headsDelayMs
+      this.#timers.once('variables', delayMs, () => this.#announceVariables())
+    }
     if (equal(heads.digest, this.#heads.digest)) return
     this.#heads = heads
     const delayMs = this.#requests.hasPending ? catchUpDelayMs : headsDelayMs
@@ -239,10 +260,27 @@ export class StatementSync {
     if (waitMs > 0) this.#timers.once('rest', waitMs, () => this.#announce(Infinity))
   }
 
+  /** Older peers compare no such digest, but they store what they are offered for new servers. */
+  #announceVariables(): void {
+    for (const peer of this.#states.keys()) {
+      if (!peer.hasFeature(HELLO_FEATURE.remote)) this.#sendIds(peer)
+      else {
+        peer.send(FRAME.variables, encodeVariablesDigest(this.#variables))
+        this.#compare(peer)
+      }
+    }
+  }
+
+  /** Names what both ends hold. */
+  #pairWith({ heads, variables }: Peer): string {
+    const theirs = [heads?.digest ?? this.#heads.digest, variables ?? this.#variables]
+    return [this.#heads.digest, this.#variables, ...theirs].map(toHex).join()
+  }
+
   #compare(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || peer.heads === null || this.isInSync(peer)) return
-    const pair = toHex(this.#heads.digest) + toHex(peer.heads.digest)
+    const pair = this.#pairWith(peer)
     const nowMs = this.#context.clock.steadyMs()
     if (pair === state.lastPair && nowMs < state.lastPairMs + this.#context.scaled(samePairMs))
       return
@@ -260,7 +298,7 @@ export class StatementSync {
       })
       return
     }
-    state.lastPair = toHex(this.#heads.digest) + toHex(peer.heads?.digest ?? this.#heads.digest)
+    state.lastPair = this.#pairWith(peer)
     state.lastPairMs = this.#context.clock.steadyMs()
     peer.send(FRAME.authIds, this.#listFor(state, peer.heads?.trustVersion ?? 0))
   }

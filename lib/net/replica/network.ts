@@ -3,7 +3,7 @@ import type { Clock, Random, Log } from '../../core/base/ports.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import { feedKey } from '../feed/core-manager.ts'
-import type { GossipOptions } from '../gossip/options.ts'
+import type { GossipOptions, PeerView } from '../gossip/options.ts'
 import { GossipNetwork } from '../gossip/gossip-network.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -11,6 +11,7 @@ import type { Identity } from './identity.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { equal } from '../../core/base/bytes.ts'
 import { newestCompleted } from '../../core/rollout/decide/in-service.ts'
+import { variablesDigest } from '../../core/trust/state/variable-changes.ts'
 
 interface ReplicaState {
   readonly clock: Clock
@@ -66,7 +67,19 @@ export function peerAgreement(
   gossip: Pick<GossipNetwork, 'peers'>,
   trustState: TrustState
 ): readonly boolean[] {
+  return gossip
+    .peers()
+    .filter(({ ready }) => ready)
+    .map(hasStatementsOf(trustState))
+}
+
+/** Returns a test of whether a peer's digests equal these. An older peer has none for variables. */
+export function hasStatementsOf(
+  trustState: TrustState
+): (peer: Pick<PeerView, 'digest' | 'variables'>) => boolean {
   const own = authorityDigest(trustState)
-  const peers = gossip.peers().filter(({ ready }) => ready)
-  return peers.map(({ digest }) => digest !== null && equal(digest, own))
+  return ({ digest, variables }) =>
+    digest !== null &&
+    equal(digest, own) &&
+    (!variables || equal(variables, variablesDigest(trustState)))
 }

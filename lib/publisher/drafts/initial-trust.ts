@@ -101,14 +101,15 @@ function optionalRoles(options: InitialTrustOptions): readonly Role[] {
 }
 
 /**
- * Rejects unreachable thresholds and those that disjoint groups can meet. `flag` formats the
- * option for hints: `--root 2` or `--need root=2`.
+ * Rejects unreachable thresholds, and those that disjoint groups can meet unless the signers have
+ * accepted that for the same threshold in the trust `before`.
  */
 export function checkThresholds(
   trust: Trust,
   allowSplit: boolean,
-  flag: (role: string) => string = (role) => `--${role} `
+  before: Trust | null = null
 ): void {
+  const flag = (role: string): string => (before === null ? `--${role} ` : `--need ${role}=`)
   checkUniqueLabels(trust)
   for (const name of ['root', 'release', 'brake'] as const) {
     const { need, size } = quorumOf(trust, name)
@@ -118,12 +119,14 @@ export function checkThresholds(
           size === 0 ? `role ${name} needs a key` : `use ${flag(name)}K with K from 1 to ${size}`
       })
     }
-    if (name === 'brake' || need * 2 > size || allowSplit) continue
+    const earlier = before && quorumOf(before, name)
+    const isAccepted = earlier !== null && earlier.need * 2 <= earlier.size && need >= earlier.need
+    if (name === 'brake' || need * 2 > size || allowSplit || isAccepted) continue
     throw new OtaError(
       'SPLIT_QUORUM',
       `role ${name} needs ${need} of ${size}: two groups without a common signer could sign twice`,
       {
-        hint: `use at least ${Math.floor(size / 2) + 1}, or pass --allow-split`,
+        hint: `use at least ${Math.floor(size / 2) + 1}, or pass --allow-split${need === 1 ? ' to let each key sign alone' : ''}`,
         facts: { role: name, need, size }
       }
     )

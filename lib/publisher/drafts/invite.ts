@@ -29,6 +29,7 @@ import type { SigningKey } from '../keys/key-store.ts'
 import { toLine } from '../../core/trust/z32-file.ts'
 import { normalizeLine } from '../../core/base/user-text.ts'
 import { readFileOfKind } from './request.ts'
+import { inviteChannelsExtension } from '../../core/records/authority/channel-keys.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64
@@ -46,6 +47,8 @@ export interface InviteOptions {
   readonly weight?: number
   /** Whether its nodes may vote on releases. Defaults to false. */
   readonly mayVote?: boolean
+  /** The channels whose variables its nodes can read. Defaults to all. */
+  readonly channels?: readonly string[]
   /** Those that do not fit are left out. */
   readonly addresses?: InviteAddresses | undefined
 }
@@ -87,9 +90,9 @@ export async function makeInvite(
       rights: options.mayVote === true ? 1 : 0,
       labels: options.labels,
       enrol: key.key,
-      ext: []
+      ext: inviteChannelsExtension(options.channels ?? [])
     }
-    const ext = fitAddresses(options.addresses, spareBytes(fields))
+    const ext = [...fields.ext, ...fitAddresses(options.addresses, spareBytes(fields))]
     const canonical = encodeInvite({ ...fields, ext })
     const invite = decodeInvite(concat([canonical, await key.sign(canonical)]))
     const join = { version: trust.body.version, trustId: trust.id }

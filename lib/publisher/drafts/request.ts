@@ -154,6 +154,8 @@ export function draftName(draft: Draft): string {
     case 'era':
     case 'revoke':
       return `${draft.body.tag} ${short}`
+    case 'variables':
+      return `change ${short}`
     default:
       return unreachable(draft.body)
   }

@@ -19,6 +19,7 @@ import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
+import { keepChanges } from '../variables/kept-changes.ts'
 
 export interface NewRoleMember {
   readonly role: RoleName
@@ -73,10 +74,10 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
     feeds: rotation.feeds ?? before.feeds,
     ...protocolRange(before, rotation.protocol ?? null)
   }
-  checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
+  checkThresholds(trust, rotation.allowSplit, before)
   const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
   const next = withPrivacy(
-    keepInvites(trustState, trust, rotation.keep ?? null),
+    keepChanges(trustState, keepInvites(trustState, trust, rotation.keep ?? null)),
     rotation.isPrivate === true,
     cards
   )

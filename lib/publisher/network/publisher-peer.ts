@@ -19,12 +19,11 @@ import type { EvidenceStore } from '../../net/replica/evidence-store.ts'
 import type { Identity } from '../../net/replica/identity.ts'
 import { openPeerCache } from '../../net/replica/peer-cache.ts'
 import { noPeerStore } from '../../net/gossip/discovery/peer-cache.ts'
-import { createNetwork } from '../../net/replica/network.ts'
+import { hasStatementsOf, createNetwork } from '../../net/replica/network.ts'
 import { trackAuthority, type Own, connectReplica } from '../../net/replica/replication.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { wipe } from '../../core/trust/secretbox.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
 import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
 import { temporaryPorts, type HomeEndpoint } from './home-address.ts'
@@ -292,11 +291,9 @@ export class PublisherPeer extends Resource {
     return this.#gossip?.settled(sinceSteadyMs, { anyPeer: true }) ?? false
   }
 
-  /** Counts peers with the same authority digest. */
+  /** Counts peers with the same statements. */
   countSyncedPeers(): number {
-    const digest = authorityDigest(this.#authority.trustState)
-    const peers = this.#gossip?.peers() ?? []
-    return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
+    return (this.#gossip?.peers() ?? []).filter(hasStatementsOf(this.#authority.trustState)).length
   }
 
   /** Estimates the fleet size from the census. */

@@ -13,8 +13,7 @@ import { isUnsynced, markSynced, markUnsynced } from '../restored-home.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from './publisher-peer.ts'
 import { withPeer } from './peer-session.ts'
-import { equal } from '../../core/base/bytes.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { hasStatementsOf } from '../../net/replica/network.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const SYNC_MS = 15 * SECOND
@@ -84,9 +83,10 @@ export async function syncStatements(
  */
 function countCaughtUp({ peer, authority }: OpenHome): number {
   if (authority.trustState.trust === null || authority.isBusy) return 0
-  const own = authorityDigest(authority.trustState)
-  return (peer.gossip?.peers() ?? []).filter(({ digest, offers = [] }) => {
-    if (digest !== null && equal(digest, own)) return true
+  const isSame = hasStatementsOf(authority.trustState)
+  return (peer.gossip?.peers() ?? []).filter((other) => {
+    const { offers = [] } = other
+    if (isSame(other)) return true
     return offers.length > 0 && authority.wants(offers).length === 0
   }).length
 }

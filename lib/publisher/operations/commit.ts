@@ -31,6 +31,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { prepareCommit } from '../network/sync.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
 import { refuseStaleKey } from '../private/usable-record.ts'
+import { lapsingChanges } from '../variables/kept-changes.ts'
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND
@@ -179,6 +180,11 @@ async function validateCommit(
 export function warnOfTrustChange(operation: Operation, trustState: TrustState, next: Trust): void {
   warnEndedReleases(operation, trustState, next)
   warnOfEnrolChanges(operation, trustState, next)
+  for (const channel of new Set(lapsingChanges(trustState, next).map(({ body }) => body.channel))) {
+    operation.out.warn(
+      `the variables of ${channel} lose their quorum: servers keep them, but new servers start no app until you import all of them again`
+    )
+  }
   for (const { id, body } of lapsingEras(trustState, next)) {
     const name = operation.out.id(id)
     operation.out.warn(

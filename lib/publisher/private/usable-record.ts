@@ -13,10 +13,10 @@ export function isPrivateNetwork({ trust }: TrustState): boolean {
 }
 
 /** Throws `STALE_KEYS` unless the newest key record can be used for a release. */
-export function requireUsableRecord(trustState: TrustState): KeyRecord {
+export function requireUsableRecord(trustState: TrustState, subject = 'release'): KeyRecord {
   const current = currentGroup(trustState)
   if (current.tag === 'usable') return current.record
-  throw new OtaError('STALE_KEYS', `cannot encrypt the release: ${current.reason}`, {
+  throw new OtaError('STALE_KEYS', `cannot encrypt the ${subject}: ${current.reason}`, {
     hint: 'an enroller runs: ota-publish rekey'
   })
 }
@@ -29,11 +29,18 @@ export function hasCurrentKey(trustState: TrustState, release: Release): boolean
   return current.tag === 'usable' && group !== undefined && equal(group, current.record.group)
 }
 
-/** Throws `STALE_KEYS` for a release drafted before a revocation, or before privacy was enabled. */
+/** Throws `STALE_KEYS` for a release or variables drafted before a revocation, or before privacy was enabled. */
 export function refuseStaleKey(trustState: TrustState, { id, body }: Draft): void {
-  // Committing a published release again only adds signatures.
-  if (body.tag !== 'release' || trustState.held.get(toHex(id))?.settled === true) return
-  if (hasCurrentKey(trustState, body.release)) return
+  // Committing a published statement again only adds signatures.
+  if (trustState.held.get(toHex(id))?.settled === true) return
+  if (
+    body.tag === 'variables' &&
+    !equal(requireUsableRecord(trustState, 'variables').group, body.variables.group)
+  ) {
+    const text = 'the variables are encrypted for a key that has been replaced'
+    throw new OtaError('STALE_KEYS', text, { hint: 'nothing was published; set them again' })
+  }
+  if (body.tag !== 'release' || hasCurrentKey(trustState, body.release)) return
   requireUsableRecord(trustState)
   const text = isPrivate(body.release)
     ? 'the release is encrypted for a key that has been replaced'

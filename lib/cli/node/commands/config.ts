@@ -9,6 +9,7 @@ import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import {
+  type LoadedConfig,
   formatConfigError,
   validateConfig,
   originOf,
@@ -16,7 +17,10 @@ import {
 } from '../../../host/config/read-config.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
 import { windowText } from '../../../host/config/value-schemas.ts'
-import { pluralize } from '../../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { VariablesStore } from '../../../host/deploy/home/variables-store.ts'
+import { realDisk } from '../../../host/system/disk.ts'
 
 const durations = new Set([
   'app.startTimeout',
@@ -31,7 +35,8 @@ export async function show(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
   const inputs = { file, named, env: context.terminal.env, flags: {} }
-  const { config: values, origins } = await readConfig(inputs)
+  const loaded = await readConfig(inputs)
+  const { config: values, origins } = loaded
   for (const [key, value] of flatten(maskEnv(values))) {
     const origin = originOf(key, origins) ?? 'default'
     const text =
@@ -42,7 +47,32 @@ export async function show(context: CommandContext): Promise<CommandResult> {
     const line = `${key} = ${text}${isDuration ? ` = ${formatDuration(value)}` : ''}  (${origin})`
     context.out.result('config', { key, value: text, origin }, line)
   }
+  await showVariables(context, loaded)
   return { data: {} }
+}
+
+/** One line for each of the operator's and the channel's variables, with the source that wins. */
+async function showVariables(
+  context: CommandContext,
+  { config, origins, envFile }: LoadedConfig
+): Promise<void> {
+  const { channel } = config
+  const store = await VariablesStore.open({
+    disk: realDisk(),
+    log: noop,
+    home: resolveHome(context),
+    channel
+  })
+  const shared = store.memory?.working.variables.map(({ name }) => name) ?? []
+  const inline = originOf('app.env', origins)?.replace(`, ${envFile?.path}`, '') ?? 'configuration'
+  for (const name of [...new Set([...shared, ...Object.keys(config.app.env)])].toSorted()) {
+    const isOwn = Object.hasOwn(config.app.env, name)
+    const own = envFile?.names.includes(name) === true ? envFile.path : inline
+    const origin = isOwn ? own : `ota-publish env, channel ${channel}`
+    const overrides = isOwn && shared.includes(name)
+    const line = `variable ${escapeText(name)}  (${origin}${overrides ? ", overrides the channel's" : ''})`
+    context.out.result('variable', { name, origin, overrides }, line)
+  }
 }
 
 /** Any variable may be a secret, so only the names are shown. */

@@ -8,6 +8,7 @@ import { formatStatus } from '../views/status.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { NodeWhy } from '../views/why.ts'
 import { askDaemon } from '../paths.ts'
+import { MINUTE } from '../../../core/base/units.ts'
 
 /** `ota-node status`: exits with the code of the most severe condition. */
 export async function status(context: CommandContext): Promise<CommandResult> {
@@ -30,6 +31,17 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   const lines = formatWhy(view, context.out.options)
   const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')
   return context.out.conclude('why', view, context.out.completeHints(text))
+}
+
+/** `ota-node restart`. An upgrade that is under way finishes first. */
+export async function restart(context: CommandContext): Promise<CommandResult> {
+  if (context.dryRun)
+    return context.out.conclude('restart', { dryRun: true }, 'would restart the app')
+  context.out.progress('handing over to a fresh process', '')
+  const withinMs = context.timeoutMs ?? 15 * MINUTE
+  const request = { method: 'POST', path: '/command/restart', args: {}, withinMs } as const
+  const response = await askDaemon<{ readonly message: string }>(context, request)
+  return context.out.conclude('restart', response, escapeText(response.message))
 }
 
 /** Sends an operator command to the daemon and prints the response's message. */

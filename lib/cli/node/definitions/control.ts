@@ -148,6 +148,12 @@ it is accepted. You can change the vote until voting closes; ota-node why shows 
       ...optionalArg('accept-loss', flags.has('accept-loss') ? 'yes' : null)
     })
   }),
+  {
+    name: 'restart',
+    description: `Hands over to a fresh process of the app, as for an upgrade, for example after a file
+that it reads at its start has changed. If the new process fails, the old one serves on, and this exits 20.`,
+    run: async (context) => (await import('../commands/control.ts')).restart(context)
+  },
   daemonCommand('keep', {
     description: 'Resolves a stuck upgrade by keeping the running release.'
   }),

@@ -21,6 +21,7 @@ import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
 import { deploymentRows, isShadowInconclusive, namedRows, type Row } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
+import { describeVariables } from '../../../core/problems/fault-text.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
@@ -55,6 +56,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     rows.push(['app', appText(view.app)])
     if (view.app.says) rows.push(['', `says: ${escapeText(view.app.says)}`])
   }
+  if (view.variables) rows.push(['variables', escapeText(describeVariables(view.variables.state))])
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view))

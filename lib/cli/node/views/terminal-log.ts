@@ -14,6 +14,9 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'tcp-peer-failed': ({ address, error }) =>
     `cannot reach ${String(address).replace(/#.*/, '')}: ${error}`,
   'settings-changed': ({ text }) => `${text}`,
+  variables: ({ text }) => `variables: ${text}`,
+  'variables-not-kept': ({ code }) => `the variables cannot be stored (${code})`,
+  'restart-requested': () => 'a signer has asked for a restart',
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) =>
     `${shortId(release)} was built here, from commit ${shortId(commit)}`,

@@ -32,6 +32,8 @@ import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { decodeInviteFile } from '../../../core/records/signer-exchange.ts'
 import { openHome } from '../home.ts'
+import { checkChannel } from '../../../publisher/release/channel-defaults.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
@@ -55,7 +57,10 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   const addresses = flags.has('no-addresses')
     ? undefined
     : await addressesForInvite(publisher, settings)
-  const options = { slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
+  const channels = [...new Set(flags.commaList('env').map(checkChannel))]
+  if (channels.length > 0 && !isPrivateNetwork(trustState))
+    throw new OtaError('USAGE', '--env needs a private network, since only that has variables')
+  const options = { channels, slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
   await withEnrolKey(context, home, keyInfo, async (key) => {
     const issue = (): Promise<void> =>
@@ -106,7 +111,9 @@ export async function issueInvites(
   const { slots, mayVote = false, weight = 1, addresses: wanted = null } = request.options
   const rights = mayVote ? ', each with a vote' : ''
   const weightText = weight === 1 ? '' : `, each of weight ${weight}`
-  const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
+  const { channels = [] } = request.options
+  const limit = channels.length === 0 ? '' : `, for the variables of ${channels.join(', ')} only`
+  const summary = `${pluralize(slots, 'slot')}${weightText}${rights}${limit}`
   const power = isPrivateNetwork(authority.trustState) ? 'join and read releases' : 'join'
   for (const one of paths) {
     const text = `${wroteMessage(context, one)}  ${summary}; anyone with this file can ${power}`

@@ -4,7 +4,7 @@ import type { TrustState, HeldStatement } from '../../../core/trust/state/trust-
 import type { ParsedStatement } from '../../../core/trust/state/known-statement.ts'
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { listFirst, pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { signerLabels } from '../../../publisher/drafts/control.ts'
@@ -137,6 +137,13 @@ function summarise(parsed: ParsedStatement): string {
       return `${parsed.known.body.action} ${escapeText(parsed.known.body.name)}`
     case 'revoke':
       return 'revokes an invite or some of its slots'
+    case 'variables': {
+      const { channel, edits } = parsed.known.body
+      return `${channel}: ${listFirst(
+        edits.map(({ name }) => name),
+        4
+      )}`
+    }
     case 'other': {
       const part = keyPartOf(parsed)
       if (part === null) return `unknown type ${parsed.known.body.type}`

@@ -35,6 +35,7 @@ import { commitDraft } from '../commit-draft.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
+import { warnOfExposedVariables } from '../variables/review.ts'
 
 const shownMax = 8
 
@@ -87,6 +88,11 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   }
   const revokes = signed.map(({ draft }) => draft.id)
   out.result('revoke', { revoked: data, revokes, key: label }, `revoked ${names}`)
+  warnOfExposedVariables(
+    out,
+    trustState,
+    targets.map(({ invite }) => invite)
+  )
   if (nodes.length > 0) out.note('if the invite file was exposed too, revoke the whole invite')
   warnOfExposure(context, (await requireAuthority(publisher)).trustState)
   return { data: { revoked: data, revokes, key: label } }

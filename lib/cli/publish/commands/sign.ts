@@ -39,6 +39,7 @@ export async function sign(context: CommandContext) {
   const loaded = await loadDraft(context)
   const { publisher, draft, trust } = loaded
   const reviewed = await showReview(context, loaded)
+  await compareOwnValues(context, loaded)
   if (loaded.trustState !== null && draft.body.tag !== 'trust')
     warnOfExpiry(context, publisher, loaded.trustState)
   const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
@@ -67,6 +68,20 @@ export async function sign(context: CommandContext) {
     context.out.note(`not published yet; with enough signatures, run: ota-publish commit ${args}`)
   }
   return { data }
+}
+
+/** The review cannot show values, so a signer compares them with a copy of their own. */
+async function compareOwnValues(context: CommandContext, loaded: LoadedDraft): Promise<void> {
+  const [path, { body }] = [context.flags.text('values'), loaded.draft]
+  if (path === null) return
+  if (body.tag !== 'variables')
+    throw new OtaError(
+      'USAGE',
+      `--values applies only to a change of variables, not to ${draftName(loaded.draft)}`
+    )
+  await (
+    await import('../variables/review.ts')
+  ).compareValues(context, loaded, body.variables, path)
 }
 
 function warnOfUnlistedReaders(

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { DAY } from '../../../core/base/units.ts'
@@ -27,6 +27,7 @@ import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { openHome } from '../home.ts'
+import { readerKeys, signerRoles } from '../../../core/trust/private/readers.ts'
 
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
@@ -116,6 +117,12 @@ async function writeTrustDraft(
   const text = [...trustChanges(out, before, next), ...explainTrust(next)]
   // Imported lazily because it loads the network stack.
   const { decide } = await import('../publish-draft.ts')
+  if (
+    readerKeys(before, signerRoles).some(
+      (key) => !readerKeys(next, signerRoles).some((kept) => equal(kept, key))
+    )
+  )
+    (await import('../variables/review.ts')).warnOfExposedVariables(out, trustState, null)
   return await decide(context, publisher, {
     draft: request,
     file: `t${next.version}.req`,

@@ -3,11 +3,9 @@ import { escapeText } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { openFailures, requestFailures } from '../../../publisher/fleet/fetch-failures.ts'
-import { findNode } from '../../../publisher/fleet/find-node.ts'
-import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
+import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
-import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { openReaderKey } from '../open-reader.ts'
@@ -15,6 +13,7 @@ import { failureData, failureLines } from '../output/failures.ts'
 import { nodeTable, requirePeers } from '../output/nodes.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
+import { selectNode } from '../remote-nodes.ts'
 
 const answerMs = 10 * SECOND
 
@@ -31,7 +30,9 @@ export async function why(context: CommandContext): Promise<CommandResult> {
     if (early !== null) peer.proveReader(early)
     await sync('nodes')
     signal.throwIfAborted()
-    const row = selectNode(observer.nodes.read(), args[0] ?? '', authority.trustState)
+    const list = observer.nodes.read()
+    requirePeers(list, 'nodes')
+    const row = selectNode(list, args[0] ?? '', authority.trustState)
     out.result('node', row, nodeTable([row], out.options.long))
     if (row.kind === 'library') throw refusal(row, 'the library does not record output')
     const query = { node: fromZ32(row.key), withinMs: context.timeoutMs ?? answerMs, signal }
@@ -54,23 +55,6 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   ])
   const data = { node, failures: failures.map(failureData) }
   return out.conclude('why', data, failures.length === 0 ? 'no failures recorded' : lines)
-}
-
-function selectNode(list: NodeList, text: string, trustState: TrustState): NodeRow {
-  requirePeers(list, 'nodes')
-  const { nodes } = list
-  const find = (rows: readonly NodeRow[]): string | undefined => {
-    const unseen = { slots: [], seenMs: 0 }
-    const known = rows.map(({ key, name }) => ({ ...unseen, key, names: [{ name, seenMs: 0 }] }))
-    return findNode(known, text, trustState)?.key
-  }
-  // A replaced machine stays listed for a week, often under the same name.
-  const key = find(nodes.filter(({ state }) => state !== 'offline')) ?? find(nodes)
-  const node = nodes.find((row) => row.key === key)
-  if (node !== undefined) return node
-  throw new OtaError('USAGE', `no node "${escapeText(text)}" is known`, {
-    hint: 'give a name or key that "ota-publish nodes" shows'
-  })
 }
 
 function refusal({ name }: NodeRow, hint: string): OtaError {

@@ -191,6 +191,7 @@ the addresses saved by "init", unless others are given.`,
         `1 to 65535: the relative importance of each of its nodes; default 1. Heavier nodes upgrade
         later; votes and eras are weighted`
       ),
+      env: repeatable('CHANNEL', "its nodes can read only this channel's variables; default all"),
       until: option('D', 'the invite cannot be redeemed after D'),
       vote: toggle('each of its slots may vote on releases that ask for votes'),
       alone: toggle('in a private network, do not send the new key record to peers now'),

@@ -78,6 +78,7 @@ export const ownBuildFlags = {
 export const signFlags = {
   build: repeatable('[P=]DIR', 'sign only if your own build or image, for platform P, matches'),
   ...ownBuildFlags,
+  values: option('FILE', 'sign a change of variables only if your own file has the same values'),
   append: toggle('also append the signature to your feed'),
   output: outputFlag('SIG', 'default REQ.LABEL.sig')
 }

@@ -105,6 +105,7 @@ function toView(
     case 'census':
     case 'verdict':
     case 'presence':
+    case 'trial':
     case 'vote':
       // Publishers do not store node evidence.
       return null

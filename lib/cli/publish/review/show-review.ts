@@ -144,6 +144,18 @@ async function render(
         sentence: `${action} of era "${escapeText(era)}" of ${name}`
       }
     }
+    case 'variables': {
+      const { data, lines } = (await import('../variables/review.ts')).describeChange(
+        out,
+        body.variables,
+        trustState
+      )
+      return {
+        data: { ...data, change: draft.id },
+        lines: [...lines, ...extLines(body.variables.ext)],
+        sentence: `change ${data.seq} of the variables of ${data.channel} in ${name}`
+      }
+    }
     default:
       return unreachable(body)
   }

@@ -5,7 +5,7 @@ import { keptInvitesTags, rotatedKeysOf } from '../../../core/records/authority/
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { Ext } from '../../../core/records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
-import { escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import {
   externalReadersOf,
@@ -13,6 +13,7 @@ import {
   privacySince,
   privacyTag
 } from '../../../core/records/authority/privacy.ts'
+import { keptChangesOf, keptChangesTags } from '../../../core/records/authority/kept-changes.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
 export function roleName(role: number): string {
@@ -28,6 +29,7 @@ export function trustLines(out: Output, trust: Trust): string[] {
   const feeds = trust.feeds.map((feed) => out.id(feed)).join(', ')
   rows.push(['feeds', String(trust.feeds.length), feeds])
   const { name, version, epoch, membership, access, protoLow, protoHigh } = trust
+  const keptChanges = keptChangesOf(trust).size
   const joinRule = membership === 'open' ? 'anyone may join' : 'joining requires an invite'
   const accessRule = access === 'members' ? ', nodes talk to members only' : ''
   return [
@@ -40,7 +42,15 @@ export function trustLines(out: Output, trust: Trust): string[] {
       : []),
     ...readerLines(out, trust),
     ...keptLines(out, trust),
-    ...extLines(trust.ext, privacyTag, ...(rotatedKeysOf(trust).length > 0 ? keptInvitesTags : []))
+    ...(keptChanges > 0
+      ? [`keeps ${pluralize(keptChanges, 'change')} of variables that former signers made`]
+      : []),
+    ...extLines(
+      trust.ext,
+      privacyTag,
+      ...keptChangesTags,
+      ...(rotatedKeysOf(trust).length > 0 ? keptInvitesTags : [])
+    )
   ]
 }
 

@@ -13,6 +13,7 @@ export const keyPartsMax = 32
 export const earlierGroupsMax = 128
 const invitesMax = 2_048
 const enrollersMax = 64
+export const enrollerBoxBytesMax = 16 + 32 * invitesMax
 export const recordBytesMax = keyPartBytes * keyPartsMax
 
 /** A slice of an encoded record, signed by `author`, who holds an enrol key. */
@@ -64,7 +65,7 @@ const record = struct({
   signers: list(256, struct({ reader: key, box: secretBox })),
   invites: inOrder(invitesMax, inviteEntry),
   /** The seeds of the invites' key trees, in their order, for each enrol key. */
-  enrollers: list(enrollersMax, struct({ reader: key, box: blob(16 + 32 * invitesMax) }))
+  enrollers: list(enrollersMax, struct({ reader: key, box: blob(enrollerBoxBytesMax) }))
 })
 
 /**

@@ -11,6 +11,7 @@ import { decodeRevoke, encodeRevoke } from './revoke.ts'
 import { STATEMENT, type Body, type Statement } from './statement.ts'
 import { ROLE } from './roles.ts'
 import { decodeTrust, encodeTrust, type Trust } from './trust.ts'
+import { decodeVariableChange, encodeVariableChange } from './variables.ts'
 
 /** A body that this version knows. */
 export type KnownBody = Exclude<Body, { readonly tag: 'unknown' }>
@@ -31,6 +32,8 @@ export function encodeBody(body: KnownBody): { readonly type: number; readonly b
       return { type, bytes: encodeEra(body.era) }
     case 'revoke':
       return { type, bytes: encodeRevoke(body.revoke) }
+    case 'variables':
+      return { type, bytes: encodeVariableChange(body.variables) }
     default:
       return unreachable(body)
   }
@@ -53,6 +56,8 @@ export function decodeBody({ network, type, body }: Statement): Body {
       return { tag: 'era', era: checkHead(network, decodeEra(body)) }
     case STATEMENT.revoke:
       return { tag: 'revoke', revoke: checkHead(network, decodeRevoke(body)) }
+    case STATEMENT.variables:
+      return { tag: 'variables', variables: checkHead(network, decodeVariableChange(body)) }
     default:
       if (type >= 128) return { tag: 'unknown', type }
       throw new OtaError('UNSUPPORTED', `unknown statement type ${type}`, {
@@ -95,6 +100,8 @@ export function hasUnknownCritical(body: Body): boolean {
       return isCritical(body.era.ext)
     case 'revoke':
       return isCritical(body.revoke.ext)
+    case 'variables':
+      return isCritical(body.variables.ext)
     case 'unknown':
       return false
     default:

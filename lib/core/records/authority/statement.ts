@@ -26,12 +26,20 @@ import type { Era } from './era.ts'
 import type { Release } from './release.ts'
 import type { Revoke } from './revoke.ts'
 import type { Trust } from './trust.ts'
+import type { VariableChange } from './variables.ts'
 
 /** Domain tag of authority statements; 19 bytes, no terminator. */
 const STATEMENT_TAG = 'upswell/statement/1'
 
 /** Wire numbers of authority statements. 128 to 255 must be ignored when unknown. */
-export const STATEMENT = { trust: 1, release: 2, control: 3, era: 4, revoke: 5 } as const
+export const STATEMENT = {
+  trust: 1,
+  release: 2,
+  control: 3,
+  era: 4,
+  revoke: 5,
+  variables: 129
+} as const
 
 /** Alg 1: Ed25519, with a draw proof of 416 bytes where the signer is a named draw signer. */
 export interface Signature {
@@ -58,7 +66,8 @@ export type Body =
   | { readonly tag: 'control'; readonly control: Control }
   | { readonly tag: 'era'; readonly era: Era }
   | { readonly tag: 'revoke'; readonly revoke: Revoke }
-  /** Type ≥ 128: stored and relayed, but otherwise ignored. */
+  | { readonly tag: 'variables'; readonly variables: VariableChange }
+  /** Any other type ≥ 128: stored and relayed, but otherwise ignored. */
   | { readonly tag: 'unknown'; readonly type: number }
 
 /** The fields from which a statement is encoded. */

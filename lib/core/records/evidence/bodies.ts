@@ -94,6 +94,13 @@ export const bodies = {
     /** First 8 bytes of the running release's id; zeros: none. */
     running: fixed(8)
   }),
+  /** A server's latest word on a change of variables. */
+  trial: struct({
+    /** `skipped`: the server's own settings override the change. */
+    result: oneOf(['trying', 'passed', 'failed', 'skipped']),
+    /** `fleet`: it repeats a verdict whose reports are getting lost with their servers. */
+    cause: oneOf(['none', 'start', 'health', 'errors', 'fleet'])
+  }),
   attest: struct({ treeDigest: id, recipe: id, environment: id }),
   vote: struct({ choice, reason: note(64) }),
   brake: struct({

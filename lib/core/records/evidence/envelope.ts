@@ -199,6 +199,7 @@ function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
       if (seq !== stage) fail('NOT_CANONICAL', `seq of verdict must equal its stage, got ${seq}`)
       return
     case 'presence':
+    case 'trial':
       requireZero('stage', stage)
       return requireZero('interval', interval)
     case 'attest':

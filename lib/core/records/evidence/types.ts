@@ -10,6 +10,7 @@ export const EVIDENCE = {
   census: 34,
   verdict: 35,
   presence: 37,
+  trial: 38,
   attest: 48,
   vote: 49,
   brake: 50,
@@ -26,6 +27,7 @@ export type Cause = Outcome['cause']
 export type Metric = Outcome['metrics'][number]
 export type Census = Body<'census'>
 export type Presence = Body<'presence'>
+export type Trial = Body<'trial'>
 export type Vote = Body<'vote'>
 export type Brake = Body<'brake'>
 export type Beacon = Body<'beacon'>
@@ -37,7 +39,7 @@ export type EvidenceBody = {
 
 /** Evidence before it is timestamped and signed. `ttlS` is in seconds. */
 export interface EvidenceDraft {
-  /** First 16 bytes of the release id; census: of the anchor; beacon: zeros. */
+  /** First 16 bytes of the release id; census: of the anchor; trial: of the change; beacon: zeros. */
   readonly subject: Bytes
   readonly stage: number
   readonly interval: number

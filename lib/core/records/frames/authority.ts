@@ -1,7 +1,7 @@
 /** Gossip frames that synchronise authority statements: HEADS, AUTH_IDS and AUTH_WANT. */
 import { struct, encodeAndDecode, type Infer } from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
-import { id, u8, uint } from '../codec/primitives.ts'
+import { fixed, id, u8, uint } from '../codec/primitives.ts'
 
 /** Statements in one AUTH_IDS frame, equal to the size of the authority set. */
 export const authIdsMax = 256
@@ -37,3 +37,10 @@ export const [encodeHeads, decodeHeads] = encodeAndDecode('heads', heads, 64)
 /** An empty list requests the peer's list. */
 export const [encodeAuthIds, decodeAuthIds] = encodeAndDecode('auth-ids', authIds, 16_384)
 export const [encodeAuthWant, decodeAuthWant] = encodeAndDecode('auth-want', authWant, 1_024)
+
+/** The digest of the changes of variables that the sender holds. */
+export const [encodeVariablesDigest, decodeVariablesDigest] = encodeAndDecode(
+  'variables',
+  fixed(16),
+  16
+)

@@ -26,7 +26,10 @@ export const FRAME = {
   names: 23,
   namesHave: 24,
   namesWant: 25,
-  signer: 26
+  signer: 26,
+  variables: 27,
+  remoteRequest: 28,
+  remoteAnswer: 29
 } as const
 
 export type FrameNumber = (typeof FRAME)[keyof typeof FRAME]

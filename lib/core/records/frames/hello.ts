@@ -21,7 +21,9 @@ export const HELLO_FEATURE = {
   addresses: 4,
   privacy: 8,
   presence: 16,
-  longNonce: 32
+  longNonce: 32,
+  /** Variables, their trials, and requests for logs and restarts. */
+  remote: 64
 } as const
 
 /** The channel and order of the release that a node runs. */

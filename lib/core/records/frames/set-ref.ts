@@ -10,7 +10,7 @@ export const sid = fixed(8)
  * number, `b` 2 · stage + arm (0 control, 1 canary), `c` stratum. Census (34): subject is the
  * anchor, `a` interval, `c` 0 hourly or 1 ten-minute. Verdicts (35): `a` resume number, `b` word.
  * Votes (49): `a` resume number. Attestations (48), brakes (50) and endorsements (52): the release
- * and zeros. Presence (37), beacons (51) and memberships (0): zeros throughout.
+ * and zeros. Trials (38): the change of variables and zeros. Presence (37), beacons (51) and memberships (0): zeros throughout.
  */
 export type SetRef = Infer<typeof setRef>
 export const setRef = struct({

@@ -23,6 +23,7 @@ import {
 import { excessPending } from './pending-limits.ts'
 import { readStatement } from './read-statement.ts'
 import { keyPartOf, supersededParts } from '../private/held-records.ts'
+import { obsoleteChanges } from '../state/variable-changes.ts'
 
 /** The result of submitting one statement. */
 export type AdmissionResult =
@@ -116,6 +117,7 @@ export class Admission {
       ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
     if (keyPartOf(parsed) !== null) ledger.drop(supersededParts(ledger))
+    if (parsed.tag === 'variables' || trust !== ledger.trust) ledger.drop(obsoleteChanges(ledger))
     evictStatements(ledger, this.#retention, false)
     const isHeld = ledger.held.has(hex)
     const isAdmitted = held.status.tag === 'admitted'

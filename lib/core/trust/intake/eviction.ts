@@ -32,7 +32,7 @@ const laterReleasesMax = 16
  * Evicts the oldest obsolete statements once there are more than 256, or more than 8 MiB.
  *
  * Never evicted: trusts, unlifted refusals, floors and their releases, resumes, the newest eras,
- * revokes and key records in force, each channel's newest releases and its release in service, and
+ * variables, revokes and key records in force, each channel's newest releases and its release in service, and
  * releases in use. Eviction therefore never changes the digest, and a flood cannot displace a
  * refusal. Those statements may exceed the limit, up to a quota per trust (`exceedsQuota`).
  */
@@ -81,6 +81,7 @@ function isPermanent(parsed: ParsedStatement): boolean {
     case 'revoke':
       return true
     case 'trust':
+    case 'variables':
     case 'other':
     default:
       return false
@@ -141,6 +142,8 @@ function evictionRank(held: HeldStatement, trustState: TrustState): number | nul
   const { parsed, status } = held
   switch (parsed.tag) {
     case 'trust':
+    // These are dropped as soon as they are obsolete.
+    case 'variables':
       return null
     case 'control': {
       const { action } = parsed.known.body

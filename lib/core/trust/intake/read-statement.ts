@@ -32,6 +32,8 @@ export function readStatement(network: Bytes, statement: Statement): ParsedState
         return { tag: 'era', known: { ...known, body: body.era } }
       case 'revoke':
         return { tag: 'revoke', known: { ...known, body: body.revoke } }
+      case 'variables':
+        return { tag: 'variables', known: { ...known, body: body.variables } }
       case 'unknown':
       default:
         return {

@@ -47,6 +47,7 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
       return keySet(roleKeys('enrol')(trust))
     case 'release':
     case 'control':
+    case 'variables':
     case 'era': {
       const named = namedTrust(trustState, parsed.known.body.head.trustId)
       const trusts = named === trust || named === null ? [trust] : [trust, named]

@@ -6,12 +6,14 @@ import type { TrustState } from '../state/trust-state.ts'
 import type { CoreCipher } from './core-cipher.ts'
 import type { SlotKeys } from './key-tree.ts'
 import { openRelease, privateReleaseOf, type ReleaseCiphers } from './release-keys.ts'
+import type { VariableChange } from '../../records/authority/variables.ts'
+import { openValues } from './variable-values.ts'
 
 const noSlotKeys = 'the release is private and this node has no key: start it with its invite file'
 const notListed =
   'the release is private and no key record includes this node: it is revoked, or the signers must run "ota-publish rekey INVITE"'
 
-/** Opens private releases with the keys of a node's slot. */
+/** Opens private releases and variables with the keys of a node's slot. */
 export class Keyring {
   readonly #slotKeys: SlotKeys | null
   readonly #opened = new WeakMap<TrustState, Map<Release, ReleaseCiphers | string>>()
@@ -33,6 +35,11 @@ export class Keyring {
     const opened = this.#open(trustState, release)
     if (typeof opened === 'string') throw new OtaError('NO_KEY', opened)
     return opened.get(toHex(core.key)) ?? null
+  }
+
+  /** Null if this node cannot read them. */
+  valuesOf(trustState: TrustState, change: VariableChange): readonly string[] | null {
+    return this.#slotKeys && openValues(trustState, change, this.#slotKeys)
   }
 
   #open(trustState: TrustState, release: Release): ReleaseCiphers | string {

@@ -9,6 +9,7 @@ import {
   keyPartBytes,
   keyPartsMax,
   keyPartType,
+  recordBytesMax,
   withIssueVersions,
   type KeyPart,
   type KeyRecord
@@ -27,7 +28,7 @@ import { currentGroup, listedInvites, revokedSlots, type Revocation } from './cu
 import { issueVersions } from './exposed-invites.ts'
 import { heldRecords, type HeldRecord } from './held-records.ts'
 import { deriveSlotKeys, treeSeedOf } from './key-tree.ts'
-import { readerKeys, readerRoles } from './readers.ts'
+import { readerKeys, readerRoles, signerRoles } from './readers.ts'
 import {
   openGroupSecrets,
   openInvites,
@@ -35,9 +36,17 @@ import {
   type InviteSecret,
   type ReaderSecret
 } from './record-boxes.ts'
+import {
+  channelSeedsMax,
+  inviteChannelsOf,
+  withChannelKeys
+} from '../../records/authority/channel-keys.ts'
+import { allChanges } from '../state/variable-changes.ts'
+import { channelPair, limitedInvites, openChannelKeys, sealChannelKeys } from './channel-boxes.ts'
 
 /** Groups kept without a known release, which may be on its way. */
 const recentGroups = 16
+const channelKeysShareMax = 0.95
 
 export interface RecordChange {
   /** The enrol key that will sign, and its reader key. */
@@ -89,7 +98,12 @@ export function nextRecord(
     invites: liveInvites(trustState, held, change)
   }
   const senderSeed = random.fill(alloc(32))
-  const sealed = sealRecord(content, senderSeed)
+  const sealed = addChannelKeys(trustState, change, {
+    record: sealRecord(content, senderSeed),
+    invites: content.invites,
+    sender: boxPairFromSeed(senderSeed),
+    freshSeed: random.fill(alloc(32))
+  })
   const versionOf = issueVersions(trustState)
   const versions = content.invites.map(({ invite }) =>
     versionOf(invite, added.find((file) => equal(file.invite.invite, invite))?.join.version)
@@ -102,6 +116,46 @@ export function nextRecord(
   const generation = (inForce[0]?.generation ?? 0) + 1
   const parts = toParts(network, { head, author, generation }, record)
   return { record, parts, isRotated: kept === undefined }
+}
+
+interface SealedRecord {
+  readonly record: KeyRecord
+  readonly invites: readonly InviteSecret[]
+  readonly sender: BoxPair
+  readonly freshSeed: Bytes
+}
+
+/** Passes the seeds of the channel keys on: the first, and any other that a change of variables uses. */
+function addChannelKeys(
+  trustState: TrustState,
+  { reader, formerReaders = [], added }: RecordChange,
+  { record, invites, sender, freshSeed }: SealedRecord
+): KeyRecord {
+  const held = heldRecords(trustState).flatMap(({ read }) => read() ?? [])
+  const opened = held
+    .flatMap((one) =>
+      [reader, ...formerReaders, ...slotReaders(one, added)].map((key) => openChannelKeys(one, key))
+    )
+    .flatMap(({ secrets, areSeeds }) => (areSeeds ? secrets : []))
+  const changes = allChanges(trustState)
+  const isUsed = (seed: Bytes): boolean =>
+    changes.some(({ body }) => equal(channelPair(seed, body.channel).key, body.channelKey))
+  const known = [...new Map(opened.map((seed) => [toHex(seed), seed])).values()]
+  const seeds = known.filter((seed, index) => index === 0 || isUsed(seed)).slice(0, channelSeedsMax)
+  const limited = limitedInvites(held)
+  for (const { invite } of added) limited.set(toHex(invite.invite), inviteChannelsOf(invite))
+  const content = {
+    seeds: seeds.length > 0 ? seeds : [freshSeed],
+    signers: trustState.trust === null ? [] : readerKeys(trustState.trust.body, signerRoles),
+    invites,
+    channelsOf: (invite: Bytes) => limited.get(toHex(invite)) ?? []
+  }
+  const extended = withChannelKeys(record, sealChannelKeys(content, sender))
+  for (const bytes of [sender.secret, freshSeed, ...opened]) wipe(bytes)
+  // A network that has no use for them must not outgrow its record because of them.
+  const isNeeded = changes.length > 0 || [...limited.values()].some(({ length }) => length > 0)
+  const isLarge = encodeKeyRecord(extended).byteLength > recordBytesMax * channelKeysShareMax
+  return isLarge && !isNeeded ? record : extended
 }
 
 /** Finds the tree seed of each invite. A kept invite without one is left out until it is supplied. */
@@ -158,15 +212,25 @@ export function needsFormerReader(trustState: TrustState, readers: readonly BoxP
     ...seeds.map(({ invite }) => toHex(invite))
   ])
   const invites = listedInvites(trustState).map(({ invite }) => toHex(invite))
-  return [...invites, ...trustState.releases.flatMap(groupOf)].some((name) => !opened.has(name))
+  const variables = allChanges(trustState).map(({ body }) => toHex(body.group))
+  return [...invites, ...variables, ...trustState.releases.flatMap(groupOf)].some(
+    (name) => !opened.has(name)
+  )
 }
 
-/** Keeps the newest groups, and those that held releases use. `secrets` are newest first. */
-function selectEarlier({ releases }: TrustState, secrets: readonly Bytes[]): readonly Bytes[] {
-  const used = new Set(releases.flatMap(groupOf))
+/** Keeps the newest groups, and those that variables and held releases use. `secrets` are newest first. */
+function selectEarlier(trustState: TrustState, secrets: readonly Bytes[]): readonly Bytes[] {
+  const ofVariables = new Set(allChanges(trustState).map(({ body }) => toHex(body.group)))
+  const ofReleases = new Set(trustState.releases.flatMap(groupOf))
   const byGroup = new Map(secrets.map((secret) => [toHex(boxPairFromSeed(secret).key), secret]))
-  return [...byGroup]
-    .filter(([group], index) => index < recentGroups || used.has(group))
+  const used = [...byGroup].filter(
+    ([group], index) => index < recentGroups || ofVariables.has(group) || ofReleases.has(group)
+  )
+  // Variables can be far older than any release that is still needed.
+  const others = used.filter(([group]) => !ofVariables.has(group))
+  const dropped = new Set(others.slice(Math.max(0, earlierGroupsMax - used.length + others.length)))
+  return used
+    .filter((entry) => !dropped.has(entry))
     .slice(0, earlierGroupsMax)
     .map(([, secret]) => secret)
 }

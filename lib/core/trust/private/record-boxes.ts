@@ -6,7 +6,7 @@ import { box, boxPairFromSeed, openBox, type BoxPair } from './box.ts'
 import { cover, nodeSeed, pathTo, type SlotKeys } from './key-tree.ts'
 
 /** The sender is used for one record, and each nonce for one message. */
-const NONCE = { groupSecret: 0, treeSeeds: 1, earlierGroups: 2 } as const
+export const NONCE = { groupSecret: 0, treeSeeds: 1, earlierGroups: 2, channelKeys: 3 } as const
 
 /** A signer's reader key, or a node's slot keys. */
 export type ReaderSecret = BoxPair | SlotKeys

@@ -47,7 +47,11 @@ export function openRelease(
 }
 
 /** A secret is checked against its public key, so any record may supply it. */
-function findGroup(trustState: TrustState, key: Bytes, reader: ReaderSecret): BoxPair | null {
+export function findGroup(
+  trustState: TrustState,
+  key: Bytes,
+  reader: ReaderSecret
+): BoxPair | null {
   for (const { read } of heldRecords(trustState)) {
     const record = read()
     for (const secret of record === null ? [] : openGroupSecrets(record, reader)) {

@@ -26,6 +26,8 @@ import {
 } from './statement-status.ts'
 import { unlinkedAncestors } from './unlinked-ancestors.ts'
 import { isImmediate } from '../../records/authority/pace-extension.ts'
+import { keptChangesOf } from '../../records/authority/kept-changes.ts'
+import { changeRef } from './variable-changes.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
 export function evaluateStatement(
@@ -53,6 +55,12 @@ export function evaluateStatement(
       })
     case 'revoke':
       return evaluateByQuorum(count, 'revoke', { tag: 'revoke', revoke: parsed.known.body })
+    case 'variables': {
+      // New servers need the variables of signers who have left, so the root can vouch for them.
+      const isKept = keptChangesOf(current.body).has(changeRef(parsed.known))
+      const body = { tag: 'variables', variables: parsed.known.body } as const
+      return evaluateByQuorum(isKept ? { ...count, need: 0 } : count, 'change of variables', body)
+    }
     default:
       return unreachable(parsed)
   }
@@ -72,6 +80,7 @@ export function countUnderCurrent(parsed: ParsedStatement, current: KnownTrust):
     case 'release':
     case 'control':
     case 'era':
+    case 'variables':
       return countSigners(current.body, 'release', parsed.known)
     default:
       return unreachable(parsed)

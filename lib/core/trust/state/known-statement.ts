@@ -6,6 +6,7 @@ import type { Release } from '../../records/authority/release.ts'
 import type { Revoke } from '../../records/authority/revoke.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
+import type { VariableChange } from '../../records/authority/variables.ts'
 
 /** A decoded statement with its verified signers. */
 export interface KnownStatement<T> {
@@ -22,6 +23,7 @@ export type KnownRelease = KnownStatement<Release>
 export type KnownControl = KnownStatement<Control>
 export type KnownEra = KnownStatement<Era>
 export type KnownRevoke = KnownStatement<Revoke>
+export type KnownChange = KnownStatement<VariableChange>
 /** A statement this version cannot decode. It is stored and relayed but never acted on. */
 export type KnownOther = KnownStatement<{ readonly type: number; readonly code: Code }>
 
@@ -31,4 +33,5 @@ export type ParsedStatement =
   | { readonly tag: 'control'; readonly known: KnownControl }
   | { readonly tag: 'era'; readonly known: KnownEra }
   | { readonly tag: 'revoke'; readonly known: KnownRevoke }
+  | { readonly tag: 'variables'; readonly known: KnownChange }
   | { readonly tag: 'other'; readonly known: KnownOther }

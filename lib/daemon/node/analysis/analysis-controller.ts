@@ -155,14 +155,24 @@ export class AnalysisController {
     }
   }
 
+  /** Whether a release is being compared with its predecessor. */
+  get isJudging(): boolean {
+    const { attempt } = this.#store.canary
+    return attempt !== null && isUndecided(attempt.analysis)
+  }
+
+  /** Brings `errorRise` up to date. An analysis takes its own readings often enough. */
+  async sampleErrors(): Promise<void> {
+    if (!this.isJudging && this.#sampler.ageMs >= 5 * SECOND) await this.#sampler.read()
+  }
+
   /**
    * Resource use counts from a version's first reading, and an exclusive handover stops the old
    * version, whose counters are lost with it.
    */
   async #updateBaseline(): Promise<void> {
     const { op, pointer, slots, live } = this.#deps.executor.state
-    const { attempt } = this.#store.canary
-    if (attempt !== null && isUndecided(attempt.analysis)) return
+    if (this.isJudging) return
     const isServing = pointer !== null && slots[live]?.status === 'healthy'
     const isNew = isServing && !this.#sampler.hasSeen(pointer.release)
     const isEnding = op?.handover === 'exclusive' && isBefore(op.state, 'cutover')

@@ -94,6 +94,8 @@ export interface StatusView {
   readonly pids: { readonly daemon: number; readonly launcher: number }
   /** What the node finds wrong with itself. Omitted by older daemons. */
   readonly faults?: NodeFaults
+  /** Omitted if the channel has never had variables. */
+  readonly variables?: { readonly state: string; readonly changes: readonly string[] }
   /** Active alarm codes, newest last. */
   readonly alarms: readonly string[]
 }

@@ -32,6 +32,8 @@ import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { installationOf, type Site } from '../spec/installation.ts'
+import { withVariables } from '../spec/channel-variables.ts'
+import type { Variable } from '../../../core/variables/values.ts'
 
 /** The signed properties of a release's artifact for this platform. */
 export interface ReleaseFacts {
@@ -58,6 +60,8 @@ export interface FileExecutorOptions {
   readonly runners: RunnerSet
   /** Read at each `prepare`, so that config changes apply. */
   readonly local: () => LocalApp
+  /** The channel's variables for a release. */
+  readonly variablesOf?: (release: string) => readonly Variable[]
   readonly facts: HostFacts
   /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
@@ -270,9 +274,9 @@ export class FileExecutor {
     for (const runner of this.#options.runners.all) await runner.collect?.(this.#site, remaining)
   }
 
-  /** The operator's settings, with the shadow forced on if the signers require it. */
+  /** The operator's settings and the channel's variables, with the shadow forced on if the signers require it. */
   #localFor(release: string): LocalApp {
-    const local = this.#options.local()
+    const local = withVariables(this.#options.local(), this.#options.variablesOf?.(release) ?? [])
     const needsShadow = this.#options.release(release)?.policy?.approvals.shadow === 'require'
     return needsShadow ? { ...local, shadow: 'require' } : local
   }

@@ -27,7 +27,8 @@ const stateless = {
   reason: null,
   rollout: null,
   rates: null,
-  faults: undefined
+  faults: undefined,
+  variables: undefined
 }
 
 interface NameGossipDeps {

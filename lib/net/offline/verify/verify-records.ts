@@ -195,6 +195,7 @@ function sortKey({ body, id }: ParsedStatement): SortKey {
       return [3, body.era.seq, 0, last]
     case 'revoke':
       return [4, body.revoke.head.issuedMs, 0, last]
+    case 'variables':
     case 'unknown':
     default:
       return [5, 0, 0, last]
@@ -238,6 +239,8 @@ function describeStatement({ body, statement }: ParsedStatement): string {
       return `era "${escapeText(body.era.name)}" ${body.era.action}`
     case 'revoke':
       return `revoke of invite ${toShortZ32(body.revoke.invite)}`
+    case 'variables':
+      return `change ${body.variables.seq} of the variables of ${body.variables.channel}`
     case 'unknown':
     case undefined:
     default:

@@ -1,0 +1,229 @@
+/** `env set`, `env import`, `env unset` and `env ls`. */
+import { OtaError } from '../../../core/base/errors.ts'
+import { escapeText, formatTable, listFirst } from '../../../core/base/format-text.ts'
+import { channelKeysOf } from '../../../core/records/authority/channel-keys.ts'
+import { variablesSince } from '../../../core/records/authority/variables.ts'
+import type { BoxPair } from '../../../core/trust/private/box.ts'
+import { countSigners, hasKey } from '../../../core/trust/state/quorum.ts'
+import { channelChanges } from '../../../core/trust/state/variable-changes.ts'
+import { currentNames, judgedChanges, type FleetView } from '../../../core/variables/current.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { withObserver } from '../../../publisher/fleet/with-observer.ts'
+import { readerPairOf, selectReaderKey } from '../../../publisher/keys/reader-key.ts'
+import { withSession } from '../../../publisher/network/peer-session.ts'
+import { syncStatements } from '../../../publisher/network/sync.ts'
+import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
+import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
+import { checkChannel } from '../../../publisher/release/channel-defaults.ts'
+import { isUnsynced } from '../../../publisher/restored-home.ts'
+import { type PublisherHome } from '../../../publisher/trust-store.ts'
+import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
+import { withKeyboard, type CommandContext, type CommandResult } from '../../shared/program.ts'
+import { openHome } from '../home.ts'
+import { readUserFile } from '../io.ts'
+import { online } from '../network-options.ts'
+import { openKeyEarly } from '../open-key.ts'
+import { decide } from '../publish-draft.ts'
+import {
+  channelServers,
+  fleetView,
+  followChange,
+  type ChannelServers
+} from '../variables/follow-change.ts'
+import { checkName, parseAssignments, readValue } from '../variables/read-assignments.ts'
+import { describeChange, readerLines } from '../variables/review.ts'
+import { equal } from '../../../core/base/bytes.ts'
+import { currentTrust } from '../../../publisher/drafts/control.ts'
+
+export async function setVariable(context: CommandContext): Promise<CommandResult> {
+  const home = await openHome(context)
+  const assignment = await readValue(context, home.publisher)
+  return await change(await withKeyboard(context), home, [assignment])
+}
+
+export async function importVariables(context: CommandContext): Promise<CommandResult> {
+  const home = await openHome(context)
+  const [path = '-'] = context.args
+  const bytes = await readUserFile(home.publisher, path)
+  return await change(await withKeyboard(context), home, parseAssignments(context, bytes, path))
+}
+
+export async function unsetVariables(context: CommandContext): Promise<CommandResult> {
+  const names = [...new Set(context.args.map(checkName))]
+  return await change(
+    context,
+    await openHome(context),
+    names.map((name) => ({ name, value: '', action: 'unset' }))
+  )
+}
+
+export async function listVariables(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const home = await openHome(context)
+  const channel = channelOf(context)
+  const { fleet } = await consultFleet(context, home, channel)
+  const changes = judgedChanges(fleet, channel)
+  const trust = currentTrust(fleet.trustState).body
+  const variables = [...currentNames(changes)].map(([name, { known, verdict }]) => ({
+    name,
+    change: known.id,
+    setMs: known.body.head.issuedMs,
+    signers: countSigners(trust, 'release', known).signers.map(({ label }) => label),
+    state: verdict === 'passed' ? 'in force' : 'not confirmed yet'
+  }))
+  const last = changes.at(-1)
+  const failed = last?.verdict === 'failed' ? last.known.body.edits.map(({ name }) => name) : []
+  if (failed.length > 0)
+    out.warn(`the last change, of ${failed.join(', ')}, has failed and is not in force`)
+  if (!channelChanges(fleet.trustState, channel).isComplete)
+    out.warn(
+      'a change is missing or has lost its quorum, so new servers start no app; import all variables again'
+    )
+  const rows = variables.map(({ name, setMs, signers, state }) => [
+    name,
+    formatTime(setMs),
+    signers.map(escapeText).join(', '),
+    state
+  ])
+  const lines = [
+    ...formatTable([['NAME', 'SET', 'BY', 'STATE'], ...rows]),
+    ...readerLines(out, fleet.trustState, channel)
+  ]
+  return out.conclude(
+    'env',
+    { channel, variables, failed },
+    rows.length === 0 ? `${channel} has no variables` : lines
+  )
+}
+
+function channelOf({ flags }: CommandContext): string {
+  return checkChannel(flags.text('channel') ?? 'stable')
+}
+
+async function change(
+  context: CommandContext,
+  home: PublisherHome,
+  assignments: readonly Assignment[]
+): Promise<CommandResult> {
+  const { flags, out } = context
+  const { publisher, authority } = home
+  if (flags.has('wait') && flags.has('alone'))
+    throw new OtaError('USAGE', '--wait and --alone are mutually exclusive')
+  const channel = channelOf(context)
+  const { fleet, servers } = await consultFleet(context, home, channel)
+  if (!isPrivateNetwork(authority.trustState)) {
+    throw new OtaError('USAGE', 'only a private network can keep variables secret', {
+      hint: 'make it private with: ota-publish trust propose --private'
+    })
+  }
+  const names = currentNames(judgedChanges(fleet, channel))
+  const unknown = assignments.filter(({ name, action }) => action === 'unset' && !names.has(name))
+  if (unknown.length > 0)
+    throw new OtaError(
+      'NOTHING_TO_DO',
+      `${channel} has no variable ${unknown.map(({ name }) => name).join(', ')}`
+    )
+  const reader = await openReader(context, home)
+  const draft = draftChange(
+    { ...fleet, trustState: authority.trustState },
+    channel,
+    assignments,
+    reader
+  )
+  if (draft.body.tag !== 'variables')
+    throw new OtaError('INTERNAL', 'expected a change of variables')
+  const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
+  const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
+  const notes = [
+    ...(servers?.older.length
+      ? [
+          `  too old to get it: ${listFirst(servers.older, 8)}; upgrade Upswell there to ${variablesSince}`
+        ]
+      : []),
+    ...(hasReleases
+      ? []
+      : [`  nothing is released on ${channel} yet; its first release starts with it`])
+  ]
+  // Before the first release there may be no peer, and the change then travels with that release.
+  const isEarly = !hasReleases && servers === null
+  const result = await decide(context, publisher, {
+    draft,
+    file: `env-${channel}-${data.seq}.req`,
+    subject: `change ${data.seq} of the variables of ${channel}`,
+    result: {
+      tag: 'env',
+      data: { ...data, change: draft.id, older: servers?.older ?? [] },
+      text: [...lines, ...notes]
+    },
+    staysOffline: isEarly
+  })
+  if (!flags.has('wait') || !hasReleases || context.dryRun) return result
+  const published = await online(context, await openHome(context))
+  if (
+    !channelChanges(published.authority.trustState, channel).changes.some(({ id }) =>
+      equal(id, draft.id)
+    )
+  )
+    throw new OtaError(
+      'THRESHOLD_NOT_MET',
+      'there is nothing to wait for: the change is not published yet'
+    )
+  return await withObserver({ ...context, timeoutMs: null }, published, async (observation) => {
+    observation.peer.proveReader(reader)
+    return await followChange(context, published, observation, { id: draft.id, channel })
+  })
+}
+
+/** `servers` is null if no peer was asked, or none answered. */
+async function consultFleet(
+  context: CommandContext,
+  home: PublisherHome,
+  channel: string
+): Promise<{ readonly fleet: FleetView; readonly servers: ChannelServers | null }> {
+  const { publisher, authority } = home
+  const isNew = await isUnsynced(publisher, 'statements')
+  const isUnused = !isNew && authority.trustState.releases.length === 0
+  if (context.flags.has('alone') || isUnused)
+    return await withSession(context, { ...home, network: null }, ({ peer }) =>
+      Promise.resolve({ fleet: fleetView(home, { peer }), servers: null })
+    )
+  // `--timeout` is for the verdict.
+  const operation = { ...context, timeoutMs: null }
+  return await withObserver(operation, await online(context, home), async (observation) => {
+    const isSynced = await syncStatements(operation, publisher, {
+      peer: observation.peer,
+      authority
+    })
+    if (isSynced) await observation.sync('rollouts')
+    else if (isNew)
+      throw new OtaError(
+        'NO_PEERS',
+        'this home is new or restored, and no peer has told it of earlier changes',
+        { hint: 'name a node with --peers' }
+      )
+    else context.out.warn('no peer answered, so this home may not know the newest changes')
+    return {
+      fleet: fleetView(home, observation),
+      servers: isSynced ? channelServers(home, observation, channel) : null
+    }
+  })
+}
+
+/** A record from before variables existed gets their keys now, if this signer may write one. */
+async function openReader(
+  context: CommandContext,
+  { publisher, authority }: PublisherHome
+): Promise<BoxPair> {
+  const { flags } = context
+  const trust = currentTrust(authority.trustState).body
+  const record = requireUsableRecord(authority.trustState, 'variables')
+  const wanted = { label: flags.text('key'), isExternal: flags.has('sign-with') }
+  const key = await openKeyEarly(
+    context,
+    publisher,
+    await selectReaderKey(publisher, trust, wanted)
+  )
+  if (channelKeysOf(record) === null && hasKey(trust, 'enrol', key.key) && !context.dryRun)
+    await writeKeyRecord(publisher, authority, key, {})
+  return await readerPairOf(trust, key)
+}

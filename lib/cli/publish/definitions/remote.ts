@@ -1,0 +1,85 @@
+/** Commands for what would otherwise need a login on each server: variables, logs and restarts. */
+import { option, outputFlag, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import { decisionFlags, decisionHelp, keyFlags, networkFlags } from './shared-flags.ts'
+
+const channel = option('C', 'default stable')
+const changeFlags = {
+  channel,
+  wait: toggle(
+    "exit with the servers' verdict: 0 applied, 20 the app fails with it, 75 no result within --timeout"
+  ),
+  output: outputFlag('REQ', 'default env-CHANNEL-N.req'),
+  ...decisionFlags
+}
+const changeHelp = ` One server tries the change first. If the app fails with it, every server keeps the
+previous values. Needs a private network and the release quorum.${decisionHelp}`
+
+export const remoteCommands: readonly Command[] = [
+  {
+    name: 'env set',
+    synopsis: ['NAME [FILE|-]'],
+    description: `Sets an environment variable of the channel's app. The value comes from a prompt, a
+file or a pipe.${changeHelp}`,
+    flags: changeFlags,
+    examples: ['DATABASE_URL --wait', 'TLS_KEY key.pem --channel staging'],
+    args: { min: 1, max: 2, what: 'the name of a variable' },
+    run: async (context) => (await import('../commands/env.ts')).setVariable(context)
+  },
+  {
+    name: 'env import',
+    synopsis: ['FILE|-'],
+    description: `Sets all variables of a file of NAME=value lines together, and leaves the others as
+they are.${changeHelp}`,
+    flags: changeFlags,
+    examples: ['production.env --wait'],
+    args: { min: 1, max: 1, what: 'a file, or - for a pipe' },
+    run: async (context) => (await import('../commands/env.ts')).importVariables(context)
+  },
+  {
+    name: 'env unset',
+    synopsis: ['NAME...'],
+    description: `Removes variables from the channel.${changeHelp}`,
+    flags: changeFlags,
+    examples: ['OLD_TOKEN'],
+    args: { min: 1, max: 160, what: 'the name of a variable' },
+    run: async (context) => (await import('../commands/env.ts')).unsetVariables(context)
+  },
+  {
+    name: 'env ls',
+    description:
+      "Lists the names of the channel's variables, when they were set, and who can read them.",
+    flags: { channel, alone: toggle('stay offline'), ...networkFlags },
+    run: async (context) => (await import('../commands/env.ts')).listVariables(context)
+  },
+  {
+    name: 'logs',
+    synopsis: ['[NODE]'],
+    description: `Prints the app's output on one server or on all, in the order of time. Needs a
+signer's key. Exits 16 if no server shares its output, and 75 if none answers.`,
+    flags: {
+      follow: { ...toggle('keep printing new output'), short: 'f' },
+      lines: {
+        ...option('COUNT', 'start with the last COUNT lines of each server; default 100'),
+        short: 'n'
+      },
+      since: option('D', 'start with the lines of the last D, such as 10m'),
+      channel: option('C', 'only servers of this channel'),
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['--since 10m', 'web-2 -f'],
+    args: { min: 0, max: 1, what: 'the name or key of a node' },
+    run: async (context) => (await import('../commands/logs.ts')).logs(context)
+  },
+  {
+    name: 'restart',
+    synopsis: ['[NODE]...'],
+    description: `Hands the app over to a fresh process on these servers, or on all, one at a time.
+Needs one release or root key. Stops with 20 at the first server on which the new process fails.`,
+    flags: { channel: option('C', 'only servers of this channel'), ...keyFlags, ...networkFlags },
+    examples: ['web-2'],
+    args: { min: 0, max: 1_024, what: 'the names or keys of nodes' },
+    run: async (context) => (await import('../commands/restart.ts')).restart(context)
+  }
+]

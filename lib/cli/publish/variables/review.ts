@@ -1,0 +1,92 @@
+/** Shows a change of variables, and who can read it. */
+import { OtaError } from '../../../core/base/errors.ts'
+import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
+import { variablesSince, type VariableChange } from '../../../core/records/authority/variables.ts'
+import { openValues } from '../../../core/trust/private/variable-values.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
+import { exposedNames, readersOf } from '../../../publisher/variables/readers.ts'
+import type { Output } from '../../shared/output.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { readUserFile } from '../io.ts'
+import { openReaderKey } from '../open-reader.ts'
+import { parseAssignments } from './read-assignments.ts'
+
+const shownMax = 8
+
+export function readerLines(out: Output, trustState: TrustState | null, channel: string): string[] {
+  const readers = trustState && readersOf(trustState, channel)
+  if (readers === null) return ['readers: unknown, since this home lacks the key record']
+  const { signers, invites, excluded } = readers
+  const listed = (keys: readonly Uint8Array[]): string =>
+    `${pluralize(keys.length, 'invite')} (${listFirst(
+      keys.map((key) => out.id(key)),
+      shownMax
+    )})`
+  const servers = invites.length === 0 ? 'no server yet' : `every server of ${listed(invites)}`
+  return [
+    `readable by: ${signers.map(escapeText).join(', ')}; ${servers}`,
+    ...(excluded.length > 0 ? [`not readable by: the servers of ${listed(excluded)}`] : [])
+  ]
+}
+
+export function describeChange(out: Output, change: VariableChange, trustState: TrustState | null) {
+  const { channel, seq, edits, head } = change
+  const readers = trustState && readersOf(trustState, channel)
+  const named = (isUnset: boolean): string[] =>
+    edits.filter(({ action }) => (action === 'unset') === isUnset).map(({ name }) => name)
+  const [set, unset] = [named(false), named(true)]
+  const lines = [
+    ...(set.length > 0 ? [`sets ${set.join(', ')}`] : []),
+    ...(unset.length > 0 ? [`removes ${unset.join(', ')}`] : []),
+    ...readerLines(out, trustState, channel),
+    `one server tries it first; servers older than ${variablesSince} keep their app without it`,
+    `issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`
+  ]
+  return {
+    data: { channel, seq, set, unset, readers: readers && { ...readers } },
+    lines: [`change ${seq} of the variables of ${channel}`, ...lines.map((line) => `  ${line}`)]
+  }
+}
+
+/** `--values FILE`: throws `BUILD_MISMATCH` unless the signer's own file has every value of the change. */
+export async function compareValues(
+  context: CommandContext,
+  { publisher, trustState, trust }: LoadedDraft,
+  change: VariableChange,
+  path: string
+): Promise<void> {
+  const own = parseAssignments(context, await readUserFile(publisher, path), path)
+  const reader = trust && (await openReaderKey(context, publisher, trust))
+  const values = reader && trustState && openValues(trustState, change, reader)
+  if (!values)
+    throw new OtaError('NO_KEY', 'this key cannot decrypt the change', {
+      hint: 'sync this home with: ota-publish status'
+    })
+  const different = change.edits.filter(
+    ({ name, action }, index) =>
+      action !== 'unset' && own.find((one) => one.name === name)?.value !== values[index]
+  )
+  if (different.length > 0)
+    throw new OtaError(
+      'BUILD_MISMATCH',
+      `${path} lacks the value of ${different.map(({ name }) => name).join(', ')}`
+    )
+  context.out.note(`the values match ${path}`)
+}
+
+/** `invites` is null for a signer. */
+export function warnOfExposedVariables(
+  out: Output,
+  trustState: TrustState,
+  invites: readonly Uint8Array[] | null
+): void {
+  const who = invites === null ? 'a removed signer' : 'a revoked machine'
+  for (const [channel, names] of exposedNames(trustState, invites)) {
+    const flag = channel === 'stable' ? '' : ` --channel ${channel}`
+    out.warn(
+      `${who} keeps the values that it could read. Unless you trust it, rotate ${names.join(', ')} with: ota-publish env set NAME${flag}`
+    )
+  }
+}

@@ -1,0 +1,18 @@
+import type { RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { RemoteRequest } from '../../records/frames/remote.ts'
+import { hasKey } from '../state/quorum.ts'
+
+/** Logs are for those who can read failure reports. */
+export const remoteRoles: Readonly<Record<RemoteRequest['action'], readonly RoleName[]>> = {
+  logs: ['root', 'release', 'enrol'],
+  restart: ['root', 'release']
+}
+
+/** One key is enough, because neither action changes what a node runs. */
+export function maySend(
+  trust: Trust,
+  { action, signer }: Pick<RemoteRequest, 'action' | 'signer'>
+): boolean {
+  return remoteRoles[action].some((role) => hasKey(trust, role, signer))
+}

@@ -1,0 +1,73 @@
+/** What a publisher, which reads no values, knows of a channel's variables. */
+import { compareText } from '../base/bytes.ts'
+import type { ChangeTrials } from '../evidence/change-trials.ts'
+import { changeRefBytes, type EarlierChange } from '../records/authority/variables.ts'
+import type { KnownChange } from '../trust/state/known-statement.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { changeRef, channelChanges } from '../trust/state/variable-changes.ts'
+import { isVotingOver, majorityOf, type Verdict } from './verdict.ts'
+
+export interface JudgedChange {
+  readonly known: KnownChange
+  readonly verdict: Verdict | null
+  /** Whether the verdict can no longer change. */
+  readonly isFinal: boolean
+}
+
+export interface FleetView {
+  readonly trustState: TrustState
+  readonly trials: Pick<ChangeTrials, 'reports'>
+  readonly nowMs: number
+}
+
+/** Oldest first. */
+export function judgedChanges(
+  { trustState, trials, nowMs }: FleetView,
+  channel: string
+): readonly JudgedChange[] {
+  const { changes, verdicts } = channelChanges(trustState, channel)
+  return changes.map((known) => {
+    const stated = verdicts.get(changeRef(known))
+    if (stated !== undefined) return { known, verdict: stated, isFinal: true }
+    const reports = trials.reports(known)
+    return { known, verdict: majorityOf(reports), isFinal: isVotingOver(reports, nowMs) }
+  })
+}
+
+/** By name, the change that last set it, among those that have not failed. */
+export function currentNames(changes: readonly JudgedChange[]): ReadonlyMap<string, JudgedChange> {
+  const names = new Map<string, JudgedChange>()
+  for (const change of changes.filter(({ verdict }) => verdict !== 'failed')) {
+    for (const { name, action } of change.known.body.edits) {
+      if (action === 'unset') names.delete(name)
+      else names.set(name, change)
+    }
+  }
+  return new Map([...names].toSorted(([a], [b]) => compareText(a, b)))
+}
+
+/**
+ * What the next change states about the earlier ones. It leaves out those whose every name is finally
+ * overridden, and a removal once nothing is left to remove. Nodes then drop them.
+ */
+export function listEarlier(changes: readonly JudgedChange[]): readonly EarlierChange[] {
+  const stated = changes.map(({ known, verdict, isFinal }) => ({
+    known,
+    // A failure ends the trials at once, while a success may still be outvoted.
+    verdict: verdict === 'failed' || (verdict === 'passed' && isFinal) ? verdict : ('open' as const)
+  }))
+  const edits = ({ known }: (typeof stated)[number], name: string): boolean =>
+    known.body.edits.some((edit) => edit.name === name)
+  return stated
+    .filter(({ known, verdict }, index) => {
+      if (verdict !== 'passed') return true
+      const [before, after] = [stated.slice(0, index), stated.slice(index + 1)]
+      return known.body.edits.some(
+        ({ name, action }) =>
+          !after.some((other) => other.verdict === 'passed' && edits(other, name)) &&
+          (action !== 'unset' ||
+            before.some((other) => other.verdict !== 'failed' && edits(other, name)))
+      )
+    })
+    .map(({ known, verdict }) => ({ ref: known.id.slice(0, changeRefBytes), verdict }))
+}

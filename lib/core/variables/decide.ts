@@ -1,0 +1,316 @@
+/**
+ * Decides which variables a node's app gets. One server tries a change first, the others follow its
+ * verdict, and all leave it again if most of those that tried it have failed. See spec/variables.md.
+ */
+import { DAY, MINUTE, SECOND } from '../base/units.ts'
+import { advanceTrial, vote } from './advance-trial.ts'
+import type { ChangeFacts, Step, VariablesInput, VariablesState, Vote } from './state.ts'
+import { beginWatch } from './trial.ts'
+import { applyChanges, haveSameValues, withoutOverridden, type VariableSet } from './values.ts'
+import {
+  countResults,
+  isFinal,
+  nextVerdict,
+  type RememberedVerdict,
+  type Verdict
+} from './verdict.ts'
+
+const delays = {
+  /** Lets the change reach the other servers. */
+  freshMs: 3 * SECOND,
+  /** Lets a verdict arrive that peers may have had for long. */
+  syncMs: 45 * SECOND,
+  /** The same for a server that has no app, while no other has one either. */
+  emptySyncMs: 10 * SECOND,
+  /** For each server that comes earlier and has not begun. */
+  turnMs: 10 * SECOND,
+  /** For a server whose result would say less than that of another. */
+  unsuitedMs: 40 * SECOND,
+  /** For half of the servers that follow, so that not all hand over at once. */
+  secondHalfMs: 15 * SECOND
+}
+/** A server repeats that it is trying a change, and others wait while they hear that. */
+const trying = { everyMs: 30 * SECOND, lastsMs: 150 * SECOND }
+const firstRetryMs = 5 * MINUTE
+/** A release may need a variable that was set just before it, so its upgrade waits this long. */
+const upgradeWaitMs = 3 * MINUTE
+/** Live servers repeat a final verdict until it has this many reports. */
+const reportsKept = 3
+
+export type VariablesPhase =
+  | 'applied'
+  | 'waiting'
+  | 'trying'
+  | 'failed'
+  | 'restart'
+  | 'unreadable'
+  | 'incomplete'
+
+export interface VariablesDecision extends Step {
+  readonly phase: VariablesPhase
+  /** The values for the installed release. Others get `state.approved`. */
+  readonly running: VariableSet
+  readonly delaysUpgrade: boolean
+}
+
+type Progress = Step & Pick<VariablesDecision, 'phase'>
+
+export function decideVariables(input: VariablesInput, before: VariablesState): VariablesDecision {
+  const noted = noteChanges(input, before)
+  const { state, votes, phase } =
+    input.app.release === null
+      ? prepareFirstInstall(input, noted)
+      : advance(input, followRelease(input, noted, input.app.release), input.app.release)
+  const { trial, working, approved } = state
+  const tried = trial?.phase === 'reverting' ? trial.previous : trial?.tried
+  const isRecent = Object.values(state.seenMs).some((ms) => input.nowMs < ms + upgradeWaitMs)
+  const isPending = phase === 'waiting' || phase === 'trying' || phase === 'incomplete'
+  return {
+    state,
+    phase,
+    votes: [
+      ...votes,
+      ...repeatedVotes(input, state).filter(({ ref }) => !votes.some((one) => one.ref === ref))
+    ],
+    running: input.app.release === null ? approved : (tried ?? working),
+    delaysUpgrade: input.app.release === null ? phase !== 'applied' : isPending && isRecent
+  }
+}
+
+function noteChanges(
+  { changes, isComplete, nowMs }: VariablesInput,
+  state: VariablesState
+): VariablesState {
+  const verdicts = changes.flatMap(({ ref, stated, reports }): [string, RememberedVerdict][] => {
+    const known = state.verdicts[ref]
+    const verdict = stated ?? nextVerdict(known, reports, nowMs)
+    if (verdict === null) return []
+    return [[ref, known?.verdict === verdict ? known : { verdict, sinceMs: nowMs }]]
+  })
+  return {
+    ...state,
+    verdicts: { ...(!isComplete && state.verdicts), ...Object.fromEntries(verdicts) },
+    seenMs: Object.fromEntries(changes.map(({ ref }) => [ref, state.seenMs[ref] ?? nowMs])),
+    skipped: state.skipped.filter((ref) => changes.some((change) => change.ref === ref))
+  }
+}
+
+function verdictOn({ verdicts }: VariablesState, { ref }: ChangeFacts): Verdict | null {
+  return verdicts[ref]?.verdict ?? null
+}
+
+/** The changes that have passed, and the open ones among `extra`. */
+function passedAnd(
+  input: VariablesInput,
+  state: VariablesState,
+  extra: readonly string[]
+): VariableSet | null {
+  return applyChanges(
+    input.changes.filter(
+      (change) =>
+        (verdictOn(state, change) ?? (extra.includes(change.ref) && 'passed')) === 'passed'
+    )
+  )
+}
+
+/**
+ * While other servers run the app, they judge the open changes, and a first install begins without
+ * them. Otherwise it begins with all of them. Each failed attempt then takes one more, or one fewer.
+ */
+function prepareFirstInstall(input: VariablesInput, before: VariablesState): Progress {
+  const { changes, nowMs, isServedElsewhere, app } = input
+  const state = { ...before, trial: null, workingRelease: null }
+  if (!input.isComplete) return { state, votes: [], phase: 'incomplete' }
+  const open = changes.filter((change) => verdictOn(state, change) === null)
+  const waitMs = isServedElsewhere ? delays.syncMs : delays.emptySyncMs
+  if (open.some(({ ref }) => nowMs < (state.seenMs[ref] ?? nowMs) + waitMs))
+    return { state, votes: [], phase: 'waiting' }
+  const hasPassed = changes.some((change) => verdictOn(state, change) === 'passed')
+  // An app that has never run without variables might start with unsafe defaults.
+  const fewest = isServedElsewhere || hasPassed ? 0 : Math.min(1, open.length)
+  const step = app.failedInstalls % (open.length - fewest + 1)
+  const taken = open.slice(0, isServedElsewhere ? step : open.length - step)
+  const approved = passedAnd(
+    input,
+    state,
+    taken.map(({ ref }) => ref)
+  )
+  if (approved === null) return { state, votes: [], phase: 'unreadable' }
+  return { state: { ...state, approved }, votes: [], phase: 'applied' }
+}
+
+/** Another release has started with the approved values. A first install also tries its open changes. */
+function followRelease(
+  input: VariablesInput,
+  state: VariablesState,
+  release: string
+): VariablesState {
+  if (state.workingRelease === release) return state
+  const next = {
+    ...state,
+    working: state.approved,
+    workingRelease: release,
+    trial: null,
+    rejected: null
+  }
+  const judged = next.working.changes.filter((ref) => state.verdicts[ref] === undefined)
+  return judged.length === 0
+    ? next
+    : beginTrial(input, next, { tried: next.working, previous: null, judged })
+}
+
+function beginTrial(
+  { app, nowMs }: VariablesInput,
+  state: VariablesState,
+  plan: { tried: VariableSet; previous: VariableSet | null; judged: readonly string[] }
+): VariablesState {
+  const release = state.workingRelease ?? ''
+  return {
+    ...state,
+    trial: { ...plan, ...beginWatch(app), phase: 'watching', sinceMs: nowMs, release }
+  }
+}
+
+function advance(input: VariablesInput, before: VariablesState, release: string): Progress {
+  const { trial } = before
+  const hasFailedElsewhere =
+    trial?.phase === 'watching' &&
+    trial.judged.some((ref) => before.verdicts[ref]?.verdict === 'failed')
+  const step =
+    trial?.release === release && !hasFailedElsewhere
+      ? advanceTrial(input, before, trial)
+      : { state: { ...before, trial: null }, votes: [] }
+  const approved = input.isComplete
+    ? passedAnd(input, step.state, step.state.working.changes)
+    : null
+  const state = { ...step.state, approved: approved ?? step.state.approved }
+  if (state.trial !== null && state.trial.phase !== 'passed')
+    return { ...step, state, phase: 'trying' }
+  if (approved === null)
+    return { ...step, state, phase: input.isComplete ? 'unreadable' : 'incomplete' }
+  const followed = followVerdicts(input, state)
+  const next =
+    followed.phase === 'trying' || followed.phase === 'waiting'
+      ? followed
+      : tryOpenChange(input, followed)
+  return { ...next, votes: [...step.votes, ...next.votes] }
+}
+
+/** Hands over to the approved values, if the app has others. */
+function followVerdicts(input: VariablesInput, state: VariablesState): Progress {
+  const { approved, working } = state
+  if (!affectsApp(input, working, approved))
+    return { state: { ...state, working: approved }, votes: [], phase: 'applied' }
+  const refusal = refusalOf(input, state, approved)
+  if (refusal !== null) return { state, votes: [], phase: refusal }
+  const added = input.changes.filter(
+    ({ ref }) => approved.changes.includes(ref) && !working.changes.includes(ref)
+  )
+  const isEarly = added.some(
+    ({ ref, position, isFresh }) =>
+      isFresh &&
+      position % 2 === 0 &&
+      input.nowMs < (state.verdicts[ref]?.sinceMs ?? 0) + delays.secondHalfMs
+  )
+  if (isEarly || !input.app.isIdle) return { state, votes: [], phase: 'waiting' }
+  const plan = { tried: approved, previous: working, judged: added.map(({ ref }) => ref) }
+  return { state: beginTrial(input, state, plan), votes: [], phase: 'trying' }
+}
+
+/** Tries the oldest change without a verdict, if it is this server's turn. */
+function tryOpenChange(input: VariablesInput, current: Progress): Progress {
+  const { state } = current
+  const { working } = state
+  const change = input.changes.find(
+    (one) => verdictOn(state, one) === null && !state.skipped.includes(one.ref)
+  )
+  if (change === undefined) return current
+  const { ref } = change
+  const tried = passedAnd(input, state, [...working.changes, ref])
+  const isNew = tried !== null && !haveSameValues(tried.variables, working.variables)
+  if (
+    tried === null ||
+    (isNew && !affectsApp(input, working, tried)) ||
+    refusalOf(input, state, tried) !== null
+  ) {
+    const skipping = { ...state, skipped: [...state.skipped, ref] }
+    const phase = tried === null ? 'unreadable' : current.phase
+    return { state: skipping, votes: [{ ref, result: 'skipped', cause: 'none' }], phase }
+  }
+  if (!isOwnTurn(input, state, change)) return { ...current, phase: 'waiting' }
+  if (!isNew && input.app.health === 'healthy')
+    return {
+      ...vote(input, state, { judged: [ref] }, { result: 'passed', cause: 'none' }),
+      phase: 'waiting'
+    }
+  if (!input.app.isIdle) return { ...current, phase: 'waiting' }
+  const plan = { tried, previous: isNew ? working : null, judged: [ref] }
+  return { state: beginTrial(input, state, plan), votes: [], phase: 'trying' }
+}
+
+function isOwnTurn(
+  { nowMs, app, own }: VariablesInput,
+  state: VariablesState,
+  change: ChangeFacts
+): boolean {
+  const isTaken = change.reports.some(
+    (report) =>
+      report !== change.ownReport &&
+      report.result === 'trying' &&
+      Math.abs(nowMs - report.signedMs) < trying.lastsMs
+  )
+  const overrides = change.edits.some(
+    ({ name }, index) => Object.hasOwn(own, name) && own[name] !== change.values?.[index]
+  )
+  const isUnsuited = overrides || app.isInRollout || state.working !== state.approved
+  const waitMs =
+    (change.isFresh ? delays.freshMs : delays.syncMs) +
+    change.position * delays.turnMs +
+    (isUnsuited ? delays.unsuitedMs : 0)
+  // If the server that was trying has gone, the others take their turns from then on.
+  const freeMs = Math.max(
+    state.seenMs[change.ref] ?? nowMs,
+    ...change.reports
+      .filter((report) => report !== change.ownReport && report.result === 'trying')
+      .map(({ signedMs }) => signedMs + trying.lastsMs)
+      .filter((ms) => ms <= nowMs)
+  )
+  return !isTaken && nowMs >= freeMs + waitMs
+}
+
+function affectsApp({ own }: VariablesInput, from: VariableSet, to: VariableSet): boolean {
+  return !haveSameValues(
+    withoutOverridden(from.variables, own),
+    withoutOverridden(to.variables, own)
+  )
+}
+
+/** Each attempt interrupts an app that cannot overlap, so they get rarer while the app works. */
+function refusalOf(
+  { nowMs, app }: VariablesInput,
+  { rejected }: VariablesState,
+  set: VariableSet
+): 'failed' | 'restart' | null {
+  if (rejected === null || !haveSameValues(rejected.set.variables, set.variables)) return null
+  const delayMs =
+    app.health === 'healthy' ? Math.min(DAY, firstRetryMs * 4 ** (rejected.tries - 1)) : MINUTE
+  return nowMs < rejected.atMs + delayMs ? rejected.why : null
+}
+
+/** Says that a trial goes on, and keeps final verdicts among the servers that are left. */
+function repeatedVotes({ changes, nowMs }: VariablesInput, state: VariablesState): readonly Vote[] {
+  const { trial, verdicts } = state
+  return changes.flatMap(({ ref, stated, reports, ownReport }): Vote[] => {
+    const known = verdicts[ref]
+    if (known === undefined) {
+      const isTrying = trial?.phase === 'watching' && trial.judged.includes(ref)
+      const isSaid = ownReport?.result === 'trying' && nowMs < ownReport.signedMs + trying.everyMs
+      return isTrying && !isSaid ? [{ ref, result: 'trying', cause: 'none' }] : []
+    }
+    const { verdict } = known
+    if (stated !== null || !isFinal(known, nowMs) || ownReport?.result === verdict) return []
+    const opposing = countResults(reports, verdict === 'passed' ? 'failed' : 'passed')
+    const isThin = countResults(reports, verdict) < reportsKept + opposing
+    return isThin ? [{ ref, result: verdict, cause: 'fleet' }] : []
+  })
+}

@@ -1,0 +1,79 @@
+/** Judges new values by how the app fares with them on this server. */
+import { SECOND } from '../base/units.ts'
+import type { Trial as TrialResult } from '../records/evidence/types.ts'
+import type { VariableSet } from './values.ts'
+
+/** Twice the default `badFor`, and long enough for a rise in errors to show. */
+export const watchMs = 30 * SECOND
+/** Once the values have passed, a single exit may have any cause. */
+const lateExitsMin = 2
+
+export interface AppFacts {
+  /** Null until a first install has a running app. */
+  readonly release: string | null
+  /** How often the first install has failed. */
+  readonly failedInstalls: number
+  /** Whether the app has the values that it was last given. `restart`: only the service's restart helps. */
+  readonly handover: 'pending' | 'done' | 'failed' | 'restart'
+  /** Whether a handover could begin now. */
+  readonly isIdle: boolean
+  /** Whether a rollout is judging this server, so that a failure would have two suspects. */
+  readonly isInRollout: boolean
+  readonly health: 'healthy' | 'starting' | 'bad'
+  /** The time of the serving process's last unplanned exit, or 0. */
+  readonly exitMs: number
+  /** Whether it fails clearly more requests than in the last hour. */
+  readonly hasErrors: boolean
+}
+
+/** The observation of one process. */
+export interface Watch {
+  /** Since when the app has been healthy with the values; null while it is not. */
+  readonly healthyMs: number | null
+  readonly exitMs: number
+  readonly exits: number
+  /** Errors that began before the handover say nothing about it. */
+  readonly hadErrors: boolean
+}
+
+export interface Trial extends Watch {
+  /**
+   * `watching`: the app gets the new values. `passed`: it has them, and may still fail.
+   * `reverting`: it has failed, and gets the previous values again.
+   */
+  readonly phase: 'watching' | 'passed' | 'reverting'
+  readonly sinceMs: number
+  readonly release: string
+  readonly tried: VariableSet
+  /** Null in a first install. */
+  readonly previous: VariableSet | null
+  /** The changes on which the result is a vote. */
+  readonly judged: readonly string[]
+}
+
+export type Failure = Extract<TrialResult['cause'], 'start' | 'health' | 'errors'>
+
+export function beginWatch({ exitMs, hasErrors }: AppFacts): Watch {
+  return { healthyMs: null, exitMs, exits: 0, hadErrors: hasErrors }
+}
+
+/** What the old process does during the handover does not count. */
+export function observe(trial: Trial, app: AppFacts, nowMs: number): Trial {
+  if (app.handover !== 'done') return { ...trial, ...beginWatch(app) }
+  const hasExited = app.exitMs > trial.exitMs
+  const healthyMs =
+    app.health === 'healthy' ? ((hasExited ? null : trial.healthyMs) ?? nowMs) : null
+  const exits = trial.exits + Number(hasExited)
+  return { ...trial, healthyMs, exits, exitMs: Math.max(trial.exitMs, app.exitMs) }
+}
+
+export function failureOf({ phase, exits, hadErrors }: Trial, app: AppFacts): Failure | null {
+  if (app.handover === 'failed') return 'start'
+  if (app.handover !== 'done') return null
+  if (app.health === 'bad' || exits >= (phase === 'passed' ? lateExitsMin : 1)) return 'health'
+  return phase === 'watching' && app.hasErrors && !hadErrors ? 'errors' : null
+}
+
+export function hasPassed({ healthyMs }: Watch, nowMs: number): boolean {
+  return healthyMs !== null && nowMs >= healthyMs + watchMs
+}

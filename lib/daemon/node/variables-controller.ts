@@ -1,0 +1,227 @@
+/** Gives the app its channel's variables: gathers the facts, decides, stores and reports. */
+import { equal, toHex } from '../../core/base/bytes.ts'
+import { memoize } from '../../core/base/memoize.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { isSettingsHandover } from '../../core/cutover/edges/operation.ts'
+import { awaitsNewSettings, mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
+import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
+import { trialRank } from '../../core/evidence/change-trials.ts'
+import { changeRefBytes } from '../../core/records/authority/variables.ts'
+import { signEvidence } from '../../core/trust/sign.ts'
+import type { KnownChange } from '../../core/trust/state/known-statement.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { changeRef, channelChanges } from '../../core/trust/state/variable-changes.ts'
+import {
+  decideVariables,
+  type VariablesDecision,
+  type VariablesPhase
+} from '../../core/variables/decide.ts'
+import {
+  emptyVariablesState,
+  type ChangeFacts,
+  type VariablesState,
+  type Vote
+} from '../../core/variables/state.ts'
+import type { AppFacts } from '../../core/variables/trial.ts'
+import type { AnalysisController } from './analysis/analysis-controller.ts'
+import type { CutoverExecutor } from './cutover-executor.ts'
+import type { NodeDeps, NodeOptions, NodePorts, VariablesPort } from './dependencies.ts'
+import type { EventPublisher } from './event-publisher.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
+import { describeVariables } from '../../core/problems/fault-text.ts'
+
+/** Between decisions while a change is under way, and while new values may still fail. */
+const busyMs = SECOND
+const watchingMs = 5 * SECOND
+const freshMs = 2 * MINUTE
+const noRelease = '0'.repeat(16)
+
+export interface VariablesView {
+  readonly state: VariablesPhase
+  /** The references of the changes that the app has, oldest first. */
+  readonly changes: readonly string[]
+}
+
+interface VariablesControllerDeps {
+  readonly ports: NodePorts
+  readonly services: Pick<NodeDeps, 'authority' | 'pool' | 'gossip' | 'variables'>
+  readonly options: NodeOptions
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
+  readonly analysis: Pick<AnalysisController, 'errorRise' | 'isJudging' | 'sampleErrors'>
+}
+
+export class VariablesController {
+  readonly #deps: VariablesControllerDeps
+  readonly #open: (trustState: TrustState) => ReadonlyMap<KnownChange, readonly string[] | null>
+  #state: VariablesState
+  #decision: VariablesDecision | null = null
+
+  constructor(deps: VariablesControllerDeps) {
+    const { keyring, channel } = deps.options
+    this.#deps = deps
+    this.#state = { ...emptyVariablesState, ...deps.services.variables?.store.memory }
+    this.#open = memoize((trustState: TrustState) => {
+      const { changes } = channelChanges(trustState, channel)
+      return new Map(
+        changes.map((known) => [known, keyring?.valuesOf(trustState, known.body) ?? null])
+      )
+    })
+  }
+
+  /** Null if the channel has never had variables. */
+  get view(): VariablesView | null {
+    return this.#decision && { state: this.#decision.phase, changes: this.#state.working.changes }
+  }
+
+  get delaysUpgrade(): boolean {
+    return this.#decision?.delaysUpgrade ?? false
+  }
+
+  /** The time until the next decision, if it cannot wait for an event. */
+  get dueInMs(): number | null {
+    const phase = this.#decision?.phase
+    if (phase === 'waiting' || phase === 'trying') return busyMs
+    return this.#state.trial === null ? null : watchingMs
+  }
+
+  /** Must run on the queue. */
+  async reconcile(nowMs: number): Promise<void> {
+    const { services, options, events, analysis } = this.#deps
+    const { trustState } = services.authority
+    const port = services.variables
+    const { changes, isComplete } = channelChanges(trustState, options.channel)
+    if (port === undefined || (changes.length === 0 && isComplete && port.store.newest === null))
+      return
+    if (this.#state.trial?.phase === 'watching') await analysis.sampleErrors()
+    const before = this.#state
+    const others = this.#otherServers()
+    const input = {
+      nowMs,
+      changes: changes.map((known) => this.#changeFacts(known, others)),
+      isComplete: isComplete && port.store.isCurrent(changes.at(-1)),
+      own: port.own,
+      app: this.#appFacts(port, nowMs),
+      isServedElsewhere: others.some(({ isServing }) => isServing)
+    }
+    const decision = decideVariables(input, before)
+    const { state, running, phase, votes } = decision
+    if (input.changes.some(({ ref }) => before.seenMs[ref] === undefined))
+      services.gossip.startSyncRound()
+    if (
+      phase !== this.#decision?.phase ||
+      state.working.changes.join() !== before.working.changes.join()
+    )
+      events.publish('variables', { state: phase, text: describeVariables(phase) })
+    this.#state = state
+    this.#decision = decision
+    await port.store.save(state, input.isComplete ? changes.at(-1) : undefined)
+    port.apply({
+      release: input.app.release,
+      running: running.variables,
+      others: state.approved.variables
+    })
+    for (const one of votes) this.#publish(one, changes)
+  }
+
+  /** The members that run this channel or nothing, as far as they have not left. */
+  #otherServers(): readonly { readonly key: Uint8Array; readonly isServing: boolean }[] {
+    const { ports, services, options } = this.#deps
+    const { pool, authority } = services
+    const channels = new Map(
+      authority.trustState.releases.map(({ id, body }) => [toHex(id.subarray(0, 8)), body.channel])
+    )
+    const census = pool.members(ports.clock.wallMs()).filter(({ hex }) => !pool.presence.has(hex))
+    const present = [...pool.presence.values()].filter(({ state }) => state !== 'left')
+    return [...census, ...present]
+      .filter(({ key }) => !equal(key, options.pair.key))
+      .filter(({ running }) => running === noRelease || channels.get(running) === options.channel)
+      .map(({ key, running }) => ({ key, isServing: running !== noRelease }))
+  }
+
+  #changeFacts(
+    known: KnownChange,
+    others: readonly { key: Uint8Array; isServing: boolean }[]
+  ): ChangeFacts {
+    const { ports, services, options } = this.#deps
+    const { trustState } = services.authority
+    const ref = changeRef(known)
+    const reports = services.pool.trials.reports(known)
+    const isFresh = Math.abs(ports.clock.wallMs() - known.body.head.issuedMs) < freshMs
+    const rank = trialRank(known, options.pair.key)
+    const isAhead = ({ key, isServing }: (typeof others)[number]): boolean =>
+      isServing &&
+      trialRank(known, key) < rank &&
+      !reports.some((report) => report.result === 'skipped' && equal(report.key, key))
+    return {
+      ref,
+      edits: known.body.edits,
+      values: this.#open(trustState).get(known) ?? null,
+      stated: channelChanges(trustState, options.channel).verdicts.get(ref) ?? null,
+      reports,
+      ownReport: reports.find(({ key }) => equal(key, options.pair.key)) ?? null,
+      isFresh,
+      // Computed only for a change that is under way, since it hashes every server's key.
+      get position() {
+        return others.filter(isAhead).length
+      }
+    }
+  }
+
+  #appFacts(port: VariablesPort, nowMs: number): AppFacts {
+    const { executor, analysis } = this.#deps
+    const { state } = executor
+    const { pointer, op, slots, live, routed } = state
+    const slot = slots[routed ?? live]
+    const isStuckInstall = op?.state === 'stuck' && op.from === null
+    const handover = port.handover()
+    const status = slot?.status ?? 'down'
+    return {
+      release: pointer === null || isStuckInstall ? null : pointer.release,
+      failedInstalls: firstInstallFailure(state)?.tries ?? 0,
+      handover,
+      isIdle:
+        handover !== 'pending' && (mayApplySettings(state, nowMs) || awaitsNewSettings(state)),
+      isInRollout:
+        state.held ||
+        analysis.isJudging ||
+        (op !== null && op.from !== null && !isSettingsHandover(op)),
+      health: status === 'healthy' || status === 'bad' ? status : 'starting',
+      exitMs: slot?.exits.at(-1) ?? 0,
+      hasErrors: analysis.errorRise !== null
+    }
+  }
+
+  #publish({ ref, ...trial }: Vote, changes: readonly KnownChange[]): void {
+    const { ports, services, options } = this.#deps
+    const { network, pair } = options
+    const { pool, gossip } = services
+    const known = changes.find((change) => changeRef(change) === ref)
+    if (
+      known === undefined ||
+      pool.memberOf(pair.key) === null ||
+      !pool.trials.hasRoomFor(known, pair.key)
+    )
+      return
+    const nowMs = Math.floor(ports.clock.wallMs())
+    const earlier = pool.trials.reports(known).find(({ key }) => equal(key, pair.key))
+    const seq = Math.max(nowMs, (earlier?.seq ?? 0) + 1)
+    const subject = known.id.slice(0, changeRefBytes)
+    const draft = {
+      subject,
+      stage: 0,
+      interval: 0,
+      seq,
+      ttlS: 0,
+      body: { tag: 'trial', trial }
+    } as const
+    gossip.publish(signEvidence(network, pair, draft, Math.floor(nowMs / SECOND)).wire)
+  }
+}
+
+/** The states that need a person. */
+export function variablesFault(view: VariablesView | null): Pick<NodeFaults, 'variables'> {
+  const isFault =
+    view !== null && ['failed', 'restart', 'unreadable', 'incomplete'].includes(view.state)
+  return isFault ? { variables: { state: view.state } } : {}
+}

@@ -1,0 +1,114 @@
+/** Answers the signers' requests for this node's logs and for a restart. It runs no command of theirs. */
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { errorMessage, orNull } from '../../core/base/errors.ts'
+import type { Clock, Random } from '../../core/base/ports.ts'
+import {
+  answerSigningInput,
+  encodeRemoteReply,
+  type RemoteRequest
+} from '../../core/records/frames/remote.ts'
+import { sign, type KeyPair } from '../../core/trust/keys.ts'
+import { seal } from '../../core/trust/private/box.ts'
+import { evictOldest } from '../../net/gossip/collections.ts'
+import { routeMs, type RemoteExchange } from '../../net/gossip/status/remote-exchange.ts'
+import { streamLogs, type LogStreamDeps, type Reply } from './log-stream.ts'
+import { RestartTickets } from './restart-tickets.ts'
+
+const streamsMax = 4
+const sessionsMax = 64
+
+export interface RemoteServiceDeps extends Pick<LogStreamDeps, 'read' | 'hide'> {
+  readonly clock: Clock
+  readonly random: Random
+  readonly network: Bytes
+  readonly pair: KeyPair
+  readonly channel: string
+  readonly exchange: Pick<RemoteExchange, 'serve' | 'answer'>
+  /** Why the operator's policy or the current trust forbids the request, or null. */
+  readonly refusalOf: (request: RemoteRequest) => string | null
+  readonly restart: () => Promise<unknown>
+}
+
+interface Session {
+  /** The latest, whose path the answers take. */
+  request: RemoteRequest
+  untilMs: number
+  seq: number
+}
+
+export class RemoteService {
+  readonly #deps: RemoteServiceDeps
+  readonly #tickets: RestartTickets
+  readonly #sessions = new Map<string, Session>()
+  readonly #closing = new AbortController()
+  #streams = 0
+
+  constructor(deps: RemoteServiceDeps) {
+    this.#deps = deps
+    this.#tickets = new RestartTickets(deps)
+    deps.exchange.serve((request) => this.#handle(request))
+  }
+
+  close(): void {
+    this.#closing.abort()
+  }
+
+  #handle(request: RemoteRequest): void {
+    const { clock, pair, channel, refusalOf } = this.#deps
+    const { node, action } = request
+    const isMeant =
+      node === null
+        ? action === 'logs' && (request.channel ?? channel) === channel
+        : equal(node, pair.key)
+    if (!isMeant || this.#closing.signal.aborted) return
+    const name = toHex(request.session)
+    const known = this.#sessions.get(name)
+    const isOver = known !== undefined && request.follows && clock.steadyMs() >= known.untilMs
+    const session = Object.assign(known ?? { seq: 0 }, {
+      request,
+      untilMs: clock.steadyMs() + routeMs
+    })
+    this.#sessions.set(name, session)
+    evictOldest(this.#sessions, sessionsMax)
+    const send = (reply: Reply): void => this.#send(session, reply)
+    const message = refusalOf(request)
+    if (message !== null) send({ state: 'refused', message })
+    else if (action === 'restart') send(this.#tickets.handle(request.ticket, send))
+    else if (known === undefined || isOver)
+      this.#stream(session, isOver ? { ...request, lines: 0 } : request)
+  }
+
+  #stream(session: Session, request: RemoteRequest): void {
+    const { clock, refusalOf } = this.#deps
+    const { signal } = this.#closing
+    const send = (reply: Reply): void => this.#send(session, reply)
+    if (this.#streams >= streamsMax)
+      return send({
+        state: 'refused',
+        message: `${streamsMax} commands are reading its logs; try again in a minute`
+      })
+    const isWanted = (): boolean =>
+      !signal.aborted && clock.steadyMs() < session.untilMs && refusalOf(session.request) === null
+    this.#streams++
+    streamLogs({ ...this.#deps, send, isWanted, signal }, request)
+      .finally(() => this.#streams--)
+      .catch((error: unknown) => send({ state: 'failed', message: errorMessage(error) }))
+  }
+
+  #send(session: Session, reply: Reply): void {
+    const { clock, network, pair, exchange, hide } = this.#deps
+    const { id, session: reader } = session.request
+    const defaults = { ticket: null, skippedBytes: 0, lines: [] }
+    const own = { node: pair.key, seq: session.seq++, nowMs: Math.floor(clock.wallMs()) }
+    const bytes = encodeRemoteReply({
+      ...defaults,
+      ...reply,
+      ...own,
+      message: hide(reply.message ?? '')
+    })
+    const sealed = orNull(() => seal(bytes, reader), 'BAD_KEY')
+    if (sealed === null || this.#closing.signal.aborted) return
+    const answer = { id, node: pair.key, sealed }
+    exchange.answer({ ...answer, signature: sign(answerSigningInput(network, answer), pair) })
+  }
+}

@@ -1,0 +1,38 @@
+import type { Closable } from '../../core/base/resource.ts'
+import type { RemoteRequest } from '../../core/records/frames/remote.ts'
+import { maySend } from '../../core/trust/queries/remote-permission.ts'
+import type { Deployer } from '../../host/deploy/deployer.ts'
+import { readLogTail } from '../../host/deploy/diagnostics/log-tail.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import type { DaemonContext } from '../context.ts'
+import { sharesFailures } from '../status/publish-status.ts'
+import { RemoteService } from './remote-service.ts'
+
+/** Lets signers read the app's output and restart it, as far as the node's policy allows. */
+export function serveSigners(
+  context: DaemonContext,
+  gossip: Pick<GossipNetwork, 'remote'>,
+  deployer: Pick<Deployer, 'settings' | 'hideVariables'>
+): Closable {
+  const { authority, config, home, identity, log } = context
+  const refusalOf = (request: RemoteRequest): string | null => {
+    const trust = authority.trustState.trust?.body
+    if (trust === undefined || !maySend(trust, request)) return 'its trust does not list this key'
+    if (sharesFailures(config.policy, trust)) return null
+    return 'its operator can allow that with policy.shareFailures = "on"'
+  }
+  return new RemoteService({
+    ...context,
+    network: context.join.network,
+    pair: identity.pair,
+    channel: config.channel,
+    exchange: gossip.remote,
+    refusalOf,
+    hide: deployer.hideVariables,
+    read: async (cursor, bytesMax) => await readLogTail(home, cursor, bytesMax),
+    restart: async () => {
+      log('restart-requested', {})
+      await deployer.settings.restart()
+    }
+  })
+}

@@ -1,0 +1,78 @@
+/** The variables that the signers have set for the node's channel, as each release is to get them. */
+import type { VariablesMemory } from '../../../core/variables/state.ts'
+import {
+  haveSameValues,
+  hideValues,
+  withoutOverridden,
+  type Variable
+} from '../../../core/variables/values.ts'
+import type { LocalApp } from './runspec.ts'
+
+export interface AssignedVariables {
+  /** The installed release, which may be trying values, or keep some that the fleet has replaced. */
+  readonly release: string | null
+  readonly running: readonly Variable[]
+  /** For every other release. */
+  readonly others: readonly Variable[]
+}
+
+/** The values of earlier assignments that are still hidden in output. */
+const hiddenMax = 1_024
+
+export class ChannelVariables {
+  #assigned: AssignedVariables
+  #values: readonly string[] = []
+  #isInUse: boolean
+
+  constructor(memory: VariablesMemory | null) {
+    const { workingRelease: release = null, working, approved } = memory ?? {}
+    this.#assigned = {
+      release,
+      running: working?.variables ?? [],
+      others: approved?.variables ?? []
+    }
+    this.#isInUse = memory !== null
+    this.#remember()
+  }
+
+  /** Whether the channel has ever had any. */
+  get isInUse(): boolean {
+    return this.#isInUse
+  }
+
+  /** Returns whether the values of the `installed` release have changed. */
+  assign(next: AssignedVariables, installed: string | null): boolean {
+    const before = this.of(installed)
+    this.#assigned = next
+    this.#isInUse = true
+    this.#remember()
+    return !haveSameValues(before, this.of(installed))
+  }
+
+  of(release: string | null): readonly Variable[] {
+    return release === this.#assigned.release ? this.#assigned.running : this.#assigned.others
+  }
+
+  /** Also those that have failed, which the app may well have printed. */
+  readonly hide = (text: string): string => hideValues(text, this.#values)
+
+  #remember(): void {
+    const { running, others } = this.#assigned
+    const current = [...running, ...others].map(({ value }) => value)
+    this.#values = [...new Set([...current, ...this.#values])].slice(0, hiddenMax)
+  }
+}
+
+/** The operator's own variables win. */
+export function withVariables(local: LocalApp, variables: readonly Variable[]): LocalApp {
+  const added = withoutOverridden(variables, local.env)
+  if (added.length === 0) return local
+  // Marking only those that need it keeps older launchers working.
+  const literal = added.filter(({ value, isLiteral }) => isLiteral && value.includes('{'))
+  const literalEnv = [...(local.literalEnv ?? []), ...literal.map(({ name }) => name)]
+  return {
+    ...local,
+    env: { ...Object.fromEntries(added.map(({ name, value }) => [name, value])), ...local.env },
+    ...(literalEnv.length > 0 && { literalEnv })
+  }
+}

@@ -1,0 +1,60 @@
+/** A signer's requests to nodes, whose replies only this process can read. */
+import { alloc, equal, type Bytes } from '../../core/base/bytes.ts'
+import { orNull } from '../../core/base/errors.ts'
+import {
+  decodeRemoteReply,
+  requestSigningInput,
+  type RemoteReply,
+  type RemoteRequest
+} from '../../core/records/frames/remote.ts'
+import { boxPairFromSeed, unseal, type BoxPair } from '../../core/trust/private/box.ts'
+import type { PublisherContext } from '../context.ts'
+import type { SigningKey } from '../keys/key-store.ts'
+import type { PublisherPeer } from '../network/publisher-peer.ts'
+
+export type RemoteQuery = Pick<RemoteRequest, 'action'> &
+  Partial<Pick<RemoteRequest, 'node' | 'channel' | 'lines' | 'sinceMs' | 'follows' | 'ticket'>>
+
+export interface RemoteLink extends Pick<PublisherContext, 'clock' | 'random'> {
+  readonly network: Bytes
+  readonly peer: Pick<PublisherPeer, 'gossip'>
+  readonly key: Pick<SigningKey, 'key' | 'sign'>
+}
+
+export class RemoteSession {
+  readonly #link: RemoteLink
+  readonly #pair: BoxPair
+  readonly #receive: (reply: RemoteReply) => void
+
+  constructor(link: RemoteLink, receive: (reply: RemoteReply) => void) {
+    this.#link = link
+    this.#pair = boxPairFromSeed(link.random.fill(alloc(32)))
+    this.#receive = receive
+  }
+
+  /** Repeat it to reach nodes that have missed it, and to keep replies coming. */
+  async send(query: RemoteQuery): Promise<void> {
+    const { clock, random, network, peer, key } = this.#link
+    const defaults = {
+      node: null,
+      channel: null,
+      lines: 0,
+      sinceMs: 0,
+      follows: false,
+      ticket: null
+    }
+    const own = {
+      id: random.fill(alloc(16)),
+      issuedMs: Math.floor(clock.wallMs()),
+      session: this.#pair.key
+    }
+    const request = { ...defaults, ...query, ...own, signer: key.key }
+    const signature = await key.sign(requestSigningInput(network, request))
+    peer.gossip?.remote.request({ ...request, signature }, ({ node, sealed }) => {
+      const bytes = unseal(sealed, this.#pair)
+      const reply = bytes && orNull(() => decodeRemoteReply(bytes))
+      if (reply && equal(reply.node, node) && equal(node, request.node ?? node))
+        this.#receive(reply)
+    })
+  }
+}
