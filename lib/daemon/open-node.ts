@@ -53,6 +53,7 @@ import type { Own } from '../net/replica/replication.ts'
 import { VariablesStore } from '../host/deploy/home/variables-store.ts'
 import { ChannelVariables } from '../host/deploy/spec/channel-variables.ts'
 import { serveSigners } from './remote/serve-signers.ts'
+import { handoverStateOf } from './node/variables-controller.ts'
 
 export interface OpenNodeOptions {
   readonly own: Own
@@ -242,15 +243,6 @@ function deployerDeps(deployer: Deployer) {
   } satisfies Partial<NodeDeps>
 }
 
-const handoverStates = {
-  unknown: 'pending',
-  pending: 'pending',
-  trial: 'done',
-  applied: 'done',
-  failed: 'failed',
-  restart: 'restart'
-} as const
-
 function variablesPort(
   store: VariablesStore,
   { env }: LocalApp,
@@ -260,7 +252,7 @@ function variablesPort(
     store,
     own: env,
     apply: (variables) => deployer.assignVariables(variables),
-    handover: () => handoverStates[deployer.settings.view.state]
+    handover: () => handoverStateOf(deployer.settings.view)
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Members open every release, and a removed party opens none that was published without a warning
+ * Members open every release and their channels' variables, and a removed party opens none that was published without a warning
  * after its removal. `--seed N` plays other histories, and `TEST_HISTORIES` sets their number.
  */
 import test from 'brittle'
@@ -30,5 +30,5 @@ test('in random histories, only members read', { timeout: 120_000 * seeds.length
     )
     for (const name of history.reached) reached.add(name)
   }
-  if (isSample) t.is(reached.size, 9, [...reached].join(', '))
+  if (isSample) t.is(reached.size, 11, [...reached].join(', '))
 })

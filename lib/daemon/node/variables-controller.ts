@@ -29,6 +29,7 @@ import type { NodeDeps, NodeOptions, NodePorts, VariablesPort } from './dependen
 import type { EventPublisher } from './event-publisher.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { describeVariables } from '../../core/problems/fault-text.ts'
+import type { SettingsView } from '../../host/deploy/settings-handover.ts'
 
 /** Between decisions while a change is under way, and while new values may still fail. */
 const busyMs = SECOND
@@ -224,4 +225,9 @@ export function variablesFault(view: VariablesView | null): Pick<NodeFaults, 'va
   const isFault =
     view !== null && ['failed', 'restart', 'unreadable', 'incomplete'].includes(view.state)
   return isFault ? { variables: { state: view.state } } : {}
+}
+
+export function handoverStateOf({ state }: SettingsView): AppFacts['handover'] {
+  if (state === 'trial' || state === 'applied') return 'done'
+  return state === 'unknown' ? 'pending' : state
 }

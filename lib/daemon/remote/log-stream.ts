@@ -13,6 +13,7 @@ import type { LogCursor, LogTail, TimedLine } from '../../host/deploy/diagnostic
 
 /** The most that is sent of earlier output. */
 const backlogBytes = 256 * KIB
+const backlogLinesMax = 10_000
 const followBytes = 16 * KIB
 const followEveryMs = SECOND / 2
 const replyBytes = 24 * KIB
@@ -42,7 +43,7 @@ export async function streamLogs(
   let tail = await read(null, backlogBytes)
   const recent = tail.lines.filter(({ atMs }) => sinceMs === 0 || atMs >= clock.wallMs() - sinceMs)
   const isCut = recent.length === tail.lines.length && recent.length < lines
-  await sendLines(deps, lines === 0 ? [] : recent.slice(-lines), isCut ? tail.skippedBytes : 0)
+  await sendLines(deps, lines === 0 ? [] : recent.slice(-Math.min(lines, backlogLinesMax)), isCut ? tail.skippedBytes : 0)
   if (!follows) return
   for (;;) {
     await sleep(clock, followEveryMs, signal)

@@ -100,11 +100,7 @@ export class Deployer extends Resource {
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
     const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
-    const variablesOf = (release: string) => {
-      const { pointer, lateFailure } = this.#state ?? {}
-      // A test of the previous version tells nothing if it has other values.
-      return options.variables?.of(lateFailure && pointer ? pointer.release : release) ?? []
-    }
+    const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const own = { ...launcher, log, failures, variablesOf }
     this.#files = new FileExecutor(disk, this.home, { ...options, ...own })
     const parts = this.#parts()
@@ -201,8 +197,7 @@ export class Deployer extends Resource {
   /** Hands the app over if its values change. */
   assignVariables(next: AssignedVariables): void {
     const state = this.#state ?? this.recovered.state
-    const installed = state.pointer?.release ?? null
-    if (this.#options.variables?.assign(next, installed) !== true || installed === null) return
+    if (this.#options.variables?.assign(next, state.pointer?.release ?? null) !== true) return
     this.settings.onChanged()
     if (awaitsNewSettings(state)) this.#hostFaults.forward({ tag: 'reconfigured' })
   }

@@ -24,6 +24,7 @@ import { Scenario } from './scenario.ts'
 import { services } from './services.ts'
 import { runVerdaccio } from './verdaccio/scenario.ts'
 import { runVite } from './vite.ts'
+import { runSecrets } from './production/secrets.ts'
 
 const productionServices = { django, nginx }
 const defaultScenarios = [...Object.keys(services), ...Object.keys(productionServices)]
@@ -42,6 +43,7 @@ const scenarios = select(flags.scenario, [
   'verdaccio',
   'vite',
   'drills',
+  'secrets',
   'rollback'
 ])
 const users = select(flags.user, ['root', 'ordinary'])
@@ -71,6 +73,7 @@ async function runService(
     const context = { folder, account: isRoot ? { uid, gid } : undefined }
     if (name === 'drills')
       return await new Drills({ shell, service: await django(context), bootstrap, log }).run()
+    if (name === 'secrets') return await runSecrets({ shell, service: await django(context), bootstrap, log })
     if (name === 'rollback') {
       await cluster.start(appUser, { nodes: 10 })
       return await runRollback(cluster, log)
@@ -97,7 +100,7 @@ async function runService(
 
 const cases = scenarios.flatMap((name): Case[] => {
   if (name === 'verdaccio') return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
-  if (name === 'drills' || name === 'rollback')
+  if (['drills', 'secrets', 'rollback'].includes(name))
     return [{ name, run: (context) => runService(context, name, 'ordinary') }]
   return users.map((user) => ({
     name: `${name}-${user}`,

@@ -4,6 +4,7 @@ import { drawHistory } from '../../support/histories/hardships.ts'
 import { describeHistory, shrink } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
 import { hashDecisions } from './decision-hash.ts'
+import { playVariables } from '../../support/histories/variables-world.ts'
 
 const { values } = readFlags({
   options: {
@@ -12,14 +13,22 @@ const { values } = readFlags({
     seed: { type: 'string' },
     hashes: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
+    variables: { type: 'boolean', default: false },
     whole: { type: 'boolean', default: false }
   }
 })
 const fullRuns = 400
+/** One seed in this many also plays a history of variables. */
+const variablesEvery = 10
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 async function replay(seed: number): Promise<number> {
+  if (values.variables) {
+    const { violation, trace } = await playVariables(seed)
+    print([...trace, violation ?? 'no violation'].join('\n'))
+    return violation === null ? 0 : 1
+  }
   const drawn = drawHistory(seed)
   const rule = (await play(drawn)).violation?.rule
   const history =
@@ -36,6 +45,12 @@ async function search(from: number, runs: number): Promise<number> {
   const hashOf = values.hashes ? hashDecisions() : null
   let failed = 0
   for (let seed = from; seed < from + runs; seed++) {
+    if (values.variables || (seed % variablesEvery === 0 && !values.hashes)) {
+      const { violation } = await playVariables(seed)
+      if (violation !== null) print(`--variables --seed ${seed}: ${violation}`)
+      failed += Number(violation !== null)
+      if (values.variables) continue
+    }
     const { user } = process.cpuUsage()
     const { violation, reached, trace } = await play(drawHistory(seed))
     if (values.times)
@@ -49,7 +64,7 @@ async function search(from: number, runs: number): Promise<number> {
   const states = [...seedsByState].map(([state, count]) => `${state} ${count}`)
   print(`histories with: ${states.toSorted().join(', ')}`)
   // So many histories that never reach these would prove nothing about them.
-  const missed = runs < fullRuns ? [] : requiredStates.filter((state) => !seedsByState.has(state))
+  const missed = runs < fullRuns || values.variables ? [] : requiredStates.filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)
   print(`${runs - failed} passed, ${failed} failed`)
   return failed + missed.length === 0 ? 0 : 1

@@ -1,7 +1,7 @@
 /**
  * Plays a random history of a private network through the command line, and checks who can read.
  */
-import { readFileSync, rmSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { unlockKey } from '../../../lib/publisher/keys/key-store.ts'
@@ -33,8 +33,13 @@ import { toZ32, tryDecodeZ32 } from '../../../lib/core/trust/z32.ts'
 import type { PrivateTeam } from '../cli/private-team.ts'
 import { nodePair } from './statements.ts'
 import { loopback } from '../cli/in-process-cli.ts'
+import { channelKeysOf } from '../../../lib/core/records/authority/channel-keys.ts'
+import { channelPair } from '../../../lib/core/trust/private/channel-boxes.ts'
+import { openValues } from '../../../lib/core/trust/private/variable-values.ts'
+import { allChanges } from '../../../lib/core/trust/state/variable-changes.ts'
 
 const slots = 8
+const channels = ['stable', 'staging']
 const treeNodes = [...new Set(Array.from({ length: slots }, (_, slot) => pathTo(slot)).flat())]
 
 interface Party {
@@ -53,12 +58,16 @@ interface Invite {
   /** The label of the enrol key with which it ends; null once a rotation has kept it. */
   signer: string | null
   used: number
+  /** Whether its nodes may read only the variables of staging. */
+  readonly isLimited: boolean
 }
 
 interface Machine extends Party {
   invite: Invite
   slotKeys: SlotKeys
   membership: Membership
+  /** Whether every invite that it has had was limited to staging. */
+  isLimited: boolean
 }
 
 export class AccessHistory {
@@ -68,7 +77,10 @@ export class AccessHistory {
   readonly #team: PrivateTeam
   readonly #random: SeededRandom
   readonly #records = new Map<string, KeyRecord>()
+  /** Releases and changes of variables, in their order. */
   readonly #releases: { readonly group: string; readonly isWarned: boolean }[] = []
+  /** Separate, so that variables do not alter the other steps of a seed. */
+  readonly #variablesRandom: SeededRandom
   readonly #machines: Machine[] = []
   readonly #signers: Party[] = []
   #invites: Invite[] = []
@@ -83,6 +95,7 @@ export class AccessHistory {
   constructor(team: PrivateTeam, seed: number) {
     this.#team = team
     this.#random = new SeededRandom(seed)
+    this.#variablesRandom = new SeededRandom(seed + 2 ** 30)
   }
 
   /** Throws if a rule is broken. */
@@ -110,6 +123,7 @@ export class AccessHistory {
     const drawn = Array.from({ length }, () => this.#pick(mix)!)
     for (const name of [...start, ...drawn, 'release'] as const) {
       await steps[name]()
+      if (!this.#isStale && this.#variablesRandom.next() < 0.3) await this.#setVariable()
       this.#check()
     }
   }
@@ -120,9 +134,11 @@ export class AccessHistory {
       this.#pick(this.#enrollers)!,
       this.#team.file(`${this.#count++}.invite`)
     ]
-    await this.#run('invite', '--slots', String(slots), '-o', path, '--key', signer, '--alone')
+    const isLimited = this.#variablesRandom.next() < 0.4
+    const flags = ['--slots', String(slots), ...(isLimited ? ['--env', 'staging'] : [])]
+    await this.#run('invite', ...flags, '-o', path, '--key', signer, '--alone')
     const file = decodeInviteFile(tryDecodeZ32(readFileSync(path, 'utf8'))!)
-    const invite = { file, path, signer, used: 0 }
+    const invite = { file, path, signer, used: 0, isLimited }
     this.#invites.push(invite)
     return invite
   }
@@ -141,7 +157,8 @@ export class AccessHistory {
     const options = { pair: nodePair(this.#count), slot, nowMs: Date.now() }
     this.log.push(`${party.name} claims ${invite.path}:${slot}`)
     const membership = decodeMembership(claimSlot(invite.file, this.#random, options))
-    return { invite, slotKeys, membership }
+    const isLimited = invite.isLimited && (party as Partial<Machine>).isLimited !== false
+    return { invite, slotKeys, membership, isLimited }
   }
 
   async #revoke(): Promise<void> {
@@ -287,24 +304,52 @@ export class AccessHistory {
     this.reached.add(command)
   }
 
+  async #setVariable(): Promise<void> {
+    const channel = channels[Math.floor(2 * this.#variablesRandom.next())]!
+    const known = new Set(allChanges(this.#state).map(({ id }) => toHex(id)))
+    writeFileSync(this.#team.file('value'), `value of ${channel}`)
+    const flags = ['--channel', channel, '--key', this.#enrollers[0]!, '--alone', '-o', 'file:e.req']
+    const said = await this.#run('env', 'set', `V${known.size}`, 'file:value', ...flags)
+    const { body } = allChanges(this.#state).find(({ id }) => !known.has(toHex(id)))!
+    const isWarned = /removed key .* until you replace invite/.test(said)
+    this.#releases.push({ group: toHex(body.group), isWarned })
+    this.reached.add('variables')
+  }
+
+  /** A member reads the channels of its invite, and no key that it has ever had opens another. */
+  #checkVariables(machine: Machine, view: TrustState): void {
+    for (const { body } of allChanges(this.#state)) {
+      const isBarred = body.channel !== 'staging' && machine.invite.isLimited
+      const value = openValues(view, body, machine.slotKeys)?.[0] ?? null
+      check(value === (isBarred ? null : `value of ${body.channel}`), `${machine.name} reads ${value}`)
+      if (!isBarred || !machine.isLimited) continue
+      check(!this.#opens(machine, toHex(body.channelKey)), `${machine.name} has the key of stable`)
+      this.reached.add('limited invite')
+    }
+  }
+
   #check(): void {
     const state = this.#state
+    const made = this.log.filter((line) => line.startsWith('env set')).length
+    check(allChanges(state).length === made, 'a change of variables has lost its quorum')
     for (const party of [...this.#signers, ...this.#machines]) {
       const later = party.outAt === null ? [] : this.#releases.slice(party.outAt)
       // A warning excuses a removed signer, and never a machine.
       const barred = later.filter(({ isWarned }) => !isWarned || 'slotKeys' in party)
       const opened = barred.some(({ group }) => this.#opens(party, group))
-      check(!opened, `${party.name} opens a release that was published after its removal`)
+      check(!opened, `${party.name} opens a release or a value that was published after its removal`)
     }
     // A new machine receives only the statements that are in force.
     const held = new Map([...state.held].filter(([, { status }]) => status.tag === 'admitted'))
-    for (const { name, outAt, membership, slotKeys } of this.#machines) {
+    for (const machine of this.#machines) {
+      const { name, outAt, membership, slotKeys } = machine
       const isMember = verifyMembership(state, membership, Date.now()).tag === 'member'
       check(isMember === (outAt === null), `${name} ${isMember ? 'is still' : 'is not'} a member`)
       if (outAt !== null) continue
       const view = this.#isStale ? state : { ...state, held }
       const reads = state.releases.every(({ body }) => openRelease(view, body, slotKeys) !== null)
       check(reads, `${name} cannot open a release`)
+      this.#checkVariables(machine, view)
     }
     for (const label of this.#isStale ? [] : this.#enrollers) {
       const groups = state.releases.map(({ body }) => toHex(envelopeOf(body)!.group))
@@ -325,6 +370,11 @@ export class AccessHistory {
           ...record.signers.map(({ box }) => box),
           ...record.invites.flatMap((entry) => entry.boxes)
         ]
+        const { signers = [], invites = [] } = channelKeysOf(record) ?? {}
+        for (const secret of [...signers, ...invites].flatMap(({ box }) => open(box, 3))) {
+          learn(party, boxPairFromSeed(secret))
+          for (const channel of channels) learn(party, channelPair(secret, channel))
+        }
         const trees = record.enrollers.flatMap(({ box }) => open(box, 1))
         const seeds = trees.flatMap((tree) => treeNodes.map((node) => nodeSeed(tree, node)))
         for (const seed of [

@@ -92,12 +92,15 @@ export class App extends FakeDeployer {
     this.#countedMs = network.nowMs
     const process = this.routed === null ? null : this.slots[this.routed]
     if (process?.status !== 'healthy') return
-    const hasErrors = this.#world.buildOf(process.release).quality === 'errors'
-    const share = isDatabaseDown ? 1 : hasErrors ? 1 / 3 : 0
+    const share = isDatabaseDown ? 1 : this.failsRequests(process.release) ? 1 / 3 : 0
     if (share * requests > 0) this.#world.onFailure(this.#server, process.release)
     const counters = this.#countersOf(process)
     counters.bad += requests * share
     counters.good += requests * (1 - share)
+  }
+
+  protected failsRequests(release: string): boolean {
+    return this.#world.buildOf(release).quality === 'errors'
   }
 
   /** Whether the build would exit if it were started now. */

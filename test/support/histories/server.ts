@@ -14,10 +14,14 @@ import { FakeStore } from '../daemon/fake-store.ts'
 import { makeMembership, nodePair } from '../core/statements.ts'
 import { App, type AppWorld } from './app.ts'
 import { founded, Host, type Process } from './network.ts'
+import type { NodeDeps, NodeOptions } from '../../../lib/daemon/node/dependencies.ts'
 
 export interface ServerWorld extends AppWorld<Server> {
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void
   onFatal(error: unknown): void
+  /** For a world with another kind of app, and what its nodes need for that. */
+  createApp?(server: Server): App
+  equip?(server: Server, process: Process): Promise<{ deps: Partial<NodeDeps>; options: Partial<NodeOptions> }>
 }
 
 export class Server extends Host {
@@ -38,7 +42,7 @@ export class Server extends Host {
     this.#world = world
     this.#pair = nodePair(number)
     this.key = this.#pair.key
-    this.app = new App(this, world)
+    this.app = world.createApp?.(this) ?? new App(this, world)
     this.#membership = makeMembership({
       network: founded.id,
       slot: this.id,
@@ -60,6 +64,7 @@ export class Server extends Host {
     const { disk, app } = this
     const identity = { network: founded.id, pair: this.#pair }
     app.boot(clock)
+    const extra = await this.#world.equip?.(this, process)
     const node = new Node(
       { clock, disk, log: noop },
       {
@@ -71,7 +76,8 @@ export class Server extends Host {
         gossip: process,
         describeDiskShortfall: async () => (app.isDiskFull ? 'the disk is full' : ''),
         checkDisk: async () => (app.isDiskFull ? { code: 'NO_SPACE', freeBytes: 0 } : null),
-        traffic: { read: async () => app.measure(), split: async () => false }
+        traffic: { read: async () => app.measure(), split: async () => false },
+        ...extra?.deps
       },
       {
         ...identity,
@@ -81,7 +87,8 @@ export class Server extends Host {
         tier: 0,
         level: 'auto',
         daemon: VERSION,
-        pids: { daemon: 2, launcher: 1 }
+        pids: { daemon: 2, launcher: 1 },
+        ...extra?.options
       },
       (error) => this.#world.onFatal(error)
     )

@@ -34,6 +34,7 @@ import { checkName, parseAssignments, readValue } from '../variables/read-assign
 import { describeChange, readerLines } from '../variables/review.ts'
 import { equal } from '../../../core/base/bytes.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
+import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 
 export async function setVariable(context: CommandContext): Promise<CommandResult> {
   const home = await openHome(context)
@@ -133,6 +134,7 @@ async function change(
   if (draft.body.tag !== 'variables')
     throw new OtaError('INTERNAL', 'expected a change of variables')
   const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
+  warnOfExposure(context, authority.trustState)
   const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
   const notes = [
     ...(servers?.older.length

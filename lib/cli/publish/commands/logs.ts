@@ -11,7 +11,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { withRemoteNodes, type RemoteNodes } from '../remote-nodes.ts'
 
 const defaultLines = 100
-const linesMax = 100_000
+const linesMax = 10_000
 const answerMs = 10 * SECOND
 const retryMs = 3 * SECOND
 /** Nodes send for 40 seconds after each request. */

@@ -7,6 +7,7 @@ import {
   type Variable
 } from '../../../core/variables/values.ts'
 import type { LocalApp } from './runspec.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
 
 export interface AssignedVariables {
   /** The installed release, which may be trying values, or keep some that the fleet has replaced. */
@@ -42,14 +43,19 @@ export class ChannelVariables {
 
   /** Returns whether the values of the `installed` release have changed. */
   assign(next: AssignedVariables, installed: string | null): boolean {
-    const before = this.of(installed)
+    const before = this.#of(installed)
     this.#assigned = next
     this.#isInUse = true
     this.#remember()
-    return !haveSameValues(before, this.of(installed))
+    return installed !== null && !haveSameValues(before, this.#of(installed))
   }
 
-  of(release: string | null): readonly Variable[] {
+  /** A test of the previous version after a late failure would tell nothing if it had other values. */
+  for(release: string, state: Pick<CutoverState, 'pointer' | 'lateFailure'> | null): readonly Variable[] {
+    return this.#of((state?.lateFailure && state.pointer?.release) ?? release)
+  }
+
+  #of(release: string | null): readonly Variable[] {
     return release === this.#assigned.release ? this.#assigned.running : this.#assigned.others
   }
 

@@ -1,0 +1,17 @@
+/** A fixed sample of the histories of variables; `npm run test:histories` plays more. */
+import test from 'brittle'
+import { MINUTE } from '../../../lib/core/base/units.ts'
+import { playVariables } from '../../support/histories/variables-world.ts'
+
+const seeds = [1]
+const states = ['abort', 'absence', 'crash', 'errors', 'late', 'race', 'replace-all', 'set-local', 'unset']
+
+test('servers end with the last values that worked', { timeout: 9 * MINUTE }, async (t) => {
+  const seen = new Set<string>()
+  for (const seed of seeds) {
+    const { violation, reached } = await playVariables(seed)
+    t.is(violation, null, `npm run test:histories -- --variables --seed ${seed}`)
+    for (const state of reached) seen.add(state)
+  }
+  t.alike(states.filter((state) => !seen.has(state)), [])
+})

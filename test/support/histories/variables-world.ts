@@ -1,0 +1,327 @@
+/** Histories in which variables change while servers come and go, and releases are rolled back. */
+import { fromText, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import type { Keyring } from '../../../lib/core/trust/private/keyring.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { judgedChanges, listEarlier } from '../../../lib/core/variables/current.ts'
+import { createDraft } from '../../../lib/publisher/drafts/request.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import * as build from '../core/statements.ts'
+import type { Build } from './app.ts'
+import { founded, Network } from './network.ts'
+import { Publisher, Seeder } from './publisher.ts'
+import { Server, type ServerWorld } from './server.ts'
+import { hasFlaw, VariablesApp, type Env } from './variables-app.ts'
+
+const flaws = ['crash', 'errors', 'late'] as const
+const names = ['A', 'B', 'C']
+/** Nodes have voted by then, and a late failure has been noticed. */
+const settleMs = 25 * MINUTE
+
+const steps = [
+  ...['set', 'set', 'set', 'set-bad', 'set-bad', 'set-local', 'unset', 'race', 'many'],
+  ...['join', 'join-with-file', 'vanish', 'reboot', 'replace-all', 'absence'],
+  ...['release', 'abort', 'outage', 'loss']
+] as const
+
+/** The values stand unencrypted in `sealed`. The access histories test the encryption. */
+const keyring = {
+  problemWith: () => null,
+  valuesOf: (_: unknown, { sealed }: VariableChange) => JSON.parse(toText(sealed)) as string[]
+} as unknown as Keyring
+
+export interface VariablesResult {
+  readonly violation: string | null
+  readonly reached: ReadonlySet<string>
+  readonly trace: readonly string[]
+}
+
+export async function playVariables(seed: number): Promise<VariablesResult> {
+  const world = new VariablesWorld(seed)
+  await world.play()
+  return world
+}
+
+class VariablesWorld implements ServerWorld, VariablesResult {
+  readonly network: Network
+  readonly seed: number
+  readonly traffic = 10
+  readonly reached = new Set<string>()
+  readonly trace: string[] = []
+  violation: string | null = null
+  isDatabaseDown = false
+  readonly #random: SeededRandom
+  readonly #laptop: Publisher
+  readonly #seeder: Seeder
+  readonly #builds = new Map<string, Build>()
+  readonly #releases: Bytes[] = []
+  /** What every server must end up with. */
+  #expected: Record<string, string> = {}
+  /** Values that have been replaced for good. */
+  readonly #retired = new Set<string>()
+  readonly #triedOn = new Map<string, Set<Server>>()
+  /** Servers that were away, and may start once with what they had. */
+  readonly #returning = new Set<Server>()
+  #count = 0
+
+  constructor(seed: number) {
+    this.seed = seed
+    this.#random = new SeededRandom(seed + 2 ** 29)
+    this.network = new Network({ seed, servers: 0, hasSeeder: true, traffic: 10, isStaged: false, isStar: seed % 4 === 0, steps: [] })
+    this.#laptop = new Publisher(this.network, 'publisher')
+    this.#seeder = new Seeder(this.network, 'seeder')
+  }
+
+  readonly onStart = (): void => {}
+  readonly onFailure = (): void => {}
+  readonly onBlocked = (): void => {}
+  readonly createApp = (server: Server): VariablesApp => new VariablesApp(server, this)
+
+  buildOf(release: string): Build {
+    return this.#builds.get(release)!
+  }
+
+  async equip(server: Server, process: NonNullable<Server['process']>) {
+    const variables = await appOf(server).connect(process.clock, () => process.isAlive)
+    return { deps: { variables }, options: { keyring } }
+  }
+
+  onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
+    if (event === 'variables') this.#log(`${server.name} ${String(facts['state'])}`)
+  }
+
+  onFatal(error: unknown): void {
+    this.#fail(error instanceof Error ? String(error.stack) : String(error))
+  }
+
+  async play(): Promise<void> {
+    await this.#seeder.boot()
+    await this.#laptop.boot()
+    await this.#laptop.process!.authority.intake(build.wire(founded.first), 'test')
+    if (this.#random.next() < 0.5) this.#expected = await this.#change({ A: this.#value('good') })
+    await this.#release()
+    for (let i = this.#pick([1, 2, 3, 3, 5]); i > 0; i--) await this.#join()
+    await this.#settle(this.#expected)
+    for (let i = 0; i < 5 && this.violation === null; i++) {
+      const step = this.#pick(steps)
+      this.#log(step)
+      this.reached.add(step)
+      await this.#apply(step)
+    }
+  }
+
+  async #apply(step: string): Promise<void> {
+    const name = this.#pick(names)
+    const good = { [name]: this.#value('good') }
+    const server = this.#pick(this.#online)
+    if (step === 'set') await this.#settle(await this.#change(good))
+    else if (step === 'unset') await this.#settle(await this.#change({ [name]: null }))
+    else if (step === 'set-bad') await this.#setBad(name)
+    else if (step === 'set-local') await this.#setLocal(name, server)
+    else if (step === 'race') await this.#race()
+    else if (step === 'many') await this.#many(name)
+    else if (step === 'absence') await this.#changeDuringAbsence(server, good)
+    else if (step === 'loss') await this.#changeUnderLoss(good)
+    else {
+      await this.#disturb(step, server, name)
+      await this.#settle(this.#expected)
+    }
+  }
+
+  async #disturb(step: string, server: Server, name: string): Promise<void> {
+    if (step === 'join') await this.#join()
+    else if (step === 'join-with-file') await this.#join({ [name]: this.#value('own') })
+    else if (step === 'vanish' && this.#online.length > 1) await server.stop(false)
+    else if (step === 'reboot') await server.stop(false).then(() => server.boot())
+    else if (step === 'release') await this.#release()
+    else if (step === 'abort') await this.#rotateAndAbort(name)
+    else if (step === 'replace-all') await this.#replaceAll()
+    else if (step === 'outage') {
+      this.isDatabaseDown = true
+      await this.network.run(5 * MINUTE)
+      this.isDatabaseDown = false
+    }
+  }
+
+  async #setBad(name: string): Promise<void> {
+    const flaw = this.#pick(flaws)
+    const value = this.#value(flaw)
+    this.reached.add(flaw)
+    await this.#change({ [name]: value })
+    await this.network.run(this.#pick([0, 10, 60]) * SECOND)
+    if (flaw !== 'late' && this.#random.next() < 0.5) await this.#join()
+    await this.#settle(this.#expected)
+    const tried = this.#triedOn.get(value)?.size ?? 0
+    if (flaw !== 'late' && tried > 2) this.#fail(`${tried} servers tried "${value}"`)
+  }
+
+  /** The fleet may or may not take it, but the server on which it fails must go on serving. */
+  async #setLocal(name: string, server: Server): Promise<void> {
+    await this.#change({ [name]: this.#value(`local-${server.id}`) })
+    await this.network.run(settleMs)
+    if (appOf(server).env === null) this.#fail(`${server.name} has no working app`)
+    await this.#settle(await this.#change({ [name]: this.#value('good') }))
+  }
+
+  /** Two homes draft from the same statements. */
+  async #race(): Promise<void> {
+    const [first, second] = [{ A: this.#value('good') }, { B: this.#value('good') }]
+    const drafts = [this.#draft(first), this.#draft(second)]
+    for (const bytes of drafts) await this.#laptop.process!.authority.intake(bytes, 'test')
+    await this.#settle({ ...this.#expected, ...first, ...second })
+  }
+
+  /** More than nodes keep regardless of their content. */
+  async #many(name: string): Promise<void> {
+    let next = this.#expected
+    for (let i = 0; i < 18; i++) {
+      next = await this.#change({ [name]: this.#value('good') })
+      await this.network.run(2 * MINUTE)
+    }
+    await this.#settle(next)
+    await this.#join()
+    await this.#settle(next)
+  }
+
+  async #changeDuringAbsence(server: Server, good: Env): Promise<void> {
+    if (this.#online.length === 1) await this.#join().then(() => this.#settle(this.#expected))
+    await server.stop(false)
+    await this.#setBad(this.#pick(names))
+    await this.#settle(await this.#change(good))
+    this.#returning.add(server)
+    await server.boot()
+    await this.#settle(this.#expected)
+  }
+
+  async #changeUnderLoss(good: Env): Promise<void> {
+    this.network.setLoss(0.5)
+    const next = await this.#change(good)
+    await this.network.run(5 * MINUTE)
+    this.network.setLoss(0)
+    await this.#settle(next)
+  }
+
+  /** The previous release was installed with the old value. */
+  async #rotateAndAbort(name: string): Promise<void> {
+    await this.#release()
+    await this.#settle(this.#expected)
+    await this.#settle(await this.#change({ [name]: this.#value('good') }))
+    const head = build.headUnder(1, founded.id, this.network.nowMs)
+    const control = build.makeControl(founded.id, this.#releases.at(-1)!, { head, action: 'abort' })
+    await this.#laptop.process!.authority.intake(build.wire(build.signControl(founded.id, control)), 'test')
+  }
+
+  /** Only the seeder's disk is left to tell the new servers what has worked. */
+  async #replaceAll(): Promise<void> {
+    await this.#setBad(this.#pick(names))
+    for (const server of this.#online) await server.stop(false)
+    this.#laptop.kill()
+    this.#seeder.kill()
+    await this.#seeder.boot()
+    for (let i = 0; i < 2; i++) await this.#join()
+    await this.#settle(this.#expected)
+    await this.#laptop.boot()
+  }
+
+  get #online(): readonly Server[] {
+    return this.network.hosts.filter((host): host is Server => host instanceof Server && host.node !== null)
+  }
+
+  /** Waits, and then checks that each server serves with these values, beneath its own. */
+  async #settle(expected: Env): Promise<void> {
+    await this.network.run(settleMs)
+    // Nobody can judge a change that every server overrides.
+    const isJudged = (name: string) => this.#online.some((server) => !(name in appOf(server).own))
+    for (const server of this.#online) {
+      const { env, own } = appOf(server)
+      const [have, want] = [env, { ...expected, ...own }].map((one) => JSON.stringify(one, names))
+      if (have !== want) this.#fail(`${server.name} has ${have}, and not ${want}`)
+    }
+    for (const [name, value] of Object.entries(this.#expected))
+      if (expected[name] !== value && isJudged(name)) this.#retired.add(value)
+    this.#expected = expected
+    this.#returning.clear()
+  }
+
+  async #join(own: Env = {}): Promise<void> {
+    const server = new Server(this)
+    const app = appOf(server)
+    app.own = own
+    app.onStart = (env) => this.#onProcess(server, env)
+    await server.boot()
+  }
+
+  #onProcess(server: Server, env: Env): void {
+    this.#log(`${server.name} starts with ${JSON.stringify(env)}`)
+    for (const value of Object.values(env)) {
+      this.#triedOn.set(value, (this.#triedOn.get(value) ?? new Set<Server>()).add(server))
+      if (this.#retired.has(value) && !this.#returning.has(server))
+        this.#fail(`"${value}" has returned on ${server.name}`)
+    }
+    const isNew = server.app.pointer === null
+    if (isNew && flaws.some((flaw) => hasFlaw(env, flaw))) this.#fail(`the new ${server.name} starts with a bad value`)
+    if (isNew && Object.keys(this.#expected).some((name) => !(name in env))) this.#fail(`the new ${server.name} lacks a variable`)
+  }
+
+  /** Returns the values if the change passes. Null removes a name. */
+  async #change(values: Readonly<Record<string, string | null>>): Promise<Env> {
+    this.#log(`changes ${JSON.stringify(values)}`)
+    await this.#laptop.process!.authority.intake(this.#draft(values), 'test')
+    const merged = Object.entries({ ...this.#expected, ...values })
+    return Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null))
+  }
+
+  #draft(values: Readonly<Record<string, string | null>>): Bytes {
+    const { authority, pool } = this.#laptop.process!
+    const { nowMs } = this.network
+    const changes = judgedChanges({ trustState: authority.trustState, trials: pool.trials, nowMs }, 'stable')
+    const variables: VariableChange = {
+      head: build.headUnder(1, founded.id, nowMs),
+      channel: 'stable',
+      seq: Math.max(0, ...changes.map(({ known }) => known.body.seq)) + 1,
+      edits: Object.entries(values).map(([name, value]) => ({ name, action: value === null ? 'unset' : 'set' })),
+      earlier: listEarlier(changes),
+      group: founded.id,
+      channelKey: founded.id,
+      sealed: fromText(JSON.stringify(Object.values(values).map((value) => value ?? ''))),
+      ext: []
+    }
+    return build.wire(build.signed(createDraft(founded.id, { tag: 'variables', variables }).statement, [1, 2]))
+  }
+
+  async #release(): Promise<void> {
+    const seq = this.#releases.length + 1
+    const artifact = build.makeArtifact(seq)
+    const head = build.headUnder(1, founded.id, this.network.nowMs)
+    const policy = compilePlan('urgent', { nodes: Math.max(1, this.#online.length) })
+    const statement = build.signRelease(founded.id, build.makeRelease(founded.id, { head, seq, policy, artifacts: [artifact] }))
+    const id = build.idOfStatement(statement)
+    this.#releases.push(id)
+    this.#builds.set(toZ32(id), { number: seq, quality: 'good', startMs: SECOND, artifact })
+    for (const host of [this.#laptop, this.#seeder]) host.trees.add(Buffer.from(artifact.tree.key).toString('hex'))
+    await this.#laptop.process!.authority.intake(build.wire(statement), 'test')
+  }
+
+  #value(flaw: string): string {
+    return `${flaw} ${++this.#count}`
+  }
+
+  #pick<T>(list: readonly T[]): T {
+    return list[Math.floor(this.#random.next() * list.length)]!
+  }
+
+  #log(text: string): void {
+    this.trace.push(`${(this.network.clock.steadyMs() / MINUTE).toFixed(2).padStart(9)} min  ${text}`)
+  }
+
+  #fail(message: string): void {
+    this.#log(`VIOLATION: ${message}`)
+    this.violation ??= message
+  }
+}
+
+function appOf({ app }: Server): VariablesApp {
+  return app as VariablesApp
+}
