@@ -1,10 +1,16 @@
 /** Requests for logs and restarts between real nodes on loopback: who is answered, and how much. */
+import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { fromText, toText } from '../../lib/core/base/bytes.ts'
 import { HOUR, KIB, MINUTE, SECOND } from '../../lib/core/base/units.ts'
 import { FRAME } from '../../lib/core/records/frames/frame-numbers.ts'
 import { encodeHello, HELLO_FEATURE } from '../../lib/core/records/frames/hello.ts'
-import { remoteAnswerFrame, remoteRequestFrame, type RemoteReply, type RemoteRequest } from '../../lib/core/records/frames/remote.ts'
+import {
+  remoteAnswerFrame,
+  remoteRequestFrame,
+  type RemoteReply,
+  type RemoteRequest
+} from '../../lib/core/records/frames/remote.ts'
 import { sign, type KeyPair } from '../../lib/core/trust/keys.ts'
 import { maySend } from '../../lib/core/trust/queries/remote-permission.ts'
 import { streamLogs, type Reply } from '../../lib/daemon/remote/log-stream.ts'
@@ -53,7 +59,11 @@ async function createFleet(t: TestContext) {
     hide: (text) => text.replace('hunter22', '***'),
     read: async () => {
       seen.requests++
-      return { lines: [{ atMs: 1, release: 'r', text: 'the password is hunter22' }], skippedBytes: 0, cursor }
+      return {
+        lines: [{ atMs: 1, release: 'r', text: 'the password is hunter22' }],
+        skippedBytes: 0,
+        cursor
+      }
     }
   })
   t.teardown(() => service.close())
@@ -64,7 +74,8 @@ async function createFleet(t: TestContext) {
     peer: publisher,
     key: { key: signer.key, sign: async (bytes: Uint8Array) => sign(bytes, signer) }
   })
-  const overheard = (number: number) => rogue.frames.filter((frame) => frame.number === number).map(({ bytes }) => bytes)
+  const overheard = (number: number) =>
+    rogue.frames.filter((frame) => frame.number === number).map(({ bytes }) => bytes)
   return { relay, rogue, seen, linkOf, overheard }
 }
 
@@ -75,19 +86,34 @@ function pick(clock: ReturnType<typeof realClock>) {
 test('only a signer gets logs, and nobody else can read them', async (t) => {
   const { relay, rogue, seen, linkOf, overheard } = await createFleet(t)
   const replies: RemoteReply[] = []
-  const ask = (link: ReturnType<typeof linkOf>) => new RemoteSession(link, (reply) => replies.push(reply)).send({ action: 'logs', lines: 10 })
+  const ask = (link: ReturnType<typeof linkOf>) =>
+    new RemoteSession(link, (reply) => replies.push(reply)).send({ action: 'logs', lines: 10 })
   await ask(linkOf(person(9)))
   await ask(linkOf(network.signer, -2 * HOUR))
   await ask(linkOf(network.signer))
   await waitFor('the lines', () => replies.length > 0 && overheard(FRAME.remoteRequest).length > 0)
-  t.alike(replies.flatMap(({ lines }) => lines.map(({ text }) => toText(text))), ['the password is ***'])
+  t.alike(
+    replies.flatMap(({ lines }) => lines.map(({ text }) => toText(text))),
+    ['the password is ***']
+  )
   t.is(overheard(FRAME.remoteRequest).length, 1, 'a stranger and an old request are not relayed')
 
   const [frame] = overheard(FRAME.remoteRequest)
   const request = remoteRequestFrame.decode(frame!)
   rogue.channel.send(FRAME.remoteRequest, frame!)
-  rogue.channel.send(FRAME.remoteRequest, remoteRequestFrame.encode({ ...request, id: request.id.toReversed(), session: keyOf(9) }))
-  rogue.channel.send(FRAME.remoteAnswer, remoteAnswerFrame.encode({ id: request.id, node: pair.key, sealed: fromText('x'), signature: request.signature }))
+  rogue.channel.send(
+    FRAME.remoteRequest,
+    remoteRequestFrame.encode({ ...request, id: request.id.toReversed(), session: keyOf(9) })
+  )
+  rogue.channel.send(
+    FRAME.remoteAnswer,
+    remoteAnswerFrame.encode({
+      id: request.id,
+      node: pair.key,
+      sealed: fromText('x'),
+      signature: request.signature
+    })
+  )
   await waitFor('both forgeries to be rejected', () => rejects(relay.events) === 2)
   t.alike([seen.requests, overheard(FRAME.remoteAnswer).length, replies.length], [1, 0, 1])
 
@@ -99,7 +125,10 @@ test('only a signer gets logs, and nobody else can read them', async (t) => {
 
 test('a restart crosses a relay, once', async (t) => {
   const { seen, linkOf } = await createFleet(t)
-  const { state } = await restartNode(linkOf(network.signer), pair.key, { withinMs: MINUTE, signal })
+  const { state } = await restartNode(linkOf(network.signer), pair.key, {
+    withinMs: MINUTE,
+    signal
+  })
   t.alike([state, seen.restarts], ['restarted', 1])
 })
 
@@ -108,7 +137,8 @@ test('a ticket restarts once, and neither late nor in another process', async (t
   let restarts = 0
   const create = () => new RestartTickets({ clock, random, restart: async () => restarts++ })
   const tickets = create()
-  const redeem = (ticket: Uint8Array | null | undefined, at = tickets) => at.handle(ticket ?? null, () => {})
+  const redeem = (ticket: Uint8Array | null | undefined, at = tickets) =>
+    at.handle(ticket ?? null, () => {})
   const { ticket } = redeem(null)
   t.is(redeem(ticket).state, 'restarting')
   await clock.drive(SECOND)
@@ -122,9 +152,18 @@ test('a ticket restarts once, and neither late nor in another process', async (t
 
 test('an enrol key may read logs but not restart, and a brake key neither', (t) => {
   const only = (n: number) => ({ members: [n] })
-  const trust = makeTrust({ roles: { root: only(1), release: only(2), enrol: only(3), brake: only(4) } })
-  const allowed = (action: RemoteRequest['action']) => [1, 2, 3, 4].filter((n) => maySend(trust, { action, signer: keyOf(n) }))
-  t.alike([allowed('logs'), allowed('restart')], [[1, 2, 3], [1, 2]])
+  const trust = makeTrust({
+    roles: { root: only(1), release: only(2), enrol: only(3), brake: only(4) }
+  })
+  const allowed = (action: RemoteRequest['action']) =>
+    [1, 2, 3, 4].filter((n) => maySend(trust, { action, signer: keyOf(n) }))
+  t.alike(
+    [allowed('logs'), allowed('restart')],
+    [
+      [1, 2, 3],
+      [1, 2]
+    ]
+  )
 })
 
 test('an app that floods its log costs a fixed rate, until the signer stops asking', async (t) => {
@@ -134,13 +173,31 @@ test('an app that floods its log costs a fixed rate, until the signer stops aski
     const sent: Reply[] = []
     const read = async (_: unknown, bytesMax: number) => {
       const line = { atMs: 1, release: 'release1', text: text.slice(0, bytesMax - 1) }
-      return { lines: Array.from({ length: bytesMax / (line.text.length + 1) }, () => line), skippedBytes: 1e9, cursor }
+      return {
+        lines: Array.from({ length: bytesMax / (line.text.length + 1) }, () => line),
+        skippedBytes: 1e9,
+        cursor
+      }
     }
-    const deps = { clock, read, signal, hide: String, send: (reply: Reply) => sent.push(reply), isWanted: () => clock.steadyMs() < endMs }
-    const streamed = streamLogs(deps, { lines: 100_000, sinceMs: 0, follows: true } as RemoteRequest)
+    const deps = {
+      clock,
+      read,
+      signal,
+      hide: String,
+      send: (reply: Reply) => sent.push(reply),
+      isWanted: () => clock.steadyMs() < endMs
+    }
+    const streamed = streamLogs(deps, {
+      lines: 100_000,
+      sinceMs: 0,
+      follows: true
+    } as RemoteRequest)
+    await setImmediate()
     await clock.drive(MINUTE)
     await streamed
-    const bytes = sent.flatMap(({ lines = [] }) => lines).reduce((sum, line) => sum + line.text.byteLength + 21, 0)
+    const bytes = sent
+      .flatMap(({ lines = [] }) => lines)
+      .reduce((sum, line) => sum + line.text.byteLength + 21, 0)
     t.ok(bytes < 512 * KIB + 40 * 64 * KIB && bytes > 512 * KIB, `${bytes} bytes`)
     t.ok(sent.at(-1)!.skippedBytes! > 0, 'and the reader is told')
   }

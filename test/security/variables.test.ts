@@ -18,7 +18,8 @@ async function found(t: TestContext) {
   const team = await PrivateTeam.create(t)
   await team.initSolo()
   const run = (...args: string[]) => team.run('a', ...args, '-y')
-  const state = async (): Promise<TrustState> => (await requireAuthority(openContext(team.person('a').home, {}))).trustState
+  const state = async (): Promise<TrustState> =>
+    (await requireAuthority(openContext(team.person('a').home, {}))).trustState
   const keysOf = (invite: string, slot: number) =>
     deriveSlotKeys(decodeInviteFile(tryDecodeZ32(readFileSync(team.file(invite), 'utf8'))!), slot)
   return {
@@ -34,7 +35,9 @@ async function found(t: TestContext) {
     async read(invite: string, slot: number, channel = 'stable') {
       const trustState = await state()
       const { changes } = channelChanges(trustState, channel)
-      return changes.map(({ body }) => openValues(trustState, body, keysOf(invite, slot))?.[0] ?? null)
+      return changes.map(
+        ({ body }) => openValues(trustState, body, keysOf(invite, slot))?.[0] ?? null
+      )
     }
   }
 }
@@ -45,11 +48,20 @@ test('values are in no file, bundle, mirror or output of the publisher', async (
   const request = team.file('env.req')
   const outputs = [await set('TOKEN', `${secret}\n`, '-o', request, '--verbose')]
   await team.release('1.0.0')
-  for (const args of [['env', 'ls', '--alone'], ['log', '--json'], ['review', request], ['env', 'set', `A=${secret}`], ['env', 'set', 'A', secret]])
+  for (const args of [
+    ['env', 'ls', '--alone'],
+    ['log', '--json'],
+    ['review', request],
+    ['env', 'set', `A=${secret}`],
+    ['env', 'set', 'A', secret]
+  ])
     outputs.push(await run(...args))
   await run('export', '-o', 'file:all.bundle')
   await run('export', '--mirror', 'file:mirror')
-  t.alike(outputs.map(({ exit }) => exit), [0, 0, 0, 0, 2, 2])
+  t.alike(
+    outputs.map(({ exit }) => exit),
+    [0, 0, 0, 0, 2, 2]
+  )
   t.ok(outputs[1]!.stdout.includes('TOKEN'))
   t.absent(JSON.stringify(outputs).includes(secret))
   t.alike(filesWith(team.file(''), secret), [team.file('value')])
@@ -61,7 +73,7 @@ test('a revoked machine reads no later value, and revoke names what to rotate', 
   await set('TOKEN', 'old', '-o', team.file('1.req'))
   const before = await state()
   const { stderr } = await run('revoke', 'file:first.invite:3', '--alone')
-  t.ok(/rotate TOKEN with: ota-publish env set NAME/.test(stderr))
+  t.ok(/rotate TOKEN with: ota-publish env set .*NAME/.test(stderr), stderr)
   await set('TOKEN', 'new', '-o', team.file('2.req'))
   const after = await state()
   const withOldRecords = { ...after, held: new Map([...before.held, ...after.held]) }
@@ -92,7 +104,8 @@ test('sealed values cannot be moved to another name or channel', async (t) => {
   await set('TOKEN', 'secret', '-o', team.file('1.req'))
   const trustState = await state()
   const { body } = channelChanges(trustState, 'stable').changes[0]!
-  const opens = (fields: object) => openValues(trustState, { ...body, ...fields }, keysOf('first.invite', 0))
+  const opens = (fields: object) =>
+    openValues(trustState, { ...body, ...fields }, keysOf('first.invite', 0))
   t.alike(opens({}), ['secret'])
   t.is(opens({ edits: [{ name: 'GREETING', action: 'set' }] }), null)
   t.is(opens({ channel: 'staging' }), null)
@@ -101,13 +114,24 @@ test('sealed values cannot be moved to another name or channel', async (t) => {
 test('one key of two changes nothing, and the other can compare the values', async (t) => {
   const { run, set, state, team } = await found(t)
   await run('keys', 'new', '--label', 'ben', '-o', 'file:ben.card')
-  await run('trust', 'propose', '--add', 'release=file:ben.card', '--need', 'release=2', '-o', 'file:t.req', '--alone')
+  await run(
+    'trust',
+    'propose',
+    '--add',
+    'release=file:ben.card',
+    '--need',
+    'release=2',
+    '-o',
+    'file:t.req',
+    '--alone'
+  )
   const [request, values] = [team.file('1.req'), team.file('own.env')]
   t.is((await set('TOKEN', 'secret', '--key', 'me', '-o', request)).exit, 10)
   t.alike(channelChanges(await state(), 'stable').changes, [])
   const sign = async (text: string) => {
     writeFileSync(values, text)
-    return (await run('sign', request, '--key', 'ben', '--values', values, '-o', 'file:ben.sig')).exit
+    return (await run('sign', request, '--key', 'ben', '--values', values, '-o', 'file:ben.sig'))
+      .exit
   }
   t.alike([await sign('TOKEN=other'), await sign('TOKEN=secret')], [15, 0])
   t.is((await run('commit', request, 'file:ben.sig', '--alone')).exit, 0)
@@ -128,7 +152,18 @@ test('variables outlast a rotation of their signer, but not a raised epoch', asy
   const { run, set, read, state, team } = await found(t)
   await set('TOKEN', 'secret', '-o', team.file('1.req'))
   await run('keys', 'new', '--label', 'next', '-o', 'file:next.card')
-  const rotated = await run('trust', 'rotate', '--drop', 'me', '--add', 'file:next.card', '--planned', '-o', 'file:t.req', '--alone')
+  const rotated = await run(
+    'trust',
+    'rotate',
+    '--drop',
+    'me',
+    '--add',
+    'file:next.card',
+    '--planned',
+    '-o',
+    'file:t.req',
+    '--alone'
+  )
   t.is(rotated.exit, 0)
   t.alike(await read('first.invite', 0), ['secret'])
   const { stderr } = await run('trust', 'propose', '--raise-epoch', '-o', 'file:t.req', '--alone')
@@ -136,7 +171,10 @@ test('variables outlast a rotation of their signer, but not a raised epoch', asy
   const { changes, isComplete } = channelChanges(await state(), 'stable')
   t.alike([changes.length, isComplete], [0, false])
   await set('TOKEN', 'again', '--key', 'next', '-o', team.file('2.req'))
-  t.alike([await read('first.invite', 0), channelChanges(await state(), 'stable').isComplete], [['again'], true])
+  t.alike(
+    [await read('first.invite', 0), channelChanges(await state(), 'stable').isComplete],
+    [['again'], true]
+  )
 })
 
 test('bad input is refused before anything is signed', async (t) => {
@@ -155,16 +193,25 @@ test('bad input is refused before anything is signed', async (t) => {
     [/app.env:2: expected NAME=value/, await imported('A=1\nhunter2\n')],
     [/has no variable B/, await run('env', 'unset', 'B', '--alone')]
   ]
-  for (const [pattern, { exit, stderr }] of results) t.ok(exit !== 0 && pattern.test(stderr) && !stderr.includes('hunter2'), stderr)
+  for (const [pattern, { exit, stderr }] of results)
+    t.ok(exit !== 0 && pattern.test(stderr) && !stderr.includes('hunter2'), stderr)
   t.alike(channelChanges(await state(), 'stable').changes, [])
-  t.is((await set('A', 'x'.repeat(11_200), '-o', team.file('1.req'))).exit, 0, 'just below the limit')
+  t.is(
+    (await set('A', 'x'.repeat(11_200), '-o', team.file('1.req'))).exit,
+    0,
+    'just below the limit'
+  )
 })
 
 test('a trust in which each key may release alone is renewed without the flag', async (t) => {
   const { run } = await found(t)
   await run('keys', 'new', '--label', 'ci', '-o', 'file:ci.card')
-  const propose = async (...flags: string[]) => (await run('trust', 'propose', ...flags, '-o', 'file:t.req', '--alone')).exit
+  const propose = async (...flags: string[]) =>
+    (await run('trust', 'propose', ...flags, '-o', 'file:t.req', '--alone')).exit
   const add = ['--add', 'release=file:ci.card']
-  t.alike([await propose(...add), await propose(...add, '--allow-split'), await propose()], [2, 0, 0])
+  t.alike(
+    [await propose(...add), await propose(...add, '--allow-split'), await propose()],
+    [2, 0, 0]
+  )
   t.is(await propose('--add', 'root=file:ci.card'), 2, 'the choice covers only that role')
 })

@@ -123,8 +123,10 @@ function prepareFirstInstall(input: VariablesInput, before: VariablesState): Pro
   if (!input.isComplete) return { state, votes: [], phase: 'incomplete' }
   const open = changes.filter((change) => verdictOn(state, change) === null)
   const waitMs = isServedElsewhere ? delays.syncMs : delays.emptySyncMs
-  if (open.some(({ ref }) => nowMs < (state.seenMs[ref] ?? nowMs) + waitMs))
-    return { state, votes: [], phase: 'waiting' }
+  const isAwaited = (change: ChangeFacts): boolean =>
+    nowMs <
+    (state.seenMs[change.ref] ?? nowMs) + (isTriedElsewhere(change, nowMs) ? upgradeWaitMs : waitMs)
+  if (open.some(isAwaited)) return { state, votes: [], phase: 'waiting' }
   const hasPassed = changes.some((change) => verdictOn(state, change) === 'passed')
   // An app that has never run without variables might start with unsafe defaults.
   const fewest = isServedElsewhere || hasPassed ? 0 : Math.min(1, open.length)
@@ -253,12 +255,6 @@ function isOwnTurn(
   state: VariablesState,
   change: ChangeFacts
 ): boolean {
-  const isTaken = change.reports.some(
-    (report) =>
-      report !== change.ownReport &&
-      report.result === 'trying' &&
-      Math.abs(nowMs - report.signedMs) < trying.lastsMs
-  )
   const overrides = change.edits.some(
     ({ name }, index) => Object.hasOwn(own, name) && own[name] !== change.values?.[index]
   )
@@ -275,7 +271,16 @@ function isOwnTurn(
       .map(({ signedMs }) => signedMs + trying.lastsMs)
       .filter((ms) => ms <= nowMs)
   )
-  return !isTaken && nowMs >= freeMs + waitMs
+  return !isTriedElsewhere(change, nowMs) && nowMs >= freeMs + waitMs
+}
+
+function isTriedElsewhere({ reports, ownReport }: ChangeFacts, nowMs: number): boolean {
+  return reports.some(
+    (report) =>
+      report !== ownReport &&
+      report.result === 'trying' &&
+      Math.abs(nowMs - report.signedMs) < trying.lastsMs
+  )
 }
 
 function affectsApp({ own }: VariablesInput, from: VariableSet, to: VariableSet): boolean {

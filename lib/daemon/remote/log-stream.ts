@@ -43,7 +43,11 @@ export async function streamLogs(
   let tail = await read(null, backlogBytes)
   const recent = tail.lines.filter(({ atMs }) => sinceMs === 0 || atMs >= clock.wallMs() - sinceMs)
   const isCut = recent.length === tail.lines.length && recent.length < lines
-  await sendLines(deps, lines === 0 ? [] : recent.slice(-Math.min(lines, backlogLinesMax)), isCut ? tail.skippedBytes : 0)
+  await sendLines(
+    deps,
+    lines === 0 ? [] : recent.slice(-Math.min(lines, backlogLinesMax)),
+    isCut ? tail.skippedBytes : 0
+  )
   if (!follows) return
   for (;;) {
     await sleep(clock, followEveryMs, signal)

@@ -73,7 +73,8 @@ async function runService(
     const context = { folder, account: isRoot ? { uid, gid } : undefined }
     if (name === 'drills')
       return await new Drills({ shell, service: await django(context), bootstrap, log }).run()
-    if (name === 'secrets') return await runSecrets({ shell, service: await django(context), bootstrap, log })
+    if (name === 'secrets')
+      return await runSecrets({ shell, service: await django(context), bootstrap, log })
     if (name === 'rollback') {
       await cluster.start(appUser, { nodes: 10 })
       return await runRollback(cluster, log)

@@ -64,7 +64,10 @@ async function search(from: number, runs: number): Promise<number> {
   const states = [...seedsByState].map(([state, count]) => `${state} ${count}`)
   print(`histories with: ${states.toSorted().join(', ')}`)
   // So many histories that never reach these would prove nothing about them.
-  const missed = runs < fullRuns || values.variables ? [] : requiredStates.filter((state) => !seedsByState.has(state))
+  const missed =
+    runs < fullRuns || values.variables
+      ? []
+      : requiredStates.filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)
   print(`${runs - failed} passed, ${failed} failed`)
   return failed + missed.length === 0 ? 0 : 1

@@ -4,7 +4,17 @@ import { MINUTE } from '../../../lib/core/base/units.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 
 const seeds = [1]
-const states = ['abort', 'absence', 'crash', 'errors', 'late', 'race', 'replace-all', 'set-local', 'unset']
+const states = [
+  'abort',
+  'absence',
+  'crash',
+  'errors',
+  'late',
+  'race',
+  'replace-all',
+  'set-local',
+  'unset'
+]
 
 test('servers end with the last values that worked', { timeout: 9 * MINUTE }, async (t) => {
   const seen = new Set<string>()
@@ -13,5 +23,8 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
     t.is(violation, null, `npm run test:histories -- --variables --seed ${seed}`)
     for (const state of reached) seen.add(state)
   }
-  t.alike(states.filter((state) => !seen.has(state)), [])
+  t.alike(
+    states.filter((state) => !seen.has(state)),
+    []
+  )
 })

@@ -308,7 +308,15 @@ export class AccessHistory {
     const channel = channels[Math.floor(2 * this.#variablesRandom.next())]!
     const known = new Set(allChanges(this.#state).map(({ id }) => toHex(id)))
     writeFileSync(this.#team.file('value'), `value of ${channel}`)
-    const flags = ['--channel', channel, '--key', this.#enrollers[0]!, '--alone', '-o', 'file:e.req']
+    const flags = [
+      '--channel',
+      channel,
+      '--key',
+      this.#enrollers[0]!,
+      '--alone',
+      '-o',
+      'file:e.req'
+    ]
     const said = await this.#run('env', 'set', `V${known.size}`, 'file:value', ...flags)
     const { body } = allChanges(this.#state).find(({ id }) => !known.has(toHex(id)))!
     const isWarned = /removed key .* until you replace invite/.test(said)
@@ -321,7 +329,10 @@ export class AccessHistory {
     for (const { body } of allChanges(this.#state)) {
       const isBarred = body.channel !== 'staging' && machine.invite.isLimited
       const value = openValues(view, body, machine.slotKeys)?.[0] ?? null
-      check(value === (isBarred ? null : `value of ${body.channel}`), `${machine.name} reads ${value}`)
+      check(
+        value === (isBarred ? null : `value of ${body.channel}`),
+        `${machine.name} reads ${value}`
+      )
       if (!isBarred || !machine.isLimited) continue
       check(!this.#opens(machine, toHex(body.channelKey)), `${machine.name} has the key of stable`)
       this.reached.add('limited invite')
@@ -337,7 +348,10 @@ export class AccessHistory {
       // A warning excuses a removed signer, and never a machine.
       const barred = later.filter(({ isWarned }) => !isWarned || 'slotKeys' in party)
       const opened = barred.some(({ group }) => this.#opens(party, group))
-      check(!opened, `${party.name} opens a release or a value that was published after its removal`)
+      check(
+        !opened,
+        `${party.name} opens a release or a value that was published after its removal`
+      )
     }
     // A new machine receives only the statements that are in force.
     const held = new Map([...state.held].filter(([, { status }]) => status.tag === 'admitted'))

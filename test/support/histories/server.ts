@@ -21,7 +21,10 @@ export interface ServerWorld extends AppWorld<Server> {
   onFatal(error: unknown): void
   /** For a world with another kind of app, and what its nodes need for that. */
   createApp?(server: Server): App
-  equip?(server: Server, process: Process): Promise<{ deps: Partial<NodeDeps>; options: Partial<NodeOptions> }>
+  equip?(
+    server: Server,
+    process: Process
+  ): Promise<{ deps: Partial<NodeDeps>; options: Partial<NodeOptions> }>
 }
 
 export class Server extends Host {

@@ -13,9 +13,17 @@ import type { VariablesPort } from '../../../lib/daemon/node/dependencies.ts'
 import { handoverStateOf } from '../../../lib/daemon/node/variables-controller.ts'
 import { FailureStore } from '../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { VariablesStore } from '../../../lib/host/deploy/home/variables-store.ts'
-import { SettingsHandover, type SettingsHandoverDeps } from '../../../lib/host/deploy/settings-handover.ts'
+import {
+  SettingsHandover,
+  type SettingsHandoverDeps
+} from '../../../lib/host/deploy/settings-handover.ts'
 import { ChannelVariables, withVariables } from '../../../lib/host/deploy/spec/channel-variables.ts'
-import { mergeRunSpec, noLocalApp, readRunSpec, writeRunSpec } from '../../../lib/host/deploy/spec/runspec.ts'
+import {
+  mergeRunSpec,
+  noLocalApp,
+  readRunSpec,
+  writeRunSpec
+} from '../../../lib/host/deploy/spec/runspec.ts'
 import { App, type AppWorld } from './app.ts'
 import type { Host } from './network.ts'
 
@@ -49,7 +57,11 @@ export class VariablesApp extends App {
   readonly #host: Host
   readonly #envs = new Map<SlotName, Env>()
   #starting: Env = {}
-  #process: { settings: SettingsHandover; clock: Clock; enqueue(task: () => Promise<void>): void } | null = null
+  #process: {
+    settings: SettingsHandover
+    clock: Clock
+    enqueue(task: () => Promise<void>): void
+  } | null = null
   #state: CutoverState | null = null
 
   constructor(host: Host, world: AppWorld) {
@@ -73,9 +85,13 @@ export class VariablesApp extends App {
     this.#state = this.recovered.state
     const state = (): CutoverState => this.#state!
     const currentSpec = async (release: string) =>
-      mergeRunSpec({ release, ota }, withVariables({ ...noLocalApp, env: this.own }, variables.for(release, state())))
+      mergeRunSpec(
+        { release, ota },
+        withVariables({ ...noLocalApp, env: this.own }, variables.for(release, state()))
+      )
     let queue = Promise.resolve()
-    const enqueue = (task: () => Promise<void>) => void (queue = queue.then(async () => isAlive() && (await task())).then(noop))
+    const enqueue = (task: () => Promise<void>) =>
+      void (queue = queue.then(async () => isAlive() && (await task())).then(noop))
     const settings = new SettingsHandover({
       clock,
       disk,
@@ -87,7 +103,8 @@ export class VariablesApp extends App {
       runners: { find: () => ({ program: {} }) } as unknown as SettingsHandoverDeps['runners'],
       files: {
         currentSpec,
-        reapplyConfig: async (release) => void (await writeRunSpec(disk, home.runSpec(release), await currentSpec(release)))
+        reapplyConfig: async (release) =>
+          void (await writeRunSpec(disk, home.runSpec(release), await currentSpec(release)))
       },
       isMemoryLow: async () => false,
       emit: (event) => this.tell(event)
@@ -105,7 +122,11 @@ export class VariablesApp extends App {
     }
   }
 
-  override async append(lines: readonly JournalDraft[], state: CutoverState, notes: readonly (readonly [string, string])[] = []): Promise<void> {
+  override async append(
+    lines: readonly JournalDraft[],
+    state: CutoverState,
+    notes: readonly (readonly [string, string])[] = []
+  ): Promise<void> {
     await super.append(lines, state, notes)
     this.#state = state
     this.#process!.settings.onStep(lines, state)
@@ -121,7 +142,8 @@ export class VariablesApp extends App {
     enqueue(async () => {
       if (command.tag === 'start') {
         const { op } = this.#state!
-        if (op === null || !isRestartOp(op) || command.restart) await settings.reapply(command.release)
+        if (op === null || !isRestartOp(op) || command.restart)
+          await settings.reapply(command.release)
         await this.#prepare(command.slot, command.release)
       }
       super.perform(command)

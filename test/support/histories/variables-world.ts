@@ -69,7 +69,15 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   constructor(seed: number) {
     this.seed = seed
     this.#random = new SeededRandom(seed + 2 ** 29)
-    this.network = new Network({ seed, servers: 0, hasSeeder: true, traffic: 10, isStaged: false, isStar: seed % 4 === 0, steps: [] })
+    this.network = new Network({
+      seed,
+      servers: 0,
+      hasSeeder: true,
+      traffic: 10,
+      isStaged: false,
+      isStar: seed % 4 === 0,
+      steps: []
+    })
     this.#laptop = new Publisher(this.network, 'publisher')
     this.#seeder = new Seeder(this.network, 'seeder')
   }
@@ -210,7 +218,10 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     await this.#settle(await this.#change({ [name]: this.#value('good') }))
     const head = build.headUnder(1, founded.id, this.network.nowMs)
     const control = build.makeControl(founded.id, this.#releases.at(-1)!, { head, action: 'abort' })
-    await this.#laptop.process!.authority.intake(build.wire(build.signControl(founded.id, control)), 'test')
+    await this.#laptop.process!.authority.intake(
+      build.wire(build.signControl(founded.id, control)),
+      'test'
+    )
   }
 
   /** Only the seeder's disk is left to tell the new servers what has worked. */
@@ -226,7 +237,9 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   }
 
   get #online(): readonly Server[] {
-    return this.network.hosts.filter((host): host is Server => host instanceof Server && host.node !== null)
+    return this.network.hosts.filter(
+      (host): host is Server => host instanceof Server && host.node !== null
+    )
   }
 
   /** Waits, and then checks that each server serves with these values, beneath its own. */
@@ -261,8 +274,10 @@ class VariablesWorld implements ServerWorld, VariablesResult {
         this.#fail(`"${value}" has returned on ${server.name}`)
     }
     const isNew = server.app.pointer === null
-    if (isNew && flaws.some((flaw) => hasFlaw(env, flaw))) this.#fail(`the new ${server.name} starts with a bad value`)
-    if (isNew && Object.keys(this.#expected).some((name) => !(name in env))) this.#fail(`the new ${server.name} lacks a variable`)
+    if (isNew && flaws.some((flaw) => hasFlaw(env, flaw)))
+      this.#fail(`the new ${server.name} starts with a bad value`)
+    if (isNew && Object.keys(this.#expected).some((name) => !(name in env)))
+      this.#fail(`the new ${server.name} lacks a variable`)
   }
 
   /** Returns the values if the change passes. Null removes a name. */
@@ -270,25 +285,35 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     this.#log(`changes ${JSON.stringify(values)}`)
     await this.#laptop.process!.authority.intake(this.#draft(values), 'test')
     const merged = Object.entries({ ...this.#expected, ...values })
-    return Object.fromEntries(merged.filter((entry): entry is [string, string] => entry[1] !== null))
+    return Object.fromEntries(
+      merged.filter((entry): entry is [string, string] => entry[1] !== null)
+    )
   }
 
   #draft(values: Readonly<Record<string, string | null>>): Bytes {
     const { authority, pool } = this.#laptop.process!
     const { nowMs } = this.network
-    const changes = judgedChanges({ trustState: authority.trustState, trials: pool.trials, nowMs }, 'stable')
+    const changes = judgedChanges(
+      { trustState: authority.trustState, trials: pool.trials, nowMs },
+      'stable'
+    )
     const variables: VariableChange = {
       head: build.headUnder(1, founded.id, nowMs),
       channel: 'stable',
       seq: Math.max(0, ...changes.map(({ known }) => known.body.seq)) + 1,
-      edits: Object.entries(values).map(([name, value]) => ({ name, action: value === null ? 'unset' : 'set' })),
+      edits: Object.entries(values).map(([name, value]) => ({
+        name,
+        action: value === null ? 'unset' : 'set'
+      })),
       earlier: listEarlier(changes),
       group: founded.id,
       channelKey: founded.id,
       sealed: fromText(JSON.stringify(Object.values(values).map((value) => value ?? ''))),
       ext: []
     }
-    return build.wire(build.signed(createDraft(founded.id, { tag: 'variables', variables }).statement, [1, 2]))
+    return build.wire(
+      build.signed(createDraft(founded.id, { tag: 'variables', variables }).statement, [1, 2])
+    )
   }
 
   async #release(): Promise<void> {
@@ -296,11 +321,15 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     const artifact = build.makeArtifact(seq)
     const head = build.headUnder(1, founded.id, this.network.nowMs)
     const policy = compilePlan('urgent', { nodes: Math.max(1, this.#online.length) })
-    const statement = build.signRelease(founded.id, build.makeRelease(founded.id, { head, seq, policy, artifacts: [artifact] }))
+    const statement = build.signRelease(
+      founded.id,
+      build.makeRelease(founded.id, { head, seq, policy, artifacts: [artifact] })
+    )
     const id = build.idOfStatement(statement)
     this.#releases.push(id)
     this.#builds.set(toZ32(id), { number: seq, quality: 'good', startMs: SECOND, artifact })
-    for (const host of [this.#laptop, this.#seeder]) host.trees.add(Buffer.from(artifact.tree.key).toString('hex'))
+    for (const host of [this.#laptop, this.#seeder])
+      host.trees.add(Buffer.from(artifact.tree.key).toString('hex'))
     await this.#laptop.process!.authority.intake(build.wire(statement), 'test')
   }
 
@@ -313,7 +342,9 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   }
 
   #log(text: string): void {
-    this.trace.push(`${(this.network.clock.steadyMs() / MINUTE).toFixed(2).padStart(9)} min  ${text}`)
+    this.trace.push(
+      `${(this.network.clock.steadyMs() / MINUTE).toFixed(2).padStart(9)} min  ${text}`
+    )
   }
 
   #fail(message: string): void {

@@ -51,7 +51,10 @@ export class ChannelVariables {
   }
 
   /** A test of the previous version after a late failure would tell nothing if it had other values. */
-  for(release: string, state: Pick<CutoverState, 'pointer' | 'lateFailure'> | null): readonly Variable[] {
+  for(
+    release: string,
+    state: Pick<CutoverState, 'pointer' | 'lateFailure'> | null
+  ): readonly Variable[] {
     return this.#of((state?.lateFailure && state.pointer?.release) ?? release)
   }
 

@@ -57,7 +57,16 @@ class Rotation {
 
   async run(): Promise<void> {
     const { shell, log } = this.#options
-    await shell.withKey('init', '--name', 'shop', '--solo', '--private', '--slots', '9', ...this.#network)
+    await shell.withKey(
+      'init',
+      '--name',
+      'shop',
+      '--solo',
+      '--private',
+      '--slots',
+      '9',
+      ...this.#network
+    )
     await this.#import('blue', passwords.blue)
     await this.#build('1.0.0')
     this.#requirePasswords()
@@ -68,12 +77,17 @@ class Rotation {
     await this.#build('1.1.0')
     await shell.withKey('release', '1.1.0', '--plan', 'fast', '--wait')
 
-    await assert.rejects(this.#import('green', passwords.wrong, '--wait'), /the change failed: on web-\d/)
+    await assert.rejects(
+      this.#import('green', passwords.wrong, '--wait'),
+      /the change failed: on web-\d/
+    )
     log('a wrong password stopped at the first server')
     const startMs = performance.now()
     await this.#import('green', passwords.green, '--wait')
     log(`rotated on three servers in ${Math.round((performance.now() - startMs) / SECOND)} s`)
-    this.#sql("ALTER ROLE blue NOLOGIN; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'blue'")
+    this.#sql(
+      "ALTER ROLE blue NOLOGIN; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'blue'"
+    )
 
     await shell.withKey('rollback', '--force', '--wait')
     await this.#untilServed('1.0.0')
@@ -81,29 +95,46 @@ class Rotation {
     log('rolled back, and added a server while no publisher ran')
     await this.#followRestart()
 
-    const [lost, errors] = [this.shoppers.flatMap((one) => one.lost), this.shoppers.map((one) => one.errors)]
+    const [lost, errors] = [
+      this.shoppers.flatMap((one) => one.lost),
+      this.shoppers.map((one) => one.errors)
+    ]
     assert.deepEqual({ lost, errors }, { lost: [], errors: [0, 0] })
-    const homes = ['.config', '.local', 'logs.log', 'seed.log'].map((name) => join(shell.folder, name))
-    const leaks = Object.values(passwords).flatMap((text) => homes.flatMap((home) => filesWith(home, text)))
+    const homes = ['.config', '.local', 'logs.log', 'seed.log'].map((name) =>
+      join(shell.folder, name)
+    )
+    const leaks = Object.values(passwords).flatMap((text) =>
+      homes.flatMap((home) => filesWith(home, text))
+    )
     assert.deepEqual(leaks, [], 'a password is in plain text')
   }
 
   async #followRestart(): Promise<void> {
     const { shell } = this.#options
     const earlier = JSON.stringify(await shell.withKey('logs', '-n', '1000'))
-    for (const n of [1, 2, 3, 4]) assert.match(earlier, new RegExp(`"web-${n}","version":"1.0.0","line":"connecting as green \\*\\*\\*`))
+    for (const n of [1, 2, 3, 4])
+      assert.match(
+        earlier,
+        new RegExp(`"web-${n}","version":"1.0.0","line":"connecting as green \\*\\*\\*`)
+      )
     const following = shell.withKey('logs', '-f', '-n', '0', '--timeout', '75s')
     await new Promise((resolve) => setTimeout(resolve, 15 * SECOND))
     await shell.withKey('restart', 'web-1', 'web-4')
     const followed = JSON.stringify(await following)
     writeFileSync(join(shell.folder, 'logs.log'), earlier + followed)
-    const starts = [...followed.matchAll(/"(web-\d)","version":"[^"]*","line":"connecting as green/g)]
+    const starts = [
+      ...followed.matchAll(/"(web-\d)","version":"[^"]*","line":"connecting as green/g)
+    ]
     assert.deepEqual([...new Set(starts.map(([, name]) => name))], ['web-1', 'web-4'])
   }
 
   async #import(user: string, password: string, ...flags: string[]): Promise<void> {
     const { shell } = this.#options
-    writeFileSync(join(shell.folder, 'shop.env'), `DATABASE_USER=${user}\nDATABASE_PASSWORD=${password}\n`, { mode: 0o644 })
+    writeFileSync(
+      join(shell.folder, 'shop.env'),
+      `DATABASE_USER=${user}\nDATABASE_PASSWORD=${password}\n`,
+      { mode: 0o644 }
+    )
     await shell.withKey('env', 'import', 'shop.env', ...flags)
   }
 
@@ -113,19 +144,33 @@ class Rotation {
     await writeShop(service, folder, { version })
     appendFileSync(join(folder, 'shop', 'settings.py'), settings)
     appendFileSync(join(folder, 'shop', 'urls.py'), health)
-    this.#databasePort = JSON.parse(readFileSync(join(folder, 'ota.json'), 'utf8')).env.DATABASE_PORT
+    this.#databasePort = JSON.parse(
+      readFileSync(join(folder, 'ota.json'), 'utf8')
+    ).env.DATABASE_PORT
   }
 
   /** PostgreSQL has one password for each role, so a rotation without errors alternates between two. */
   #requirePasswords(): void {
     const rules = 'host all shop 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n'
     writeFileSync(join(this.#options.shell.folder, 'postgres', 'pg_hba.conf'), rules)
-    for (const role of ['blue', 'green'] as const) this.#sql(`CREATE ROLE ${role} SUPERUSER LOGIN PASSWORD '${passwords[role]}'`)
+    for (const role of ['blue', 'green'] as const)
+      this.#sql(`CREATE ROLE ${role} SUPERUSER LOGIN PASSWORD '${passwords[role]}'`)
     this.#sql('SELECT pg_reload_conf()')
   }
 
   #sql(text: string): void {
-    execFileSync('psql', ['-h', '127.0.0.1', '-p', this.#databasePort, '-U', 'shop', '-d', 'postgres', '-c', text])
+    execFileSync('psql', [
+      '-h',
+      '127.0.0.1',
+      '-p',
+      this.#databasePort,
+      '-U',
+      'shop',
+      '-d',
+      'postgres',
+      '-c',
+      text
+    ])
   }
 
   async #addServers(numbers: readonly number[]): Promise<void> {
@@ -133,17 +178,37 @@ class Rotation {
     const ports: number[] = []
     for (const n of numbers) {
       ports.push(await reservePort())
-      const own = ['--home', `web-${n}`, '--name', `web-${n}`, '--listen', `main=tcp:127.0.0.1:${ports.at(-1)}`]
-      await shell.start(`web-${n}`, 'ota-node', 'run', '--invite', 'shop.invite', '--slot', `${n}`, ...own, ...this.#network)
+      const own = [
+        '--home',
+        `web-${n}`,
+        '--name',
+        `web-${n}`,
+        '--listen',
+        `main=tcp:127.0.0.1:${ports.at(-1)}`
+      ]
+      await shell.start(
+        `web-${n}`,
+        'ota-node',
+        'run',
+        '--invite',
+        'shop.invite',
+        '--slot',
+        `${n}`,
+        ...own,
+        ...this.#network
+      )
     }
     const shoppers = new Shoppers(ports)
     this.shoppers.push(shoppers)
-    await waitFor('the first install', () => shoppers.versions.size === ports.length, { timeoutMs: 10 * MINUTE })
+    await waitFor('the first install', () => shoppers.versions.size === ports.length, {
+      timeoutMs: 10 * MINUTE
+    })
     shoppers.lost.length = shoppers.errors = 0
   }
 
   async #untilServed(version: string): Promise<void> {
-    const isServed = () => this.shoppers.every(({ versions }) => [...versions.values()].every((one) => one === version))
+    const isServed = () =>
+      this.shoppers.every(({ versions }) => [...versions.values()].every((one) => one === version))
     await waitFor(version, isServed, { timeoutMs: 5 * MINUTE })
   }
 }

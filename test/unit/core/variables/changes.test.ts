@@ -7,17 +7,31 @@ import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
-import { changeRef, channelChanges, variablesDigest } from '../../../../lib/core/trust/state/variable-changes.ts'
+import {
+  changeRef,
+  channelChanges,
+  variablesDigest
+} from '../../../../lib/core/trust/state/variable-changes.ts'
 import { judgedChanges, listEarlier } from '../../../../lib/core/variables/current.ts'
 import { applyChanges, hideValues } from '../../../../lib/core/variables/values.ts'
 import { nextVerdict, type Report } from '../../../../lib/core/variables/verdict.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { changeProgress } from '../../../../lib/publisher/variables/change-result.ts'
-import { foundNetwork, headUnder, idOf, signed, testNowMs, unsigned } from '../../../support/core/statements.ts'
+import {
+  foundNetwork,
+  headUnder,
+  idOf,
+  signed,
+  testNowMs,
+  unsigned
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 
-function admitAll(statements: readonly Statement[], start = emptyTrustState(network.id)): TrustState {
+function admitAll(
+  statements: readonly Statement[],
+  start = emptyTrustState(network.id)
+): TrustState {
   return statements.reduce((state, statement) => {
     const verdict = admit(state, statement, testNowMs)
     return ('trustState' in verdict && verdict.trustState) || state
@@ -28,7 +42,12 @@ function admitAll(statements: readonly Statement[], start = emptyTrustState(netw
 function fleetOf(trustState: TrustState) {
   const reports = ({ id }: { id: Uint8Array }) => {
     const { body } = channelChanges(trustState, 'stable').changes.find((known) => known.id === id)!
-    return [{ result: toText(body.sealed).startsWith('bad') ? 'failed' : 'passed', signedMs: 0 } as TrialReport]
+    return [
+      {
+        result: toText(body.sealed).startsWith('bad') ? 'failed' : 'passed',
+        signedMs: 0
+      } as TrialReport
+    ]
   }
   return { trustState, trials: { reports }, nowMs: testNowMs }
 }
@@ -50,8 +69,16 @@ function draft(trustState: TrustState, name: string, value: string): Statement {
 }
 
 function valuesIn(trustState: TrustState): Record<string, string> {
-  const passed = judgedChanges(fleetOf(trustState), 'stable').filter(({ verdict }) => verdict === 'passed')
-  const { variables } = applyChanges(passed.map(({ known }) => ({ ref: changeRef(known), edits: known.body.edits, values: [toText(known.body.sealed)] })))!
+  const passed = judgedChanges(fleetOf(trustState), 'stable').filter(
+    ({ verdict }) => verdict === 'passed'
+  )
+  const { variables } = applyChanges(
+    passed.map(({ known }) => ({
+      ref: changeRef(known),
+      edits: known.body.edits,
+      values: [toText(known.body.sealed)]
+    }))
+  )!
   return Object.fromEntries(variables.map(({ name, value }) => [name, value]))
 }
 
@@ -64,7 +91,12 @@ test('dropping old changes never alters the values, in whatever order they arriv
     let state = start
     for (let step = 0; step < 60; step++) {
       // The first names change rarely. Sometimes two people draft from the same statements.
-      const names = step < 3 ? [`OLD${step}`] : below(4) === 0 ? ['A', 'B'] : [below(12) === 0 ? 'OLD0' : 'ABC'[below(3)]!]
+      const names =
+        step < 3
+          ? [`OLD${step}`]
+          : below(4) === 0
+            ? ['A', 'B']
+            : [below(12) === 0 ? 'OLD0' : 'ABC'[below(3)]!]
       const drafts = names.map((name) => {
         const value = ['', `bad ${step}`][step < 3 ? 2 : below(5)] ?? `good ${step}`
         if (value === '') delete expected[name]
@@ -75,7 +107,10 @@ test('dropping old changes never alters the values, in whatever order they arriv
       state = admitAll(drafts, state)
     }
     t.alike(valuesIn(state), expected, `seed ${seed}`)
-    t.ok(channelChanges(state, 'stable').changes.length < 40 && channelChanges(state, 'stable').isComplete)
+    t.ok(
+      channelChanges(state, 'stable').changes.length < 40 &&
+        channelChanges(state, 'stable').isComplete
+    )
     // Peers offer a statement again after each change.
     const shuffled = all.toSorted(() => random.next() - 0.5)
     t.alike(variablesDigest(admitAll([...shuffled, ...shuffled], start)), variablesDigest(state))
@@ -86,12 +121,15 @@ test('dropping old changes never alters the values, in whatever order they arriv
 test('a change needs the release quorum', (t) => {
   const start = admitAll([network.first])
   const change = draft(start, 'A', 'good')
-  const count = (signers: number[]) => channelChanges(admitAll([signed({ ...change, entries: [] }, signers)], start), 'stable').changes.length
+  const count = (signers: number[]) =>
+    channelChanges(admitAll([signed({ ...change, entries: [] }, signers)], start), 'stable').changes
+      .length
   t.alike([count([1]), count([1, 9]), count([1, 2])], [0, 0, 1])
 })
 
 test('a final verdict survives the loss of reports, and yields only to two', (t) => {
-  const reports = (...results: Report['result'][]): Report[] => results.map((result) => ({ result, cause: 'none', signedMs: 0 }))
+  const reports = (...results: Report['result'][]): Report[] =>
+    results.map((result) => ({ result, cause: 'none', signedMs: 0 }))
   const passed = { verdict: 'passed', sinceMs: 0 } as const
   t.is(nextVerdict(undefined, reports('trying', 'skipped'), 0), null)
   t.is(nextVerdict(passed, reports('passed', 'failed'), MINUTE), 'failed', 'a tie fails')
@@ -110,15 +148,36 @@ test('--wait ends only when every server has the change, has left it, or cannot 
       ...(state === 'failed' && { faults: { variables: { state } } })
     }
   })
-  const [has, lacks, trying, stuck] = [server(1, 'applied', true), server(2, 'applied'), server(3, 'trying'), server(4, 'failed')]
+  const [has, lacks, trying, stuck] = [
+    server(1, 'applied', true),
+    server(2, 'applied'),
+    server(3, 'trying'),
+    server(4, 'failed')
+  ]
   const stateOf = (verdict: 'passed' | 'failed' | null, ...servers: (typeof has)[]) =>
     changeProgress(id, verdict, [{ key: lacks.key, result: 'skipped' }], servers).state
-  t.alike([stateOf('passed'), stateOf('passed', has, lacks), stateOf('passed', has), stateOf('passed', has, stuck)], ['waiting', 'waiting', 'applied', 'partly-applied'])
-  t.alike([stateOf('failed', has), stateOf('failed', trying), stateOf('failed', lacks)], ['reverting', 'reverting', 'failed'])
+  t.alike(
+    [
+      stateOf('passed'),
+      stateOf('passed', has, lacks),
+      stateOf('passed', has),
+      stateOf('passed', has, stuck)
+    ],
+    ['waiting', 'waiting', 'applied', 'partly-applied']
+  )
+  t.alike(
+    [stateOf('failed', has), stateOf('failed', trying), stateOf('failed', lacks)],
+    ['reverting', 'reverting', 'failed']
+  )
   t.alike([stateOf(null, lacks), stateOf(null, lacks, stuck)], ['overridden', 'waiting'])
 })
 
 test('values are hidden in output, also line by line', (t) => {
-  const values = ['true', 'postgres://u:hunter2@db', 'postgres://u', 'line one of a key\nline two of a key\n']
+  const values = [
+    'true',
+    'postgres://u:hunter2@db',
+    'postgres://u',
+    'line one of a key\nline two of a key\n'
+  ]
   t.is(hideValues('true postgres://u:hunter2@db, line two of a key', values), 'true ***, ***')
 })

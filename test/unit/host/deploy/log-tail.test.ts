@@ -58,5 +58,8 @@ test('the output of an older launcher has the time of the file', async (t) => {
   const { home, path } = openLog(t)
   appendFileSync(path, 'old\n')
   const [line] = (await readLogTail(home, null, 100)).lines
-  t.alike([line?.text, line?.release, Math.abs(line!.atMs - Date.now()) < 60_000], ['old', '', true])
+  t.alike(
+    [line?.text, line?.release, Math.abs(line!.atMs - Date.now()) < 60_000],
+    ['old', '', true]
+  )
 })
