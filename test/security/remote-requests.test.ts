@@ -151,9 +151,13 @@ test('a ticket restarts once, and neither late nor in another process', async (t
 })
 
 test('an enrol key may read logs but not restart, and a brake key neither', (t) => {
-  const only = (n: number) => ({ members: [n] })
   const trust = makeTrust({
-    roles: { root: only(1), release: only(2), enrol: only(3), brake: only(4) }
+    roles: {
+      root: { members: [1] },
+      release: { members: [2] },
+      enrol: { members: [3] },
+      brake: { members: [4] }
+    }
   })
   const allowed = (action: RemoteRequest['action']) =>
     [1, 2, 3, 4].filter((n) => maySend(trust, { action, signer: keyOf(n) }))

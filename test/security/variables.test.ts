@@ -27,12 +27,12 @@ async function found(t: TestContext) {
     run,
     state,
     keysOf,
-    async set(name: string, value: string, ...flags: string[]) {
+    set: async (name: string, value: string, ...flags: string[]) => {
       writeFileSync(team.file('value'), value)
       return await run('env', 'set', name, 'file:value', '--alone', ...flags)
     },
     /** The first value of each change, as a node in that slot reads it. */
-    async read(invite: string, slot: number, channel = 'stable') {
+    read: async (invite: string, slot: number, channel = 'stable') => {
       const trustState = await state()
       const { changes } = channelChanges(trustState, channel)
       return changes.map(

@@ -30,6 +30,13 @@ export function trialRank(change: { readonly id: Bytes }, nodeKey: Bytes): bigin
   return toBigInt(hash([change.id.subarray(0, 16), nodeKey]).subarray(0, 8))
 }
 
+function emptyEntry({ id }: { readonly id: Bytes }): Entry {
+  return {
+    ref: { type: EVIDENCE.trial, subject: id.slice(0, 8), a: 0, b: 0, c: 0 },
+    records: new RankedRecords(reportersMax)
+  }
+}
+
 export class ChangeTrials {
   #entries = new Map<string, Entry>()
 
@@ -38,14 +45,10 @@ export class ChangeTrials {
   }
 
   setTrustState(trustState: TrustState): void {
-    const entryOf = ({ id }: { readonly id: Bytes }): Entry => ({
-      ref: { type: EVIDENCE.trial, subject: id.slice(0, 8), a: 0, b: 0, c: 0 },
-      records: new RankedRecords(reportersMax)
-    })
     this.#entries = new Map(
       allChanges(trustState).map((known) => {
         const ref = changeRef(known)
-        return [ref, this.#entries.get(ref) ?? entryOf(known)]
+        return [ref, this.#entries.get(ref) ?? emptyEntry(known)]
       })
     )
   }

@@ -118,7 +118,7 @@ const policy = v.strictObject({
   strike: v.optional(v.array(destination), []),
   // Whether to gossip this node's status. `anonymous` omits its name and labels.
   status: v.optional(v.picklist(['on', 'anonymous', 'off']), 'on'),
-  // Whether signers may read its failures with their output. `auto`: in a private network.
+  // Whether signers may read its failures and logs. `auto`: in a private network.
   shareFailures: v.optional(v.picklist(['auto', 'on', 'off']), 'auto'),
   // With `refuse`, a release that migrates state is not installed.
   migrations: v.optional(v.picklist(['run', 'refuse']), 'run')

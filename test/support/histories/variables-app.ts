@@ -138,8 +138,9 @@ export class VariablesApp extends App {
 
   override perform(command: Command): boolean {
     if (['fetch', 'confirm', 'report', 'alarm'].includes(command.tag)) return false
-    const { settings, enqueue } = this.#process!
-    enqueue(async () => {
+    const process = this.#process!
+    const { settings } = process
+    process.enqueue(async () => {
       if (command.tag === 'start') {
         const { op } = this.#state!
         if (op === null || !isRestartOp(op) || command.restart)

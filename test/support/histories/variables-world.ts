@@ -21,9 +21,25 @@ const names = ['A', 'B', 'C']
 const settleMs = 25 * MINUTE
 
 const steps = [
-  ...['set', 'set', 'set', 'set-bad', 'set-bad', 'set-local', 'unset', 'race', 'many'],
-  ...['join', 'join-with-file', 'vanish', 'reboot', 'replace-all', 'absence'],
-  ...['release', 'abort', 'outage', 'loss']
+  'set',
+  'set',
+  'set',
+  'set-bad',
+  'set-bad',
+  'set-local',
+  'unset',
+  'race',
+  'many',
+  'join',
+  'join-with-file',
+  'vanish',
+  'reboot',
+  'replace-all',
+  'absence',
+  'release',
+  'abort',
+  'outage',
+  'loss'
 ] as const
 
 /** The values stand unencrypted in `sealed`. The access histories test the encryption. */

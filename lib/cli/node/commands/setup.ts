@@ -78,7 +78,16 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   const result = { ...data, running: status.running?.release ?? null }
   out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan, status))])
   printWarnings(context, status)
+  if (isNew) await warnOfSecondService(context, name)
   return { data: result }
+}
+
+async function warnOfSecondService({ out }: CommandContext, name: string): Promise<void> {
+  const [first, ...more] = (await installedServices()).filter((one) => one.name !== name)
+  if (first === undefined || more.length > 0) return
+  out.warn(
+    `this machine now has two services: add --service ${first.name} to scripts and cron jobs that run ota-node`
+  )
 }
 
 interface Target {

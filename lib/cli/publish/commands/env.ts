@@ -136,16 +136,6 @@ async function change(
   const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
   warnOfExposure(context, authority.trustState)
   const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
-  const notes = [
-    ...(servers?.older.length
-      ? [
-          `  too old to get it: ${listFirst(servers.older, 8)}; upgrade Upswell there to ${variablesSince}`
-        ]
-      : []),
-    ...(hasReleases
-      ? []
-      : [`  nothing is released on ${channel} yet; its first release starts with it`])
-  ]
   // Before the first release there may be no peer, and the change then travels with that release.
   const isEarly = !hasReleases && servers === null
   const result = await decide(context, publisher, {
@@ -155,7 +145,7 @@ async function change(
     result: {
       tag: 'env',
       data: { ...data, change: draft.id, older: servers?.older ?? [] },
-      text: [...lines, ...notes]
+      text: [...lines, ...deliveryNotes(channel, servers?.older ?? [], hasReleases)]
     },
     staysOffline: isEarly
   })
@@ -174,6 +164,17 @@ async function change(
     observation.peer.proveReader(reader)
     return await followChange(context, published, observation, { id: draft.id, channel })
   })
+}
+
+function deliveryNotes(channel: string, older: readonly string[], hasReleases: boolean): string[] {
+  const notes: string[] = []
+  if (older.length > 0)
+    notes.push(
+      `  too old to get it: ${listFirst(older, 8)}; upgrade Upswell there to ${variablesSince}`
+    )
+  if (!hasReleases)
+    notes.push(`  nothing is released on ${channel} yet; its first release starts with it`)
+  return notes
 }
 
 /** `servers` is null if no peer was asked, or none answered. */

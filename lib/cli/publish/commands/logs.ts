@@ -57,10 +57,11 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
     const closed = new AbortController()
     terminal.stdout.once?.('error', () => closed.abort())
     const isOver = (): boolean =>
+      !follows ||
       signal.aborted ||
       closed.signal.aborted ||
       clock.steadyMs() >= startMs + (timeoutMs ?? Infinity)
-    for (let nextMs = startMs + renewMs; follows && !isOver(); await sleep(clock, pollMs, signal)) {
+    for (let nextMs = startMs + renewMs; !isOver(); await sleep(clock, pollMs, signal)) {
       printed += print(context, remote, merger.take(clock.wallMs() - reorderMs))
       if (clock.steadyMs() < nextMs) continue
       await session.send({ ...query, lines: 0 })

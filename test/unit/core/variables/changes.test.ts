@@ -127,9 +127,10 @@ test('a change needs the release quorum', (t) => {
   t.alike([count([1]), count([1, 9]), count([1, 2])], [0, 0, 1])
 })
 
+const reports = (...results: Report['result'][]): Report[] =>
+  results.map((result) => ({ result, cause: 'none', signedMs: 0 }))
+
 test('a final verdict survives the loss of reports, and yields only to two', (t) => {
-  const reports = (...results: Report['result'][]): Report[] =>
-    results.map((result) => ({ result, cause: 'none', signedMs: 0 }))
   const passed = { verdict: 'passed', sinceMs: 0 } as const
   t.is(nextVerdict(undefined, reports('trying', 'skipped'), 0), null)
   t.is(nextVerdict(passed, reports('passed', 'failed'), MINUTE), 'failed', 'a tie fails')

@@ -16,7 +16,7 @@ function openLog(t: TestContext) {
     home,
     path: join(home, 'log', 'app.log'),
     write: (text: string, release = 'one') => log.write(Buffer.from(text), release),
-    async read(bytesMax = 1_000) {
+    read: async (bytesMax = 1_000) => {
       const tail = await readLogTail(home, cursor, bytesMax)
       cursor = tail.cursor
       const lines = tail.lines.map(({ release, text }) => `${release} ${text}`)
