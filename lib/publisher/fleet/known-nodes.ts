@@ -6,7 +6,6 @@ import { decodeMembership } from '../../core/records/authority/membership.ts'
 import * as json from '../../core/records/json-format.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
-import { shownName } from './node-rows.ts'
 
 const maxNodes = 8_192
 const maxNames = 8
@@ -100,6 +99,11 @@ export function mergeNodes(
       (a, b) => Math.sign(b.slots.length) - Math.sign(a.slots.length) || b.seenMs - a.seenMs
     )
     .slice(0, maxNodes)
+}
+
+/** Hides a name that contains a full key, which commands would take for that key. */
+export function shownName(name: string): string {
+  return /[a-z0-9]{52}/.test(name) ? '' : name
 }
 
 export function isSameSlot(a: KnownSlot, b: KnownSlot): boolean {

@@ -9,6 +9,7 @@ import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { describeReason, type VersionRates } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { shownName } from './known-nodes.ts'
 import type { Comparison, NodeRow, Rates } from './types.ts'
 
 export interface NodeRowInput {
@@ -101,11 +102,6 @@ function statusRow(
     // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
     detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
   }
-}
-
-/** Hides a name that contains a full key, which commands would take for that key. */
-export function shownName(name: string): string {
-  return /[a-z0-9]{52}/.test(name) ? '' : name
 }
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {

@@ -106,7 +106,7 @@ function checkLimits(
       'OVER_LIMIT',
       `the variables are encrypted with ${groups.size} different keys`,
       {
-        hint: 'set many of them again in one change, with: ota-publish env import'
+        hint: 'set many of them again in one change, with: ota-publish env import FILE'
       }
     )
   }

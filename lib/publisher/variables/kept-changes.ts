@@ -20,7 +20,7 @@ export function keepChanges(trustState: TrustState, next: Trust): Trust {
   )
   if (kept !== null) return kept
   throw new OtaError('OVER_LIMIT', 'the trust cannot keep so many changes of variables', {
-    hint: 'set them again in fewer changes, with: ota-publish env import'
+    hint: 'set them again in fewer changes, with: ota-publish env import FILE'
   })
 }
 

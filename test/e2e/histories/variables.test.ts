@@ -3,7 +3,7 @@ import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 
-const seeds = [1]
+const seeds = [4, 8, 9, 12, 15, 19]
 const states = [
   'abort',
   'absence',

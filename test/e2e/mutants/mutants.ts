@@ -51,7 +51,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   verdicts: {
     description: 'final verdicts are not stored on disk',
-    edits: [['core/evidence/durable-records.js', '= recentOutcomes(rollouts)', '= []']],
+    edits: [['core/evidence/durable-records.js', '...recentOutcomes(rollouts), ', '']],
     suits: inOrder(releases, ['lose-site'])
   },
   'catch-up': {

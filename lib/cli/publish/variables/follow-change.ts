@@ -143,9 +143,9 @@ function failure(
     applied.length === 0
       ? 'every server has the previous values'
       : `${applied.join(', ')} could not go back yet`
-  const node = failed[0] === undefined ? '' : ` ${toShortZ32(failed[0].key)}`
+  const node = failed[0] === undefined ? '' : toShortZ32(failed[0].key)
   return new OtaError('HEALTH_FAILED', `the change failed: ${where || causes.fleet}`, {
-    hint: `${kept}; for the app's output, run: ota-publish logs${node}`
+    hint: `${kept}; for the app's output, run: ota-publish logs ${node}`.trimEnd()
   })
 }
 
