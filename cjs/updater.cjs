@@ -1,1 +1,1 @@
-module.exports = require('../dist/lib/library/updater/index.js')
+module.exports = require('../dist/lib/library/updater/bundle.js')

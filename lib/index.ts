@@ -1,4 +1,7 @@
 /** The package's public API. */
+// oxlint-disable-next-line import/no-unassigned-import
+import './host/system/check-addons.ts'
+
 export { EXIT, type Code } from './core/base/error-codes.ts'
 export { isOtaError, OtaError, type Facts } from './core/base/errors.ts'
 export { connect } from './library/subscribe/connect.ts'

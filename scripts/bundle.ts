@@ -2,7 +2,7 @@
  * Bundles each program from `dist/lib`, for `lib/cli/load-program.ts`. A bundle is one file rather
  * than chunks, so that a running program cannot load part of a newer version after an upgrade.
  */
-import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 
@@ -66,7 +66,42 @@ const { outputFiles } = await build({
   sourcesContent: false,
   write: false
 })
-for (const { path, contents } of outputFiles) {
+
+/**
+ * A short-lived program loads the updater at every start, and each file costs it milliseconds. The
+ * network stack stays outside, and so does the error class, which both must share.
+ */
+const updaterParts: Plugin = {
+  name: 'updater-parts',
+  setup(bundler) {
+    bundler.onResolve({ filter: /\/errors\.js$/ }, () => ({
+      path: '../../core/base/errors.js',
+      external: true
+    }))
+    bundler.onResolve({ filter: /^\.\/session\.js$/ }, ({ path }) => ({ path, external: true }))
+  }
+}
+
+const updater = await build({
+  absWorkingDir: dist,
+  entryPoints: ['./lib/library/updater/index.js'],
+  outfile: join(dist, 'lib/library/updater/bundle.js'),
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  banner: { js: `/*!\n${['b4a', 'valibot', 'z32'].map(licenceOf).join('\n\n')}\n*/` },
+  plugins: [updaterParts],
+  write: false
+})
+
+/** The licence of a package whose code is in the updater's bundle. */
+function licenceOf(name: string): string {
+  const folder = join(dist, '../node_modules', name)
+  const file = readdirSync(folder).find((entry) => entry.startsWith('LICENSE')) ?? ''
+  return `Includes ${name}:\n${readFileSync(join(folder, file), 'utf8')}`
+}
+
+for (const { path, contents } of [...outputFiles, ...updater.outputFiles]) {
   // Programs may be starting from this folder.
   writeFileSync(`${path}.${process.pid}`, contents)
   renameSync(`${path}.${process.pid}`, path)

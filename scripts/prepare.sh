@@ -6,8 +6,9 @@ set -eu
 [ "${npm_config_ignore_scripts:-}" != true ] || exit 0
 
 if [ -x node_modules/.bin/tsc ] && [ -d node_modules/@types/node ]; then
-  # The incremental state of `npm run build` would no longer describe dist.
-  rm -f dist/.tsbuildinfo
+  # Outputs of deleted sources must not be packed. A `prepack` script cannot remove them, because
+  # pnpm runs it after this one. The incremental state would no longer describe dist.
+  rm -rf dist/lib dist/bin dist/.tsbuildinfo
   node_modules/.bin/tsc -p tsconfig.package.json
   node dist/scripts/bundle.js
   chmod +x dist/bin/ota-node.js dist/bin/ota-publish.js

@@ -12,7 +12,7 @@ import type { TrustState } from '../core/trust/state/trust-state.ts'
 import type { PublisherContext } from './context.ts'
 import { previousRelease } from './previous-release.ts'
 import { loadStoredEvidence } from './stored-evidence.ts'
-import { isLowerVersion } from './version-order.ts'
+import { isLowerVersion } from '../core/base/version-order.ts'
 
 export interface EarlierReleases {
   /** The newest one, whatever became of it. */

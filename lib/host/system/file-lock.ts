@@ -4,9 +4,9 @@
  */
 import { closeSync, openSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import locks from 'fs-native-extensions'
 import { OtaError } from '../../core/base/errors.ts'
-import { diskError } from './system-errors.ts'
+import { loadLockAddon } from './addons.ts'
+import { diskError, errnoOf } from './system-errors.ts'
 
 export interface FileLock {
   /** Idempotent. */
@@ -17,6 +17,7 @@ const pollMs = 10
 
 /** Locks a file, creating it if needed. Null if it is taken, even by this process. */
 export function tryLockFile(path: string, { shared = false } = {}): FileLock | null {
+  const addon = loadLockAddon()
   let fd: number | null = null
   const close = (): void => {
     if (fd !== null) closeSync(fd)
@@ -24,14 +25,14 @@ export function tryLockFile(path: string, { shared = false } = {}): FileLock | n
   }
   try {
     fd = openSync(path, 'a+', 0o600)
-    if (locks.tryLock(fd, { shared })) return { close }
+    addon.tryLock(fd, 0, 0, !shared)
+    return { close }
   } catch (cause) {
     const action = fd === null ? 'open' : 'lock'
     close()
+    if (action === 'lock' && errnoOf(cause) === 'EAGAIN') return null
     throw diskError(action, path, cause)
   }
-  close()
-  return null
 }
 
 /** Throws `LOCKED` with `message` after `timeoutMs`. */

@@ -6,6 +6,7 @@ import { EventStream } from './event-stream.ts'
 import { SubscriptionNode } from './subscription-node.ts'
 import { createIo } from './components.ts'
 import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
+import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
 
 /**
  * Subscribes to a network's releases. Opening starts immediately; errors surface through `ready()`
@@ -14,6 +15,8 @@ import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
 export function subscribe(options: SubscribeOptions): Subscription {
   const network = toZ32(parseJoin(options.network).network)
   if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
+  // Programs share one object with `check`, and a subscription waits without limit anyway.
+  warnOfUnknownOptions(options, [...subscribeOptionNames, 'timeoutMs'])
   const platform = options.platform ?? `${process.platform}-${process.arch}`
   const events = new EventStream()
   const node = new SubscriptionNode(createIo(options), options, { platform, events })

@@ -1,11 +1,12 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage } from '../../core/base/errors.ts'
+import type { Clock } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
+import { sleep } from '../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import { tryLockFile, type FileLock } from '../../host/system/file-lock.ts'
+import type { FileLock } from '../../host/system/file-lock.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
-import type { SessionDeps } from './dependencies.ts'
-import type { Session } from './session.ts'
+import type { OnlineSession, SessionDeps } from './io.ts'
+import { staysOnline } from './options.ts'
 import { offline, statusFile, statusFormat } from './shared-status.ts'
 import type { UpdaterState } from './state.ts'
 import type { CheckResult, UpdateOptions } from './types.ts'
@@ -21,11 +22,12 @@ const pollMs = 100
  */
 export class Coordinator {
   readonly #deps: SessionDeps
+  readonly #clock: Clock
   readonly #closed = new AbortController()
   /** Serializes going online and offline. */
   readonly #queue = new SerialQueue()
   readonly #calls = new Set<Promise<unknown>>()
-  #online: { readonly session: Session; readonly lock: FileLock } | null = null
+  #online: { readonly session: OnlineSession; readonly lock: FileLock } | null = null
   /** Resolves to the error message, or null. */
   #download: Promise<string | null> | null = null
   #connectAtMs = 0
@@ -33,6 +35,7 @@ export class Coordinator {
 
   constructor(deps: SessionDeps) {
     this.#deps = deps
+    this.#clock = deps.io.clock
   }
 
   async check(options: UpdateOptions): Promise<CheckResult> {
@@ -47,9 +50,9 @@ export class Coordinator {
         while (result.status === 'available' && !(await this.#isInstalled(result.release))) {
           if (signal.aborted) return { ...result, reason: 'the download has not finished' }
           if (this.#online === null) {
-            await delay(pollMs)
+            await sleep(this.#clock, pollMs)
             result = await this.#check(options)
-          } else if (this.#download !== null) await delay(pollMs)
+          } else if (this.#download !== null) await sleep(this.#clock, pollMs)
           else {
             const problem = await this.#startDownload(this.#online.session, result.release, signal)
             if (problem !== null) return { ...result, reason: problem }
@@ -63,18 +66,18 @@ export class Coordinator {
 
   /** One step of background work. A download continues after it returns. */
   async poll(state: UpdaterState): Promise<void> {
-    if (performance.now() < this.#connectAtMs) return
+    if (this.#clock.steadyMs() < this.#connectAtMs) return
     try {
       await this.#call(async () => {
         const session = await this.#connect()
         if (session === null) return
         const result = await this.#withDeadline(MINUTE, (signal) => session.poll(state, signal))
         if (result.status !== 'available' || (await this.#isInstalled(result.release))) return
-        if (this.#download !== null || performance.now() < this.#downloadAtMs) return
+        if (this.#download !== null || this.#clock.steadyMs() < this.#downloadAtMs) return
         void this.#startDownload(session, result.release, this.#closed.signal)
       })
     } catch (error) {
-      this.#connectAtMs = performance.now() + retryMs
+      this.#connectAtMs = this.#clock.steadyMs() + retryMs
       throw error
     }
   }
@@ -94,8 +97,7 @@ export class Coordinator {
       return await call
     } finally {
       this.#calls.delete(call)
-      if (this.#deps.options.background === false && this.#calls.size === 0)
-        await this.#disconnect()
+      if (!staysOnline(this.#deps.options) && this.#calls.size === 0) await this.#disconnect()
     }
   }
 
@@ -108,14 +110,14 @@ export class Coordinator {
         if (session !== null) return await session.check(signal)
         const shared = await store.locked(() => store.readFile(statusFile, statusFormat))
         if (shared !== null && shared.status !== 'offline') return shared
-        await delay(pollMs)
+        await sleep(this.#clock, pollMs)
       }
       return offline
     })
   }
 
   async #startDownload(
-    session: Session,
+    session: OnlineSession,
     release: ReleaseInfo,
     signal: AbortSignal
   ): Promise<string | null> {
@@ -125,7 +127,7 @@ export class Coordinator {
         return null
       } catch (error) {
         if (signal.aborted) return 'the download has not finished'
-        this.#downloadAtMs = performance.now() + retryMs
+        this.#downloadAtMs = this.#clock.steadyMs() + retryMs
         this.#deps.emit({ tag: 'error', error: toError(error) })
         return `the download failed: ${errorMessage(error)}`
       } finally {
@@ -143,21 +145,19 @@ export class Coordinator {
   }
 
   /** Null if another instance is online. */
-  async #connect(): Promise<Session | null> {
+  async #connect(): Promise<OnlineSession | null> {
     const { store } = this.#deps
     return await this.#queue.run(async () => {
       if (this.#closed.signal.aborted) return null
       if (this.#online !== null) return this.#online.session
       const lock = await store.locked(async () => {
-        if (await store.isHeld('network')) return null
+        if (store.isHeld('network')) return null
         await store.disk.remove(store.path(statusFile))
-        return tryLockFile(store.path('locks', 'network'))
+        return store.tryLock(store.path('locks', 'network'))
       })
       if (lock === null) return null
       try {
-        // The network stack is slow to load, and most starts do not wait for it.
-        const { Session } = await import('./session.ts')
-        const session = await Session.open(this.#deps)
+        const session = await this.#deps.io.openSession(this.#deps)
         this.#online = { session, lock }
         return session
       } catch (error) {
@@ -183,14 +183,14 @@ export class Coordinator {
   async #withDeadline<T>(limitMs: number, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController()
     const abort = (): void => controller.abort()
-    const timer = setTimeout(abort, Math.min(limitMs, 0x7fff_ffff))
+    const cancel = this.#clock.after(limitMs, abort)
     const closed = this.#closed.signal
     if (closed.aborted) abort()
     closed.addEventListener('abort', abort)
     try {
       return await task(controller.signal)
     } finally {
-      clearTimeout(timer)
+      cancel()
       closed.removeEventListener('abort', abort)
     }
   }

@@ -1,6 +1,7 @@
 /** The public API of `upswell/updater`. */
 export { isOtaError, OtaError } from '../../core/base/errors.ts'
 export { check, openUpdater } from './open.ts'
+export { userFolder } from './user-folder.ts'
 export type {
   CheckOptions,
   CheckResult,

@@ -23,7 +23,7 @@ import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { advanceCanary, bundledKey } from './canary.ts'
-import { emptySpool, spoolFile, spoolFormat } from './metric-recorder.ts'
+import { emptySpool, spoolFile, spoolFormat, takeExitWindows } from './metric-recorder.ts'
 import { lastConfirmed, type UpdaterState } from './state.ts'
 import type { VersionStore } from './version-store.ts'
 
@@ -65,10 +65,18 @@ export class MetricMonitor {
   async update(state: UpdaterState, trustState: TrustState, pool: PoolView): Promise<Canary> {
     const store = this.#store
     const spool = (await store.readFile(spoolFile, spoolFormat)) ?? emptySpool
-    const windows = spool.windows.map(({ release, atMs, readings }) => {
-      const metrics = new Map(readings.map((entry) => [entry.name, entry]))
-      return { release: release ?? bundledKey, atMs, readings, sample: { ...emptySample, metrics } }
-    })
+    const taken = [...spool.windows, ...(await takeExitWindows(store))]
+    const windows = taken
+      .toSorted((a, b) => a.atMs - b.atMs)
+      .map(({ release, atMs, readings }) => {
+        const metrics = new Map(readings.map((entry) => [entry.name, entry]))
+        return {
+          release: release ?? bundledKey,
+          atMs,
+          readings,
+          sample: { ...emptySample, metrics }
+        }
+      })
     this.#running = lastConfirmed(state)?.id ?? bundledKey
     const before = this.#canary
     const canary = advanceCanary(before, {

@@ -1,10 +1,11 @@
 import { OtaError } from '../../core/base/errors.ts'
+import { toText } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { MetricTotals } from '../../core/records/measurement.ts'
-import { scaleReading } from '../../net/replica/metric-history.ts'
 import { Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
-import { isMetricName } from '../../core/rollout/plan/gate-extensions.ts'
+import { isMetricName, scaleReading } from '../../core/rollout/gate/reading.ts'
+import type { UpdaterIo } from './io.ts'
 import type { VersionStore } from './version-store.ts'
 
 interface Readings extends MetricTotals {
@@ -28,6 +29,8 @@ interface Spool {
 
 export const spoolFile = 'metrics.json'
 export const emptySpool: Spool = { windowMs: 10 * SECOND, windows: [] }
+/** One window per line, from processes that exited without `close`. */
+const exitFile = 'metrics.log'
 const windowsMax = 256
 const namesMax = 64
 
@@ -48,16 +51,28 @@ export const spoolFormat = json.object<Spool>(
   { v: 1 }
 )
 
+/** Removes and returns the windows that exiting processes have left. Call with the store locked. */
+export async function takeExitWindows(store: VersionStore): Promise<readonly MetricWindow[]> {
+  const path = store.path(exitFile)
+  const bytes = await store.disk.read(path)
+  if (bytes === null) return []
+  await store.disk.remove(path)
+  const lines = toText(bytes).split('\n').slice(-windowsMax)
+  return lines.flatMap((line) => json.parseOr(windowFormat, line, () => []))
+}
+
 /** Aggregates one instance's readings and appends them to the shared spool. */
 export class MetricRecorder {
+  readonly #io: UpdaterIo
   readonly #store: VersionStore
   readonly #onError: (error: unknown) => void
   readonly #totals = new Map<string, { sketch: Sketch; sum: number; sumOfSquares: number }>()
   #release: string | null = null
   #windowMs = SECOND
-  #timer: NodeJS.Timeout | undefined
+  #cancelTimer: (() => void) | null = null
 
-  constructor(store: VersionStore, onError: (error: unknown) => void) {
+  constructor(io: UpdaterIo, store: VersionStore, onError: (error: unknown) => void) {
+    this.#io = io
     this.#store = store
     this.#onError = onError
   }
@@ -80,19 +95,13 @@ export class MetricRecorder {
     totals.sum += value
     totals.sumOfSquares += value * value
     if (this.#totals.size < namesMax) this.#totals.set(name, totals)
-    this.#timer ??= setTimeout(() => void this.flush(), this.#windowMs).unref()
+    this.#cancelTimer ??= this.#io.idleClock.after(this.#windowMs, () => void this.flush())
   }
 
   /** Ends the current window. Never rejects. */
   async flush(): Promise<void> {
-    clearTimeout(this.#timer)
-    this.#timer = undefined
-    if (this.#totals.size === 0) return
-    const readings = [...this.#totals].map(([name, { sketch, sum, sumOfSquares }]) => {
-      return { name, count: sketch.count, sum, sumOfSquares, cells: sketch.cells() }
-    })
-    this.#totals.clear()
-    const window = { release: this.#release, atMs: Date.now(), readings }
+    const window = this.#takeWindow()
+    if (window === null) return
     const store = this.#store
     const append = async (): Promise<void> => {
       const spool = (await store.readFile(spoolFile, spoolFormat)) ?? emptySpool
@@ -101,5 +110,24 @@ export class MetricRecorder {
       await store.writeFile(spoolFile, spoolFormat, { ...spool, windows })
     }
     await store.locked(append).catch(this.#onError)
+  }
+
+  /** The runs that fail are the most likely to exit abruptly, so their readings must not be lost. */
+  flushAtExit(): void {
+    const window = this.#takeWindow()
+    if (window === null) return
+    const line = `${json.stringify(windowFormat, window)}\n`
+    this.#io.atExit.append(this.#store.path(exitFile), line)
+  }
+
+  #takeWindow(): MetricWindow | null {
+    this.#cancelTimer?.()
+    this.#cancelTimer = null
+    if (this.#totals.size === 0) return null
+    const readings = [...this.#totals].map(([name, { sketch, sum, sumOfSquares }]) => {
+      return { name, count: sketch.count, sum, sumOfSquares, cells: sketch.cells() }
+    })
+    this.#totals.clear()
+    return { release: this.#release, atMs: this.#io.clock.wallMs(), readings }
   }
 }

@@ -1,23 +1,19 @@
 import { resolve } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
-import { inBackground } from '../../core/base/resource.ts'
-import { realDisk } from '../../host/system/disk.ts'
-import { parseJoin } from '../../core/trust/join-string.ts'
-import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { Coordinator } from './coordinator.ts'
-import { checkOptions } from './options.ts'
+import { openStore } from './open-store.ts'
+import { realIo } from './real-io.ts'
 import type { CheckOptions, CheckResult, Updater, UpdaterOptions } from './types.ts'
 import { AppUpdater } from './updater.ts'
-import { VersionStore } from './version-store.ts'
 
 /**
- * Selects the version to run: a staged update, or the previous version if the last update was not
- * confirmed. If nothing is installed or bundled, it downloads a release first, and rejects with an
- * `OtaError` such as `NO_PEERS` if it cannot.
+ * Selects the version to run: a staged update, or the previous version if the last one failed. If
+ * nothing is installed or bundled, it downloads a release first, and rejects with an `OtaError`
+ * such as `NO_PEERS` if it cannot.
  */
 export async function openUpdater(options: UpdaterOptions): Promise<Updater> {
-  const store = await openStore(options)
+  const store = openStore(options)
   const { bundled, version, running } = options
   if (bundled === undefined && (version ?? running) !== undefined) {
     throw new OtaError('USAGE', '"version" and "running" describe "bundled", which is not set')
@@ -26,7 +22,7 @@ export async function openUpdater(options: UpdaterOptions): Promise<Updater> {
     throw new OtaError('USAGE', `the bundled folder "${bundled}" is missing or empty`)
   }
   const paths = bundled === undefined ? {} : { bundled: resolve(bundled) }
-  const updater = new AppUpdater(store, { ...options, ...paths })
+  const updater = new AppUpdater(realIo, store, { ...options, ...paths })
   try {
     await updater.open()
     return updater
@@ -39,14 +35,17 @@ export async function openUpdater(options: UpdaterOptions): Promise<Updater> {
 
 /** Goes online, finds out whether an update may be installed, and goes offline again. */
 export async function check(options: CheckOptions): Promise<CheckResult> {
-  const store = await openStore(options)
+  const store = openStore(options)
+  await store.open()
+  const { signal } = options
+  signal?.throwIfAborted()
   const coordinator = new Coordinator({
+    io: realIo,
     store,
     options: { ...options, background: false },
     emit: noop
   })
-  const { signal } = options
-  const close = (): void => void coordinator.close().catch(inBackground)
+  const close = (): void => void coordinator.close().catch(noop)
   signal?.addEventListener('abort', close)
   try {
     const result = await coordinator.check({})
@@ -55,14 +54,4 @@ export async function check(options: CheckOptions): Promise<CheckResult> {
   } finally {
     signal?.removeEventListener('abort', close)
   }
-}
-
-async function openStore(options: UpdaterOptions): Promise<VersionStore> {
-  checkOptions(options)
-  if (options.running !== undefined) fromZ32(options.running)
-  const network = toZ32(parseJoin(options.network).network)
-  const store = new VersionStore(realDisk(), options.log ?? noop, options.folder, network)
-  await store.open()
-  options.signal?.throwIfAborted()
-  return store
 }

@@ -1,4 +1,5 @@
 import { OtaError } from '../../core/base/errors.ts'
+import { subscribeOptionNames, warnOfUnknownOptions } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
 const optionTypes = {
@@ -8,11 +9,18 @@ const optionTypes = {
   version: 'string',
   running: 'string',
   invite: 'string',
-  background: 'boolean',
   runValidation: 'boolean',
   ignoreActivate: 'boolean',
   validate: 'function'
 } as const
+
+const optionNames = [
+  ...subscribeOptionNames,
+  ...Object.keys(optionTypes),
+  'background',
+  'intervalMs',
+  'timeoutMs'
+]
 
 /** Throws `USAGE`. Callers in JavaScript have no type checks. */
 export function checkOptions(options: UpdaterOptions | undefined): void {
@@ -20,20 +28,51 @@ export function checkOptions(options: UpdaterOptions | undefined): void {
     if (!options?.[name]) throw new OtaError('USAGE', `the option "${name}" is required`)
   }
   const values: Readonly<Record<string, unknown>> = { ...options }
+  warnOfUnknownOptions(values, optionNames)
   for (const [name, type] of Object.entries(optionTypes)) {
     const found = typeof values[name]
     if (found !== 'undefined' && found !== type) {
       throw new OtaError('USAGE', `the option "${name}" must be a ${type}, found ${found}`)
     }
   }
-  checkTimeouts(options ?? {})
+  checkDurations(values)
+  const { background = true } = values
+  if (background === 'detached') checkDetached(values)
+  else if (typeof background !== 'boolean') {
+    throw new OtaError('USAGE', 'the option "background" must be true, false or "detached"')
+  }
 }
 
-export function checkTimeouts(options: UpdateOptions): void {
-  for (const name of ['timeoutMs', 'downloadMs'] as const) {
-    const value = options[name]
+export function staysOnline({ background = true }: UpdaterOptions): boolean {
+  return background === true
+}
+
+export function checkUpdateOptions(options: UpdateOptions): void {
+  warnOfUnknownOptions(options, ['timeoutMs', 'downloadMs'])
+  checkDurations({ ...options })
+}
+
+function checkDurations(values: Readonly<Record<string, unknown>>): void {
+  for (const name of ['timeoutMs', 'downloadMs', 'intervalMs']) {
+    const value = values[name]
     if (value !== undefined && !(typeof value === 'number' && value > 0)) {
-      throw new OtaError('USAGE', `the option "${name}" must be a positive number, found ${value}`)
+      const found = typeof value === 'number' ? value : typeof value
+      throw new OtaError('USAGE', `the option "${name}" must be a positive number, found ${found}`)
     }
+  }
+}
+
+function checkDetached(values: Readonly<Record<string, unknown>>): void {
+  const hint = 'leave out "background", and call close() when the program ends'
+  const local = ['validate', 'store', 'swarm'].find((name) => values[name] !== undefined)
+  if (local !== undefined) {
+    const message = `the option "${local}" cannot be passed to a detached process`
+    throw new OtaError('USAGE', message, { hint })
+  }
+  // Their executable would start the app again instead of a script.
+  const isPackaged = ['electron', 'pkg'].some((name) => name in process.versions)
+  if (isPackaged || process.argv[1] === process.execPath) {
+    const message = 'background "detached" needs a plain Node.js, not a packaged program'
+    throw new OtaError('HOST_UNSUPPORTED', message, { hint })
   }
 }

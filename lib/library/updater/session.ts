@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
-import { setTimeout as delay } from 'node:timers/promises'
 import { equal, toHex } from '../../core/base/bytes.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -10,18 +11,19 @@ import { refusals, permission } from '../../core/trust/queries/release-permissio
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { errorMessage, isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
-import { createIo, type Components } from '../subscribe/components.ts'
+import { createIo, type Components, type SubscriptionIo } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
-import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
-import { toReleaseInfo } from '../subscribe/release-info.ts'
 import { applyVerdict } from './canary.ts'
 import { MetricMonitor } from './metric-monitor.ts'
+import { staysOnline } from './options.ts'
+import { BundledVersion } from './bundled-version.ts'
+import { toCheckResult } from './check-result.ts'
 import { offline, statusFile, statusFormat } from './shared-status.ts'
 import {
   afterFailure,
@@ -31,7 +33,7 @@ import {
   type Failure
 } from './state.ts'
 import type { CheckResult } from './types.ts'
-import type { SessionDeps } from './dependencies.ts'
+import type { OnlineSession, SessionDeps } from './io.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
 import { peerAgreement } from '../../net/replica/network.ts'
 
@@ -48,34 +50,40 @@ const stepMsMax = 3 * SECOND
 const roundsMsMax = 6 * SECOND
 
 /** One period online: reports the shared state to the fleet and applies the fleet's decisions. */
-export class Session extends Resource {
+export class Session extends Resource implements OnlineSession {
   readonly #deps: SessionDeps
   readonly #node: SubscriptionNode
   readonly #metrics: MetricMonitor
   readonly #platform: string
-  readonly #startedMs = performance.now()
+  readonly #bundled: BundledVersion
+  readonly #clock: Clock
+  readonly #startedMs: number
   /** No decision is made before the first sync: an empty pool would misplace this node. */
   #isSynced = false
   #isDecisionDue = true
   #decidedFor = ''
   #result = offline
+  #state: UpdaterState | null = null
 
-  static async open(deps: SessionDeps): Promise<Session> {
-    const session = new Session(deps, await MetricMonitor.open(deps.store))
+  static async open(deps: SessionDeps, io = createIo(deps.options)): Promise<Session> {
+    const session = new Session(deps, io, await MetricMonitor.open(deps.store))
     await session.ready()
     return session
   }
 
-  private constructor(deps: SessionDeps, metrics: MetricMonitor) {
+  private constructor(deps: SessionDeps, io: SubscriptionIo, metrics: MetricMonitor) {
     super()
     this.#metrics = metrics
+    this.#bundled = new BundledVersion(deps.options, deps.store.log)
     const { options, store, emit } = deps
     this.#deps = deps
+    this.#clock = deps.io.clock
+    this.#startedMs = this.#clock.steadyMs()
     this.#platform = options.platform ?? `${process.platform}-${process.arch}`
     const events = new EventStream()
     events.on('progress', emit)
     const driver = {
-      seeds: options.background !== false,
+      seeds: staysOnline(options),
       onDecisionDue: (): void => {
         this.#isDecisionDue = true
       },
@@ -83,7 +91,7 @@ export class Session extends Resource {
     }
     const nodeOptions = { ...options, folder: store.path('network') }
     const nodeDeps = { platform: this.#platform, events, driver }
-    this.#node = this.own(new SubscriptionNode(createIo(options), nodeOptions, nodeDeps))
+    this.#node = this.own(new SubscriptionNode(io, nodeOptions, nodeDeps))
   }
 
   protected override async start(): Promise<void> {
@@ -98,7 +106,7 @@ export class Session extends Resource {
     let result = offline
     for (let i = 0; i < syncsMax; i++) {
       const before = progress()
-      if (!(await syncWithPeers(components, signal))) break
+      if (!(await syncWithPeers(this.#clock, components, signal))) break
       this.#isSynced = true
       result = await this.#decide()
       if (progress() === before) break
@@ -123,7 +131,7 @@ export class Session extends Resource {
   /** Downloads, validates and stages a release if it is due. Throws as `fetch`. */
   async download(release: ReleaseInfo, signal: AbortSignal): Promise<void> {
     const { store, options } = this.#deps
-    const { id, label } = release
+    const { id, label, notes } = release
     const result = await this.#decide()
     if (result.status !== 'available' || result.release.id !== id) return
     const lock = await store.locked(() => store.hold(id))
@@ -133,7 +141,7 @@ export class Session extends Resource {
       await this.#decide((state) => {
         if (failure !== null) return afterFailure(state, failure, options.bundled !== undefined)
         if (state.current?.id === id) return state
-        return { ...state, staged: { id, label, confirmedMs: null } }
+        return { ...state, staged: { id, label, confirmedMs: null, notes: notes || undefined } }
       })
     } finally {
       lock.close()
@@ -153,6 +161,7 @@ export class Session extends Resource {
       const state = this.#follow(analysed, reconciled)
       if (state !== analysed) reconciled = await this.#reconcile(state)
       result = toCheckResult(reconciled)
+      if (state.current === null) result = this.#bundled.protect(result, this.#node.releases())
       if (result.release !== null && result.release.id === state.current?.id) {
         result = { status: 'up-to-date', release: null, reason: 'the release awaits confirmation' }
       }
@@ -174,7 +183,11 @@ export class Session extends Resource {
       memory.set({ lastFailure: id })
     }
     const confirmed = lastConfirmed(state)
-    node.running(confirmed?.id ?? this.#installedFrom(), confirmed?.confirmedMs ?? undefined)
+    node.running(
+      confirmed?.id ?? this.#bundled.release(node.releases()),
+      confirmed?.confirmedMs ?? undefined
+    )
+    this.#state = state
     this.#isDecisionDue = false
     const first = node.reconcile()
     await this.#metrics.afterDecision(first)
@@ -184,9 +197,10 @@ export class Session extends Resource {
     return second
   }
 
-  #installedFrom(): string | null {
-    const { running, version } = this.#deps.options
-    return running ?? this.#node.releases().find(({ label }) => label === version)?.id ?? null
+  /** The release that a rollback would return to; null if there is none or it is unknown. */
+  #rollbackTarget({ current, previous }: UpdaterState): string | null {
+    if (current === null || current.confirmedMs === null) return null
+    return previous?.id ?? this.#bundled.release(this.#node.releases())
   }
 
   /** Unstages and rolls back what the fleet has stopped. */
@@ -194,16 +208,23 @@ export class Session extends Resource {
     const { current, staged } = before
     const mustUnstage =
       staged !== null && (isWithdrawn(reconciled, staged.id) || isBlocked(reconciled, staged.id))
-    const state = mustUnstage ? { ...before, staged: null } : before
-    if (current === null) return state
+    const unstaged = mustUnstage ? { ...before, staged: null } : before
+    const isUsable = (id: string): boolean =>
+      !isWithdrawn(reconciled, id) && !before.failures.some(({ release }) => release === id)
+    const state = this.#bundled.preferIfNewer(unstaged, this.#node.releases(), isUsable)
+    if (current === null || state.current === null) return state
     const { act } = reconciled.decision
     const refusalsOf = (id: string) => refusals(reconciled.input.trustState, fromZ32(id))
-    const target = state.previous?.id ?? this.#installedFrom()
+    const target = state.previous?.id ?? this.#bundled.release(this.#node.releases())
     if (target !== null && refusalsOf(target).floor !== null) return state
     const hasBundled = this.#deps.options.bundled !== undefined
     if (act.tag === 'rollback' && equal(act.release, fromZ32(current.id))) {
       // Other instances read the system clock, which may be behind the node's time.
-      return afterRollback(state, hasBundled, Date.now() + act.atMs - reconciled.input.nowMs)
+      return afterRollback(
+        state,
+        hasBundled,
+        this.#clock.wallMs() + act.atMs - reconciled.input.nowMs
+      )
     }
     // The node knows neither a trial nor a bundled version without a release.
     const isStopped =
@@ -219,9 +240,14 @@ export class Session extends Resource {
     const self: SelfFacts = {
       ...input.self,
       skipped: this.#metrics.suspended,
-      shortLived: performance.now() < this.#startedMs + briefMs
+      canRestore: true,
+      isInstallation: true,
+      shortLived: this.#clock.steadyMs() < this.#startedMs + briefMs
     }
-    return { ...input, self, node: this.#metrics.facts(input) }
+    // The node remembers the version before this one, but only its files allow a rollback.
+    const target = this.#state && this.#rollbackTarget(this.#state)
+    const previous = target === null ? null : fromZ32(target)
+    return { ...input, self, node: { ...this.#metrics.facts(input), previous } }
   }
 
   async #share(result: CheckResult): Promise<CheckResult> {
@@ -232,46 +258,6 @@ export class Session extends Resource {
     this.#result = result
     return result
   }
-}
-
-/** Summarizes a rollout decision for an app. */
-function toCheckResult({ input, decision }: Reconciled): CheckResult {
-  const { trustState, self, node } = input
-  const { act, about, halted } = decision
-  const running = node.running && findHeldRelease(trustState, node.running)
-  const newer = admittedReleases(trustState, self.channel).filter(
-    ({ body }) => running === null || compareOrder(body, running.body) > 0
-  )
-  const due = act.tag === 'upgrade' ? newer.find(({ id }) => equal(id, act.release)) : undefined
-  if (due !== undefined) {
-    const release = toReleaseInfo(due, self.platform)
-    return { status: 'available', release, reason: 'the release may be installed now' }
-  }
-  const excluded = new Set([...halted, ...node.quarantine.map(({ release }) => release)].map(toHex))
-  const pending = newer.filter(
-    ({ id, body }) =>
-      !excluded.has(toHex(id)) && selectArtifact(body.artifacts, self.platform).artifact !== null
-  )
-  const evaluated = pending.find(({ id }) => about !== null && equal(id, about))
-  const awaited = evaluated ?? pending[0]
-  if (awaited === undefined) {
-    const reason =
-      running !== null && halted.some((id) => equal(id, running.id))
-        ? 'the installed release was halted, and there is no replacement yet'
-        : newer.length === 0
-          ? 'there is no newer release'
-          : `newer releases were halted, failed here or are not for ${self.platform}`
-    return { status: 'up-to-date', release: null, reason }
-  }
-  const unmet = evaluated && decision.conditions.find(({ ok }) => ok === false)?.text
-  const isFollower = input.pool.memberOf(self.nodeKey) === null && decision.view.small
-  const isUnplaced = decision.conditions.find(({ ok }) => ok === false)?.id === 'place'
-  const reason = lacksReporters(input, decision)
-    ? noReportersText
-    : isFollower && isUnplaced
-      ? 'installations without an invite wait until the members have completed the rollout'
-      : (unmet ?? 'an earlier rollout has not ended')
-  return { status: 'not-your-turn', release: toReleaseInfo(awaited, self.platform), reason }
 }
 
 /** Whether the fleet or the signers stopped a release, or its signatures are no longer valid. */
@@ -304,8 +290,8 @@ async function downloadVersion(
     const { artifact } = selectArtifact(known.body.artifacts, platform)
     if (artifact !== null) artifacts.set(toZ32(known.id), artifact)
   }
-  const { current, staged } = await store.locked(() => store.read())
-  const local = [current, staged].flatMap((version) => version?.id ?? [])
+  const { current, staged, previous } = await store.locked(() => store.read())
+  const local = [current, staged, previous].flatMap((version) => version?.id ?? [])
   const bases = local.flatMap((name) => {
     const treeDigest = artifacts.get(name)?.treeDigest
     return treeDigest === undefined ? [] : [{ folder: store.path('versions', name), treeDigest }]
@@ -321,7 +307,9 @@ async function downloadVersion(
   const error = await attempt(() => node.fetch(id, path, request), 'HEALTH_FAILED')
   if (isOtaError(error)) return reject(error)
 
-  const kept = [id, ...local].flatMap((name) => artifacts.get(name) ?? []).flatMap(coresOf)
+  const kept = [id, current?.id, staged?.id]
+    .flatMap((name) => artifacts.get(name ?? '') ?? [])
+    .flatMap(coresOf)
   const keptKeys = new Set(kept.map(({ key }) => toHex(key)))
   for (const core of others.flatMap(coresOf)) {
     if (!keptKeys.has(toHex(core.key))) await node.components.store.drop(core)
@@ -338,14 +326,15 @@ async function downloadVersion(
 
 /** Polls `condition`. Returns false on abort or after `limitMs`. */
 async function waitUntil(
+  clock: Clock,
   condition: () => boolean,
   signal: AbortSignal,
   limitMs = Infinity
 ): Promise<boolean> {
-  const untilMs = performance.now() + limitMs
-  while (!signal.aborted && performance.now() < untilMs) {
+  const untilMs = clock.steadyMs() + limitMs
+  while (!signal.aborted && clock.steadyMs() < untilMs) {
     if (condition()) return true
-    await delay(pollMs)
+    await sleep(clock, pollMs)
   }
   return false
 }
@@ -359,22 +348,26 @@ function agreementOf({ authority: { trustState }, gossip }: Components): readonl
  * Exchanges statements and evidence in both directions, because periodic rounds are too slow for a
  * short run. Returns false if `signal` aborts first.
  */
-async function syncWithPeers(components: Components, signal: AbortSignal): Promise<boolean> {
+async function syncWithPeers(
+  clock: Clock,
+  components: Components,
+  signal: AbortSignal
+): Promise<boolean> {
   const { gossip } = components
-  if (!(await waitUntil(() => agreementOf(components).includes(true), signal))) return false
-  let changedMs = performance.now()
+  if (!(await waitUntil(clock, () => agreementOf(components).includes(true), signal))) return false
+  let changedMs = clock.steadyMs()
   const unsubscribe = gossip.onChange(() => {
-    changedMs = performance.now()
+    changedMs = clock.steadyMs()
   })
   const isQuiet = (): boolean =>
-    performance.now() >= changedMs + quietMs && !agreementOf(components).includes(false)
-  await waitUntil(isQuiet, signal, stepMsMax)
+    clock.steadyMs() >= changedMs + quietMs && !agreementOf(components).includes(false)
+  await waitUntil(clock, isQuiet, signal, stepMsMax)
   unsubscribe()
-  const sinceMs = Math.floor(performance.now())
+  const sinceMs = Math.floor(clock.steadyMs())
   // Peers limit the rate of rounds, so back off.
   for (let waitMs = 200; !signal.aborted; waitMs *= 2) {
     gossip.startSyncRound()
-    if (await waitUntil(() => gossip.settled(sinceMs), signal, waitMs)) return true
+    if (await waitUntil(clock, () => gossip.settled(sinceMs), signal, waitMs)) return true
     if (2 * waitMs > roundsMsMax) return !signal.aborted
   }
   return false

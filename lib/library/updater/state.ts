@@ -1,5 +1,6 @@
 /** The state that all instances of an app share, and its pure transitions. */
 import * as json from '../../core/records/json-format.ts'
+import { isLowerVersion } from '../../core/base/version-order.ts'
 import type { FailureCause } from '../subscribe/subscribe-types.ts'
 
 export interface StoredVersion {
@@ -7,14 +8,39 @@ export interface StoredVersion {
   readonly label: string
   /** When the app first confirmed it, in unix ms; null while it is on trial. */
   readonly confirmedMs: number | null
+  readonly notes?: string | undefined
+  /** A run of it has ended well. */
+  readonly hasRun?: boolean | undefined
 }
 
-export interface Failure {
-  /** Unique, so that the failure is reported to the fleet once. */
-  readonly id: string
+export interface FailureDraft {
   readonly release: string
   readonly cause: FailureCause
 }
+
+export interface Failure extends FailureDraft {
+  /** Unique, so that the failure is reported to the fleet once. */
+  readonly id: string
+}
+
+/**
+ * - `ok`: exit code 0, or `close` after `confirm`.
+ * - `error`: another exit code, as after a mistyped command.
+ * - `unconfirmed`: `close` without `confirm`.
+ * - `crash`: an uncaught exception.
+ * - `interrupted`: a signal to stop, such as Ctrl-C.
+ * - `killed` and `late`: the process vanished, during its first minute or after it.
+ */
+export const runEnds = [
+  'ok',
+  'error',
+  'unconfirmed',
+  'crash',
+  'interrupted',
+  'killed',
+  'late'
+] as const
+export type RunEnd = (typeof runEnds)[number]
 
 export interface UpdaterState {
   readonly network: string
@@ -24,8 +50,12 @@ export interface UpdaterState {
   readonly previous: StoredVersion | null
   /** Downloaded and validated, for the next start. */
   readonly staged: StoredVersion | null
-  /** Starts of `current` since it was last confirmed. */
+  /** Starts of a trial whose end has not been judged yet. */
   readonly starts: number
+  /** The last runs of `current` that ended badly, and the crashes among them. Absent for none. */
+  readonly streak?: { readonly bad: number; readonly crashes: number } | undefined
+  /** The label of the bundled version at the last start, which tells when an installer has run. */
+  readonly bundled?: string | undefined
   /** Oldest first. */
   readonly failures: readonly Failure[]
   /** The last rollback. Running instances learn of it at `atMs`, which staggers their restarts. */
@@ -33,14 +63,16 @@ export interface UpdaterState {
 }
 
 const failuresMax = 16
-/** A confirmed version that stops confirming for this many starts is presumed to be crashing. */
-const crashLoopStarts = 3
+/** This many crashes in a row fail a version, and as many bad ends make it look for a fix. */
+const streakMax = 3
 
 const version = json.nullable(
   json.object<StoredVersion>({
     id: ['id', json.id],
     label: ['label', json.string],
-    confirmedMs: ['confirmedMs', json.nullable(json.number)]
+    confirmedMs: ['confirmedMs', json.nullable(json.number)],
+    notes: ['notes', json.optional(json.string)],
+    hasRun: ['hasRun', json.optional(json.boolean)]
   })
 )
 const failureFormat = json.object<Failure>({
@@ -60,6 +92,8 @@ export const stateFormat = json.object<UpdaterState>(
     previous: ['previous', version],
     staged: ['staged', version],
     starts: ['starts', json.count],
+    streak: ['streak', json.optional(json.struct({ bad: json.count, crashes: json.count }))],
+    bundled: ['bundled', json.optional(json.string)],
     failures: ['failures', json.array(failureFormat)],
     rollback: ['rollback', json.nullable(rollbackFormat)]
   },
@@ -76,12 +110,89 @@ export function lastConfirmed({ current, previous }: UpdaterState): StoredVersio
   return current?.confirmedMs === null ? previous : current
 }
 
-/** Switches to the staged version, if any, and counts the start. */
+export function isOnTrial({ current }: UpdaterState): boolean {
+  return current?.confirmedMs === null
+}
+
+/** Switches to the staged version, if any, and counts the start of a trial. */
 export function afterStart(state: UpdaterState): UpdaterState {
   const { staged } = state
-  if (staged === null) return { ...state, starts: state.starts + 1 }
+  if (staged === null) return isOnTrial(state) ? { ...state, starts: state.starts + 1 } : state
   const previous = lastConfirmed(state)
-  return { ...state, current: staged, previous, staged: null, starts: 1, rollback: null }
+  const started = { starts: 1, streak: undefined, rollback: null }
+  return { ...state, ...started, current: staged, previous, staged: null }
+}
+
+/** Judges the end of a run of the current version that began at `atMs`. */
+export function afterRun(
+  before: UpdaterState,
+  end: RunEnd,
+  { isDetached, atMs }: { readonly isDetached: boolean; readonly atMs: number }
+): { readonly state: UpdaterState; readonly failure: FailureDraft | null } {
+  const { current, streak: { bad = 0, crashes = 0 } = {} } = before
+  const isTrial = isOnTrial(before)
+  const state = { ...before, starts: 0 }
+  const failure = current && ({ release: current.id, cause: 'crash' } as const)
+  // A detached program often exits or is interrupted before it gets to `confirm`.
+  const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok'
+  if (isTrial && !isExcused) return { state, failure }
+  if (end === 'ok' || end === 'late' || end === 'interrupted') {
+    const hasWorked = !isTrial || (isDetached && end === 'ok')
+    const proven = current && { ...current, confirmedMs: current.confirmedMs ?? atMs, hasRun: true }
+    const after = { ...state, current: hasWorked ? proven : current, streak: undefined }
+    return { state: after, failure: null }
+  }
+  // Until a version has worked once, an error exit is as likely a fault as a mistyped command.
+  const isCrash = end === 'crash' || end === 'killed' || isTrial
+  const streak = { bad: bad + 1, crashes: crashes + (isCrash ? 1 : 0) }
+  const hasFailed = isCrash && streak.crashes % streakMax === 0
+  return { state: { ...state, streak }, failure: hasFailed ? failure : null }
+}
+
+/** Whether one more crash would fail the current version. */
+export function isLastChance({ streak }: UpdaterState): boolean {
+  return (streak?.crashes ?? 0) % streakMax === streakMax - 1
+}
+
+/** Whether so many runs have ended badly that the app may never get to look for a fix. */
+export function isFailing({ streak }: UpdaterState): boolean {
+  return streak !== undefined && streak.bad % streakMax === 0
+}
+
+/**
+ * Drops the downloads that are older than what a new installer has bundled. Labels count only at
+ * that moment, because a later rollback rightly has a lower one.
+ */
+export function afterInstaller(state: UpdaterState, bundled: string | undefined): UpdaterState {
+  if (bundled === undefined || bundled === state.bundled) return state
+  return withoutOlder({ ...state, bundled }, ({ label }) => isLowerVersion(label, bundled))
+}
+
+/** Prefers the bundled version to those that are older. */
+export function withoutOlder(
+  state: UpdaterState,
+  isOlder: (version: StoredVersion) => boolean
+): UpdaterState {
+  const keep = (entry: StoredVersion | null): StoredVersion | null =>
+    entry === null || isOlder(entry) ? null : entry
+  const [current, previous, staged] = [
+    keep(state.current),
+    keep(state.previous),
+    keep(state.staged)
+  ]
+  if (current !== state.current)
+    return {
+      ...state,
+      current,
+      previous: null,
+      staged,
+      starts: 0,
+      streak: undefined,
+      rollback: null
+    }
+  return previous === state.previous && staged === state.staged
+    ? state
+    : { ...state, previous, staged }
 }
 
 /** Has no effect if another instance has switched versions since. */
@@ -97,7 +208,7 @@ export function afterRollback(state: UpdaterState, hasBundled: boolean, atMs = 0
   const { current, previous } = state
   if (current === null || (previous === null && !hasBundled)) return state
   const rollback = { from: current.id, atMs }
-  return { ...state, current: previous, previous: null, starts: 0, rollback }
+  return { ...state, current: previous, previous: null, starts: 0, streak: undefined, rollback }
 }
 
 /** Records a failure. A current version with nothing to roll back to goes on trial again. */
@@ -124,7 +235,9 @@ export function withoutMissing(state: UpdaterState, folders: readonly string[]):
 }
 
 /** Whether to look for a fix before starting, because the app may not live to download one. */
-export function needsRepair({ current, staged, starts }: UpdaterState): boolean {
+export function needsRepair(state: UpdaterState): boolean {
+  const { current, staged, starts, failures, streak } = state
   if (staged !== null) return false
-  return starts >= crashLoopStarts || (current?.confirmedMs === null && starts === 0)
+  const hasFailed = isOnTrial(state) && failures.some(({ release }) => release === current?.id)
+  return (hasFailed && starts === 0) || (streak?.crashes ?? 0) >= streakMax - 1
 }

@@ -13,6 +13,8 @@ export interface Version {
   readonly label: string
   /** The absolute path of its folder. */
   readonly path: string
+  /** The release's notes, if it has any. */
+  readonly notes?: string
 }
 
 /** `reason` is a sentence for display. */
@@ -34,8 +36,13 @@ export interface CheckOptions extends SubscribeOptions {
 export interface UpdaterOptions extends CheckOptions {
   /** A folder shipped with the program, used until a release is installed. Never modified. */
   readonly bundled?: string
-  /** Stay online and download updates until `close`. Default: true. */
-  readonly background?: boolean
+  /**
+   * `true`, the default, stays online until `close`. `false` goes online only when asked.
+   * `'detached'` leaves that to a separate process, so that the program can exit at any time.
+   */
+  readonly background?: boolean | 'detached'
+  /** The time between detached checks. Default: a minute for a new version, doubling to an hour. */
+  readonly intervalMs?: number
   /** Checks a download before it is staged. Throw or return false to fail the release. */
   readonly validate?: (version: Version) => unknown
 }
@@ -61,7 +68,7 @@ export interface Updater {
   readonly next: Version | null
   /** The `file:` URL of a file in the current version, for `import()`. */
   url(file: string): string
-  /** Confirms that the current version works. Without it, the next start rolls back. */
+  /** Confirms that the current version works. If it crashes first, the next start rolls back. */
   confirm(): Promise<void>
   /** Marks the current version as failed. `next` becomes the version before it, if there is one. */
   fail(cause?: FailureCause): Promise<void>

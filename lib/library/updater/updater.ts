@@ -1,11 +1,9 @@
-import { randomUUID } from 'node:crypto'
 import { join, dirname, isAbsolute, resolve } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { readlink, rename, symlink, unlink } from 'node:fs/promises'
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
-import { noop } from '../../core/base/noop.ts'
+import { sleep } from '../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
@@ -13,12 +11,18 @@ import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import type { FailureCause } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
+import type { UpdaterIo } from './io.ts'
 import { MetricRecorder } from './metric-recorder.ts'
-import { checkTimeouts } from './options.ts'
+import { checkUpdateOptions, staysOnline } from './options.ts'
+import { RunWatch } from './run-watch.ts'
+import { settleRuns } from './runs.ts'
+import { offline } from './shared-status.ts'
 import {
   afterConfirm,
   afterFailure,
+  afterInstaller,
   afterStart,
+  isFailing,
   lastConfirmed,
   needsRepair,
   type StoredVersion,
@@ -32,6 +36,7 @@ import type {
   UpdaterOptions,
   Version
 } from './types.ts'
+import { uniqueName } from './unique-name.ts'
 import type { VersionStore } from './version-store.ts'
 
 const pollMs = SECOND
@@ -40,10 +45,12 @@ const firstInstallMs = 1.5 * MINUTE
 
 /** One instance's view of the shared folder: the version it runs, and that version's trial. */
 export class AppUpdater implements Updater {
+  readonly #io: UpdaterIo
   readonly #store: VersionStore
   readonly #options: UpdaterOptions
   readonly #coordinator: Coordinator
   readonly #metrics: MetricRecorder
+  readonly #run: RunWatch
   readonly #events = new EventStream<UpdaterEvent>()
   readonly #closed = new AbortController()
   readonly #errorListeners = new Set<unknown>()
@@ -55,28 +62,69 @@ export class AppUpdater implements Updater {
   #useLock: FileLock | null = null
   /** Held by the instance that began a trial. Once it is free, the trial is over. */
   #trialLock: FileLock | null = null
+  /** Whether the version was confirmed before this run, so that `confirm` has nothing to store. */
+  #wasConfirmed = false
   #lastError: Error | null = null
   #background: Promise<void> | null = null
   #closing: Promise<void> | null = null
 
-  constructor(store: VersionStore, options: UpdaterOptions) {
+  constructor(io: UpdaterIo, store: VersionStore, options: UpdaterOptions) {
+    this.#io = io
     this.#store = store
     this.#options = options
-    this.#coordinator = new Coordinator({ store, options, emit: (event) => this.#emit(event) })
-    this.#metrics = new MetricRecorder(store, this.#report)
+    this.#coordinator = new Coordinator({ io, store, options, emit: (event) => this.#emit(event) })
+    this.#metrics = new MetricRecorder(io, store, this.#report)
+    this.#run = new RunWatch({ io, store, options }, () => this.#metrics.flushAtExit())
     const close = (): void => void this.close().catch(this.#report)
     options.signal?.addEventListener('abort', close, { signal: this.#closed.signal })
   }
 
   async open(): Promise<void> {
     this.#options.signal?.throwIfAborted()
-    const state = await this.#tryChange((stored) => this.#endAbandonedTrial(stored))
-    if (this.#toVersion(state.staged ?? state.current) === null) await this.#installFirst()
-    else if (needsRepair(state)) {
-      await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
+    try {
+      await this.#start()
+    } catch (error) {
+      if (!isFolderProblem(error)) throw error
+      await this.#startWithoutWriting(error)
     }
-    await this.#select()
-    if (this.#options.background !== false) this.#background = this.#runInBackground()
+    if (staysOnline(this.#options)) this.#background = this.#runInBackground()
+  }
+
+  async #start(): Promise<void> {
+    const store = this.#store
+    const obstacle = await store.locked(async () => {
+      const settled = await settleRuns(store, this.#options)
+      const state = afterInstaller(settled, this.#options.version)
+      await store.write(settled, state)
+      if (this.#toVersion(state.staged ?? state.current) === null) return 'empty'
+      // A detached process does that without making the user wait.
+      const isStuck = isFailing(state) && this.#options.background !== 'detached'
+      if (needsRepair(state) || (isStuck && state.staged === null)) return 'broken'
+      await this.#select(state)
+      return null
+    })
+    if (obstacle === null) return
+    if (obstacle === 'empty') await this.#installFirst()
+    else await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
+    await this.apply()
+  }
+
+  /** A trial that cannot be recorded is unsafe, so it is the last choice. */
+  async #startWithoutWriting(problem: OtaError): Promise<void> {
+    const state = await this.#store.read().catch((error: unknown) => {
+      if (!isFolderProblem(error)) throw error
+      return null
+    })
+    const known = state && afterInstaller(state, this.#options.version)
+    const version =
+      this.#toVersion(known && lastConfirmed(known)) ??
+      this.#toVersion(known?.current ?? known?.staged ?? null)
+    if (version === null) throw problem
+    this.#current = version
+    this.#wasConfirmed = true
+    const { code, facts } = problem
+    const text = `updates are not possible: ${problem.message}`
+    this.#report(new OtaError(code, text, { cause: problem, facts }))
   }
 
   get current(): Version {
@@ -94,9 +142,17 @@ export class AppUpdater implements Updater {
 
   async confirm(): Promise<void> {
     this.#requireOpen()
+    this.#run.confirm()
+    if (this.#wasConfirmed) return
     const { id } = this.current
-    this.#observe(await this.#tryChange((state) => afterConfirm(state, id, Date.now())))
-    await this.#store.cleanUp().catch(this.#report)
+    try {
+      const nowMs = this.#io.clock.wallMs()
+      this.#observe(await this.#store.change((state) => afterConfirm(state, id, nowMs)))
+      await this.#store.cleanUp()
+    } catch (error) {
+      if (!isFolderProblem(error)) throw error
+      this.#report(error)
+    }
   }
 
   async fail(cause: FailureCause = 'health'): Promise<void> {
@@ -108,11 +164,15 @@ export class AppUpdater implements Updater {
     const state = await this.#store.change((stored) =>
       stored.current?.id === id ? this.#failCurrent(stored, cause) : stored
     )
+    this.#wasConfirmed = false
     this.#observe(state)
   }
 
   async apply(): Promise<boolean> {
-    return await this.#select()
+    const store = this.#store
+    return await store.locked(
+      async () => await this.#select(await settleRuns(store, this.#options))
+    )
   }
 
   metric(name: string, value: number): void {
@@ -152,8 +212,11 @@ export class AppUpdater implements Updater {
       await this.#metrics.flush()
       await this.#coordinator.close()
       await this.#background
-      await this.#store.cleanUp().catch(this.#report)
+      // The detached process cleans up, and a folder that cannot be written has been reported.
+      if (this.#run.isRecorded && this.#options.background !== 'detached')
+        await this.#store.cleanUp().catch(this.#report)
     } finally {
+      this.#run.close()
       this.#trialLock?.close()
       this.#useLock?.close()
       this.#events.end()
@@ -162,92 +225,71 @@ export class AppUpdater implements Updater {
 
   async #ask(method: 'check' | 'update', options: UpdateOptions): Promise<CheckResult> {
     this.#requireOpen()
-    checkTimeouts(options)
+    checkUpdateOptions(options)
     await this.#metrics.flush()
-    const result = await this.#coordinator[method](options)
-    await this.#refresh()
-    return result
+    try {
+      const result = await this.#coordinator[method](options)
+      await this.#refresh()
+      return result
+    } catch (error) {
+      if (!isFolderProblem(error)) throw error
+      this.#report(error)
+      return { ...offline, reason: error.message }
+    }
   }
 
   async #installFirst(): Promise<void> {
-    const untilMs = performance.now() + (this.#options.timeoutMs ?? firstInstallMs)
+    const untilMs = this.#io.clock.steadyMs() + (this.#options.timeoutMs ?? firstInstallMs)
     for (;;) {
-      const timeoutMs = Math.max(5 * SECOND, untilMs - performance.now())
+      const timeoutMs = Math.max(5 * SECOND, untilMs - this.#io.clock.steadyMs())
       const { status, reason } = await this.#coordinator.update({
         timeoutMs: this.#options.timeoutMs ?? timeoutMs
       })
       const { current, staged } = await this.#store.locked(() => this.#store.read())
       if ((current ?? staged) !== null) return
-      if (status !== 'not-your-turn' || performance.now() > untilMs) {
+      if (status !== 'not-your-turn' || this.#io.clock.steadyMs() > untilMs) {
         const code = status === 'offline' ? 'NO_PEERS' : 'NOTHING_PERMITTED'
         const hint = 'try again while a release is being seeded, or ship one as "bundled"'
         throw this.#lastError ?? new OtaError(code, `no version is installed: ${reason}`, { hint })
       }
-      await delay(5 * SECOND, undefined, { signal: this.#closed.signal })
+      await sleep(this.#io.clock, 5 * SECOND, this.#closed.signal)
+      this.#closed.signal.throwIfAborted()
     }
   }
 
-  /** Switches this instance to the version it should run. Returns false if it already runs it. */
-  async #select(): Promise<boolean> {
+  /** Switches this instance to the version it should run, or returns false. Needs the store's lock. */
+  async #select(before: UpdaterState): Promise<boolean> {
     const store = this.#store
-    return await store.locked(async () => {
-      this.#requireOpen()
-      const stored = await store.read()
-      const before = await this.#endAbandonedTrial(stored)
-      const after = afterStart(before)
-      let selected = after.current
-      if (this.#current !== null && before.staged === null && this.#isCurrent(selected))
-        return false
-      try {
-        await store.write(stored, after)
-      } catch (error) {
-        // A full disk must not stop the app, but a trial that cannot be recorded is unsafe.
-        if (!isOtaError(error, 'NO_SPACE') || this.#current !== null) throw error
-        selected = lastConfirmed(before)
-        if (this.#toVersion(selected) === null) throw error
-      }
-      const version = this.#toVersion(selected)
-      if (version === null) throw new OtaError('NOTHING_PERMITTED', 'no version is installed')
-      this.#useLock?.close()
-      this.#trialLock?.close()
-      if (selected !== null) this.#useLock = await store.hold(selected.id)
-      if (selected?.confirmedMs === null && after.starts === 1) {
-        this.#trialLock = await store.hold(`${selected.id}.trial`)
-      }
-      const target = version.id === null ? version.path : join('versions', version.id)
-      await updateLink(store.path('current'), target).catch((error: unknown) => {
-        store.log('updater.link-failed', { text: errorMessage(error) })
-      })
-      this.#current = version
-      this.#next = null
-      this.#announced = null
-      return true
+    this.#requireOpen()
+    const after = afterStart(before)
+    const selected = after.current
+    if (this.#current !== null && before.staged === null && this.#isCurrent(selected)) return false
+    const version = this.#toVersion(selected)
+    if (version === null) throw new OtaError('NOTHING_PERMITTED', 'no version is installed')
+    this.#useLock?.close()
+    this.#trialLock?.close()
+    // Before the write, which begins a trial that the next start would otherwise take for a crash.
+    if (selected !== null) this.#useLock = await store.hold(selected.id)
+    if (selected?.confirmedMs === null && after.starts === 1) {
+      this.#trialLock = await store.hold(`${selected.id}.trial`)
+    }
+    await this.#run.begin(after, () => store.write(before, after))
+    const target = version.id === null ? version.path : join('versions', version.id)
+    await this.#io.link(store.path('current'), target).catch((error: unknown) => {
+      store.log('updater.link-failed', { text: errorMessage(error) })
     })
-  }
-
-  async #endAbandonedTrial(state: UpdaterState): Promise<UpdaterState> {
-    const { current, starts } = state
-    if (current?.confirmedMs !== null || starts === 0) return state
-    const isUnderWay = await this.#store.isHeld(`${current.id}.trial`)
-    return isUnderWay ? state : this.#failCurrent(state, 'crash')
+    this.#current = version
+    this.#wasConfirmed = selected?.confirmedMs !== null
+    this.#next = null
+    this.#announced = null
+    return true
   }
 
   #failCurrent(state: UpdaterState, cause: FailureCause): UpdaterState {
     if (state.current === null) return state
-    const failure = { id: randomUUID(), release: state.current.id, cause }
+    const failure = { id: uniqueName(), release: state.current.id, cause }
     this.#store.log('updater.failed', { release: failure.release, cause })
     return afterFailure(state, failure, this.#options.bundled !== undefined)
-  }
-
-  /** On a full disk, reports the error and returns the unchanged state. */
-  async #tryChange(transition: Parameters<VersionStore['change']>[0]): Promise<UpdaterState> {
-    try {
-      return await this.#store.change(transition)
-    } catch (error) {
-      if (!isOtaError(error, 'NO_SPACE')) throw error
-      this.#report(error)
-      return await this.#store.locked(() => this.#store.read())
-    }
   }
 
   async #runInBackground(): Promise<void> {
@@ -258,7 +300,7 @@ export class AppUpdater implements Updater {
       } catch (error) {
         this.#report(error)
       }
-      await delay(pollMs, undefined, { signal }).catch(noop)
+      await sleep(this.#io.clock, pollMs, signal)
     }
   }
 
@@ -273,9 +315,12 @@ export class AppUpdater implements Updater {
   #isRollbackDue(atMs: number): boolean {
     // Converted once, so that setting the clock does not change the delay.
     if (atMs !== this.#rollbackTime.atMs) {
-      this.#rollbackTime = { atMs, steadyMs: performance.now() + atMs - Date.now() }
+      this.#rollbackTime = {
+        atMs,
+        steadyMs: this.#io.clock.steadyMs() + atMs - this.#io.clock.wallMs()
+      }
     }
-    return performance.now() >= this.#rollbackTime.steadyMs
+    return this.#io.clock.steadyMs() >= this.#rollbackTime.steadyMs
   }
 
   /** Updates `next` from the shared state, and announces it once. */
@@ -302,7 +347,8 @@ export class AppUpdater implements Updater {
     const { bundled, version = '' } = this.#options
     if (stored === null)
       return bundled === undefined ? null : { id: null, label: version, path: bundled }
-    return { id: stored.id, label: stored.label, path: this.#store.path('versions', stored.id) }
+    const { id, label, notes } = stored
+    return { id, label, path: this.#store.path('versions', id), ...(notes && { notes }) }
   }
 
   readonly #report = (error: unknown): void => this.#emit({ tag: 'error', error: toError(error) })
@@ -323,6 +369,12 @@ export class AppUpdater implements Updater {
   #requireOpen(): void {
     if (this.#closed.signal.aborted) throw new OtaError('USAGE', 'the updater is closed')
   }
+}
+
+/** Whether the folder is full, read-only, damaged or in use, which must not stop the app. */
+function isFolderProblem(error: unknown): error is OtaError {
+  if (!isOtaError(error)) return false
+  return ['NO_SPACE', 'NO_PERMISSION', 'LOCKED'].includes(error.code) || 'errno' in error.facts
 }
 
 /**

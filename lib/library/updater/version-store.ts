@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -8,6 +7,7 @@ import { SECOND } from '../../core/base/units.ts'
 import { tryLockFile, type FileLock, waitForLock } from '../../host/system/file-lock.ts'
 import { isBusyError } from '../../host/system/windows-disk.ts'
 import * as json from '../../core/records/json-format.ts'
+import { uniqueName } from './unique-name.ts'
 import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
 
 const lockTimeoutMs = 30 * SECOND
@@ -26,6 +26,7 @@ export class VersionStore {
   readonly #folder: string
   readonly #network: string
   readonly #queue = new SerialQueue()
+  #hasFolders = false
 
   constructor(disk: Disk, log: Log, folder: string, network: string) {
     this.disk = disk
@@ -36,13 +37,7 @@ export class VersionStore {
 
   /** Throws `WRONG_NETWORK` if the folder belongs to another network. */
   async open(): Promise<void> {
-    await this.disk.makeFolder(this.path('versions'), 0o777)
-    await this.disk.makeFolder(this.path('locks'), 0o700)
-    const { network } = await this.locked(() => this.read())
-    if (network === this.#network) return
-    throw new OtaError('WRONG_NETWORK', `"${this.#folder}" belongs to network ${network}`, {
-      hint: 'give each app its own folder'
-    })
+    await this.locked(() => this.read())
   }
 
   path(...names: readonly string[]): string {
@@ -52,7 +47,8 @@ export class VersionStore {
   /** Runs `task` exclusively among all instances. Not reentrant. */
   async locked<T>(task: () => Promise<T>): Promise<T> {
     return await this.#queue.run(async () => {
-      const lock = await this.#waitForLock('state', false)
+      await this.#makeFolders()
+      const lock = await this.waitForLock('state', false)
       try {
         return await task()
       } finally {
@@ -73,17 +69,23 @@ export class VersionStore {
     })
   }
 
-  /** Call within `locked`. */
+  /** Call within `locked`, unless the result is not written back. Throws as `open`. */
   async read(): Promise<UpdaterState> {
     for (const name of stateFiles) {
       const state = await this.readFile(name, stateFormat)
-      if (state !== null) return withoutMissing(state, await this.disk.list(this.path('versions')))
+      if (state === null) continue
+      if (state.network === this.#network)
+        return withoutMissing(state, await this.disk.list(this.path('versions')))
+      throw new OtaError('WRONG_NETWORK', `"${this.#folder}" belongs to network ${state.network}`, {
+        hint: 'give each app its own folder'
+      })
     }
     return emptyState(this.#network)
   }
 
   /** Call within `locked`. */
   async write(before: UpdaterState, after: UpdaterState): Promise<void> {
+    if (after === before) return
     const differs = (state: UpdaterState): boolean =>
       json.stringify(stateFormat, state) !== json.stringify(stateFormat, after)
     // The copy goes first, so that an error means that nothing has changed.
@@ -112,19 +114,28 @@ export class VersionStore {
 
   /** Takes a shared lock; one named after a version protects its folder. Call within `locked`. */
   async hold(name: string): Promise<FileLock> {
-    return await this.#waitForLock(name, true)
+    return await this.waitForLock(name, true)
   }
 
   /** Call within `locked`. */
-  async isHeld(name: string): Promise<boolean> {
-    const lock = tryLockFile(this.path('locks', name))
+  isHeld(name: string): boolean {
+    return this.isLocked(this.path('locks', name))
+  }
+
+  isLocked(path: string): boolean {
+    const lock = this.tryLock(path)
     lock?.close()
     return lock === null
   }
 
+  /** Creates the file if needed. Null if it is locked already. */
+  tryLock(path: string): FileLock | null {
+    return tryLockFile(path)
+  }
+
   /** Removes the versions and partial downloads that neither the state nor a process needs. */
   async cleanUp(): Promise<void> {
-    const lock = tryLockFile(this.path('locks', 'cleanup'))
+    const lock = this.tryLock(this.path('locks', 'cleanup'))
     if (lock === null) return
     try {
       await this.locked(() => this.#discardUnused())
@@ -145,8 +156,8 @@ export class VersionStore {
       // In reverse, because testing for use creates the version's lock file.
       for (const name of (await this.disk.list(this.path(folder))).toReversed()) {
         const id = versionEntry.exec(name)?.[1]
-        if (id === undefined || kept.includes(name) || (await this.isHeld(id))) continue
-        const target = this.path('versions', '.trash', randomUUID())
+        if (id === undefined || kept.includes(name) || this.isHeld(id)) continue
+        const target = this.path('versions', '.trash', uniqueName())
         await this.disk.makeFolder(dirname(target))
         await this.#unlessInUse(this.disk.rename(this.path(folder, name), target))
       }
@@ -162,7 +173,16 @@ export class VersionStore {
     }
   }
 
-  async #waitForLock(name: string, shared: boolean): Promise<FileLock> {
+  /** Repeated until it succeeds, since a folder that is full now may have room later. */
+  async #makeFolders(): Promise<void> {
+    if (this.#hasFolders) return
+    const present = await this.disk.list(this.#folder)
+    for (const [name, mode] of Object.entries({ versions: 0o777, locks: 0o700, runs: 0o700 }))
+      if (!present.includes(name)) await this.disk.makeFolder(this.path(name), mode)
+    this.#hasFolders = true
+  }
+
+  async waitForLock(name: string, shared: boolean): Promise<FileLock> {
     const path = this.path('locks', name)
     const message = `another instance has held "${path}" for 30 seconds`
     return await waitForLock(path, lockTimeoutMs, { shared, message })

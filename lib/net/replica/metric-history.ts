@@ -7,6 +7,7 @@ import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import { bucketOf, rateBucketOf, Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
 import type { MetricSpec } from '../../core/rollout/plan/gate-extensions.ts'
 import * as json from '../../core/records/json-format.ts'
+import { readingScale as scale, scaleReading } from '../../core/rollout/gate/reading.ts'
 
 /** One metric value reported by the app. */
 export interface Reading {
@@ -31,18 +32,6 @@ interface Span {
 
 /** Enough for a day of hourly spans plus those started by rollouts. */
 const spansMax = 64
-/**
- * Readings are stored as integer thousandths, to allow values such as 12.5 ms or an error ratio.
- */
-const scale = 1_000
-const maxReading = 2 ** 42
-
-/** A reading in its stored unit; null if it is negative or too large. */
-export function scaleReading(value: number): number | null {
-  const scaled = Math.round(value * scale)
-  return scaled >= 0 && scaled <= maxReading ? scaled : null
-}
-
 /**
  * The app's metrics before and after an upgrade, as sketches per time span. They are saved to a
  * file so that the baseline survives a daemon restart. Only one bucket number per metric listed in

@@ -1,9 +1,9 @@
 // Runs the manual's library snippets from the installed tarball, as an ordinary user.
 import { execFileSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
-import type { TreeSpec } from '../core/artifact/trees.ts'
+import { writeTree, type TreeSpec } from '../core/artifact/trees.ts'
 import { serveNode } from '../cli/served-node.ts'
 import { readExamples } from '../docs/markdown-examples.ts'
 import { manualPages } from '../docs/pages.ts'
@@ -12,6 +12,7 @@ import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-proces
 import { immediatePolicy, LoopbackPublisher } from '../library/loopback-publisher.ts'
 import { longBakePolicy, quickSmallPolicy } from '../library/updater-helpers.ts'
 import { runPublish } from './run-publish-snippet.ts'
+import { waitFor } from '../wait.ts'
 
 function codeBlocks(pages: readonly string[]): readonly string[] {
   return pages.flatMap((page) =>
@@ -59,6 +60,8 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
   const app = new SnippetProcess(t, folder, fillPlaceholders(snippet, publisher))
   const exits = !/subscribe|apply|close/.test(snippet)
   await publisher.release(1, appTree(1, exits), immediate)
+  for (const bundled of ['app', 'out/app'])
+    await writeTree(join(folder, bundled), appTree(1, exits))
   await app.runUntil(() => app.output.includes('runs 1'))
   const second = await publisher.release(2, appTree(2, exits), outlastsKill)
   await app.runUntil(() => app.output.includes('runs 2'))
@@ -92,6 +95,28 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
   await app.runUntil(() => app.output.includes('\n'))
   t.is(app.output, 'runs 2\n', 'the bad release was reported and rolled back')
   await app.stop()
+}
+
+async function runTool(t: TestContext, folder: string, snippet: string): Promise<void> {
+  const publisher = await LoopbackPublisher.create(t)
+  const source = fillPlaceholders(snippet, publisher).replace("'detached'", '$&, intervalMs: 1')
+  const app = new SnippetProcess(t, folder, source)
+  const result = join(folder, 'updates/last-check.json')
+  const runAndCheck = async (): Promise<string> => {
+    rmSync(result, { force: true })
+    const output = await app.runOnce()
+    await waitFor('the detached check', () => existsSync(result))
+    return output
+  }
+  await publisher.release(1, appTree(1), immediate)
+  t.is(await runAndCheck(), 'runs 1\n')
+  const bad = await publisher.release(2, appTree(3), outlastsKill)
+  t.is(await runAndCheck(), 'runs 1\n')
+  t.ok((await runAndCheck()).includes('bad release'))
+  await publisher.waitForReport(bad.id, ({ tries }) => tries === 1)
+  await publisher.release(3, appTree(4), { policy: longBakePolicy, supersedes: bad.id })
+  await runAndCheck()
+  t.is(await runAndCheck(), 'runs 4\n', 'the crash was reported without another run, and fixed')
 }
 
 /** Like `appTree`, as data whose validation fails in version 3. */
@@ -159,6 +184,7 @@ function runnerFor(snippet: string): typeof runLauncher {
   if (snippet.includes('{ createPublisher }')) return runPublish
   if (snippet.includes('{ connect }')) return runConnect
   if (snippet.includes('{ check }')) return runCheck
+  if (snippet.includes("'detached'")) return runTool
   return snippet.includes('main.mjs') ? runLauncher : runData
 }
 

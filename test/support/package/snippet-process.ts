@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -50,6 +50,8 @@ export class SnippetProcess {
     mkdirSync(folder)
     chmodSync(folder, 0o777)
     writeFileSync(join(folder, this.script), source)
+    // So that `userFolder` leads to `updates`, as in the other snippets.
+    symlinkSync('.', join(folder, 'myapp'))
     writeFileSync(join(folder, 'killer.cjs'), killer)
     t.teardown(() => this.stop(), { order: -1 })
   }
@@ -82,7 +84,8 @@ export class SnippetProcess {
 
   #spawn(): ChildProcess {
     const args = ['--require', './killer.cjs', this.script]
-    const child = spawn(process.execPath, args, { cwd: this.folder, env: {}, ...ordinaryUser })
+    const env = { XDG_DATA_HOME: this.folder }
+    const child = spawn(process.execPath, args, { cwd: this.folder, env, ...ordinaryUser })
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (chunk) => (this.output += String(chunk)))
     }

@@ -136,7 +136,9 @@ function dueRollback({ builder, releases, wakeup }: DecisionState): Rollback | n
     haltRollsBack(context, run.haltStage ?? 1)
   const learnedMs = abortedMs ?? (isHalt ? run.learnedMs : null)
   if (learnedMs === null) return null
-  const delay = rollbackDelayMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
+  // A program that has just started has nothing to stagger, and may be gone in seconds.
+  const spreadMs = input.self.shortLived === true ? 0 : policy.halt.undoSpreadMs
+  const delay = rollbackDelayMs(facts.id, input.self.nodeKey, spreadMs)
   const atMs = learnedMs + delay
   wakeup.reached(atMs)
   const why = abortedMs === undefined ? 'halted' : 'aborted'
@@ -193,8 +195,11 @@ function isInServiceHere({ builder }: DecisionState, facts: ReleaseFacts): boole
 function restoreTarget(state: DecisionState): ReleaseFacts | null {
   const { input } = state.builder
   if (input.self.canRestore !== true) return null
+  // The first release had no rollout to complete, and is still better than a stopped one.
+  const isFallback = ({ first }: ReleaseFacts): boolean =>
+    first && input.self.isInstallation === true
   const target = state.releases.findLast(
-    (facts) => !isStopped(state, facts) && isInServiceHere(state, facts)
+    (facts) => !isStopped(state, facts) && (isInServiceHere(state, facts) || isFallback(facts))
   )
   return target !== undefined && runsNewerRelease(input, target) ? target : null
 }

@@ -76,6 +76,8 @@ export interface SelfFacts {
   readonly absentFor?: number
   /** The program may exit within seconds. It syncs on demand instead of waiting for timers. */
   readonly shortLived?: boolean
+  /** A program that updates itself. Nobody is there to repair it by hand. */
+  readonly isInstallation?: boolean
   /** Absent if no era is known. */
   readonly eras?: EraFacts
 }

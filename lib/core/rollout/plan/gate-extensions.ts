@@ -2,6 +2,7 @@ import { alloc, concat, fromText, toText, type Bytes } from '../../base/bytes.ts
 import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Ext } from '../../records/codec/collections.ts'
+import { isMetricName } from '../gate/reading.ts'
 
 /**
  * Encodes metrics (tag 1) and fixed thresholds (tag 2) as policy extensions, with big-endian
@@ -117,10 +118,6 @@ const readMetric: ReadEntry<MetricSpec> = (view, from) => {
     denMin: view.getUint32(offset + 4)
   }
   return value.margin <= 1_000 && value.denMin >= 1 ? { value, end } : null
-}
-
-export function isMetricName(name: string): boolean {
-  return /^[a-z][a-z0-9._-]{0,31}$/.test(name)
 }
 
 function writeStop({ what, sharePpm, count, minSample }: ExtraStop): Bytes {

@@ -12,7 +12,6 @@ import { readApprovalTerms, withApprovalTerms } from '../approval/read-terms.ts'
 import { defaultPolicy } from './defaults.ts'
 import {
   withGateExtensions,
-  isMetricName,
   metricsMax,
   type MetricSpec,
   type ExtraStop,
@@ -52,6 +51,7 @@ import {
   listOf
 } from './field-readers.ts'
 import { parseSelector } from './selector.ts'
+import { isMetricName } from '../gate/reading.ts'
 
 /** The policy, and the release fields that a policy file can also set. */
 export interface PolicyFile {

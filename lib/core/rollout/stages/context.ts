@@ -343,7 +343,10 @@ export function turnMs(context: RolloutContext, stage: number, startMs: number):
   const { draw, policy, isImmediate } = context.facts.rollout
   const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
   const windowMs = isImmediate ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
-  return startMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
+  // A short-lived program hears of a stage long after it opened, and cannot wait.
+  const { issuedMs } = context.facts.known.body.head
+  const fromMs = context.input.self.shortLived === true ? Math.min(startMs, issuedMs) : startMs
+  return fromMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
 }
 
 /** A subset of reports can mislead, so a halt needs synced and nearly complete evidence. */

@@ -33,6 +33,8 @@ export interface RouteFailures {
   readonly invalidRoutes: Set<string>
   /** Cost of the largest failed route other than chunks. */
   lostBytes: number
+  /** What was stored before the first attempt, such as from an earlier install of the same tree. */
+  earlierBytes?: number
 }
 
 interface TreeDownloaderDeps extends LoaderDeps {
@@ -260,7 +262,7 @@ export class TreeDownloader {
     return false
   }
 
-  /** Bytes stored locally from the release's tree core and patch core. */
+  /** Bytes that this download has stored from the release's tree core and patch core. */
   async #storedBytes(items: readonly PatchIndexItem[]): Promise<number> {
     const { open } = this.#deps
     const { tree, patch } = this.#request.artifact
@@ -269,7 +271,9 @@ export class TreeDownloader {
       if (item.kind === 'base' || patch === null) continue
       bytes += item.place.bytes - (await missingRouteBytes(open, patch, item.place))
     }
-    return bytes
+    const { failures } = this.#deps
+    failures.earlierBytes ??= bytes
+    return Math.max(0, bytes - failures.earlierBytes)
   }
 
   /**

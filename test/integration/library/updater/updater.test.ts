@@ -8,6 +8,7 @@ import { LoopbackPublisher } from '../../../support/library/loopback-publisher.t
 import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
 import {
   appOptions,
+  longBakePolicy,
   publishVersion,
   runApp,
   startApp
@@ -141,4 +142,55 @@ test('invalid options and an offline first start are rejected', socketTimeout, a
   await publishVersion(publisher, 1)
   await startApp(t, appOptions(publisher))
   t.is(await open({ network: 'y'.repeat(52) }), 'WRONG_NETWORK')
+})
+
+test('neither an installer nor a download goes back a version', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const bundled = await writeTree(publisher.folder('bundled'), { 'main.js': '' })
+  const options = appOptions(publisher)
+  const shipping = (version: string) => ({ ...options, bundled, version })
+  await publishVersion(publisher, 1)
+  await runApp(t, options)
+  t.is(await runApp(t, shipping('1.0.0')), '1.0.1', 'an older installer')
+  t.is(await runApp(t, shipping('1.0.3')), '1.0.3', 'a newer one, which is not published yet')
+  const second = await publishVersion(publisher, 2)
+  await runApp(t, shipping('1.0.3'))
+  t.is(await runApp(t, shipping('1.0.3')), '1.0.3', 'a release between the two is passed over')
+
+  const fields = { policy: longBakePolicy, supersedes: second.id, notes: 'Search is faster.' }
+  const fourth = await publisher.release(4, { 'main.js': '4' }, fields)
+  const app = await startApp(t, shipping('1.0.3'))
+  await app.confirm()
+  await app.update()
+  t.is(app.next?.notes, 'Search is faster.')
+  await app.apply()
+  t.is(app.current.notes, 'Search is faster.')
+  await app.confirm()
+  await app.close()
+
+  const unordered = { policy: longBakePolicy, supersedes: fourth.id, label: 'aardvark' }
+  const fifth = await publisher.release(5, { 'main.js': '5' }, unordered)
+  await runApp(t, shipping('aardvark'))
+  t.is(await runApp(t, shipping('aardvark')), 'aardvark', 'the order of releases counts too')
+  await publisher.abort(fifth.id)
+  await runApp(t, shipping('aardvark'))
+  t.not(await runApp(t, shipping('aardvark')), 'aardvark', 'an aborted installer is replaced')
+})
+
+test('an app that never gets online still hears of an abort', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const options = appOptions(publisher)
+  await publishVersion(publisher, 1)
+  await runApp(t, options)
+  const second = await publishVersion(publisher, 2)
+  await runApp(t, options)
+  await runApp(t, options)
+  await publisher.abort(second.id)
+  const labels: string[] = []
+  for (let i = 0; i < 4; i++) {
+    const app = await startApp(t, options)
+    labels.push(app.current.label)
+    await app.close()
+  }
+  t.alike(labels, ['1.0.2', '1.0.2', '1.0.2', '1.0.1'])
 })

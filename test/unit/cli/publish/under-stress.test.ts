@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { PassThrough } from 'node:stream'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 import { askConfirmation, askSecret } from '../../../../lib/cli/shared/prompt.ts'
-import { isLowerVersion } from '../../../../lib/publisher/version-order.ts'
+import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
 import {
   InProcessSigners,
   errorOf,

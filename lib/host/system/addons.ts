@@ -1,0 +1,44 @@
+/** Loads native addons, and explains why a runtime or a bundle cannot. */
+import { createRequire } from 'node:module'
+import { errorMessage, OtaError } from '../../core/base/errors.ts'
+
+/** The native half of `fs-native-extensions`, whose version is pinned. */
+interface LockAddon {
+  /** Throws `EAGAIN` if the lock is taken. A length of 0 covers the whole file. */
+  tryLock(fd: number, offset: number, length: number, exclusive: boolean): void
+}
+
+let lockAddon: LockAddon | null = null
+
+/** Throws `HOST_UNSUPPORTED` where addons cannot work. */
+export function loadLockAddon(): LockAddon {
+  if (lockAddon !== null) return lockAddon
+  const runtime = ['Bun', 'Deno'].find((name) => name.toLowerCase() in process.versions)
+  if (runtime !== undefined) {
+    const message = `Upswell needs Node.js or Electron, and its native addons do not work in ${runtime}`
+    throw new OtaError('HOST_UNSUPPORTED', message)
+  }
+  try {
+    const load = createRequire(import.meta.url)
+    const beside = createRequire(load.resolve('fs-native-extensions/package'))
+    try {
+      // The package's own search for this file takes half as long as starting Node.
+      lockAddon = beside(
+        `./prebuilds/${process.platform}-${process.arch}/fs-native-extensions.node`
+      ) as LockAddon
+    } catch {
+      lockAddon = beside('./binding.js') as LockAddon
+    }
+    return lockAddon
+  } catch (cause) {
+    throw addonError(cause)
+  }
+}
+
+export function addonError(cause: unknown): OtaError {
+  const [detail] = errorMessage(cause).split('\n')
+  return new OtaError('HOST_UNSUPPORTED', `Upswell cannot load its native addons: ${detail}`, {
+    cause,
+    hint: 'do not bundle upswell: mark it as external, and ship its node_modules for this platform'
+  })
+}

@@ -1,0 +1,37 @@
+import type { SubscribeOptions } from './subscribe-types.ts'
+
+const names: Readonly<Record<keyof SubscribeOptions, null>> = {
+  network: null,
+  folder: null,
+  channel: null,
+  platform: null,
+  running: null,
+  invite: null,
+  slot: null,
+  name: null,
+  labels: null,
+  shareStatus: null,
+  runValidation: null,
+  ignoreActivate: null,
+  eras: null,
+  store: null,
+  swarm: null,
+  peers: null,
+  bootstrap: null,
+  host: null,
+  port: null,
+  signal: null,
+  log: null
+}
+
+export const subscribeOptionNames: readonly string[] = Object.keys(names)
+
+/** Only a warning, because earlier versions ignored such options. */
+export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
+  for (const name of Object.keys(options)) {
+    if (known.includes(name)) continue
+    process.emitWarning(`Upswell ignores the unknown option "${name}"`, {
+      code: 'UPSWELL_UNKNOWN_OPTION'
+    })
+  }
+}

@@ -1,0 +1,60 @@
+import { equal, toHex } from '../../core/base/bytes.ts'
+import type { Condition } from '../../core/rollout/decide/decision.ts'
+import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
+import { toReleaseInfo } from '../subscribe/release-info.ts'
+import type { Reconciled } from '../subscribe/subscription-node.ts'
+import type { CheckResult } from './types.ts'
+
+/** The texts of these conditions are written for operators, and an app shows its reason to users. */
+const plainReasons: Partial<Record<Condition['id'], string>> = {
+  place: 'the rollout has not reached this installation yet',
+  shadow: 'the release is being tested on other installations first',
+  gate: 'the rollout is on hold',
+  jitter: 'the release will be available here within a short time'
+}
+
+/** Summarizes a rollout decision for an app. */
+export function toCheckResult({ input, decision }: Reconciled): CheckResult {
+  const { trustState, self, node } = input
+  const { act, about, halted } = decision
+  const running = node.running && findHeldRelease(trustState, node.running)
+  const admitted = admittedReleases(trustState, self.channel)
+  const newer = admitted.filter(
+    ({ body }) => running === null || compareOrder(body, running.body) > 0
+  )
+  // An older release replaces a stopped one if no previous version is left.
+  const due = act.tag === 'upgrade' ? admitted.find(({ id }) => equal(id, act.release)) : undefined
+  if (due !== undefined) {
+    const release = toReleaseInfo(due, self.platform)
+    return { status: 'available', release, reason: 'the release may be installed now' }
+  }
+  const excluded = new Set([...halted, ...node.quarantine.map(({ release }) => release)].map(toHex))
+  const pending = newer.filter(
+    ({ id, body }) =>
+      !excluded.has(toHex(id)) && selectArtifact(body.artifacts, self.platform).artifact !== null
+  )
+  const evaluated = pending.find(({ id }) => about !== null && equal(id, about))
+  const awaited = evaluated ?? pending[0]
+  if (awaited === undefined) {
+    const reason =
+      running !== null && halted.some((id) => equal(id, running.id))
+        ? 'the installed release was halted, and there is no replacement yet'
+        : newer.length === 0
+          ? 'there is no newer release'
+          : `newer releases were halted, failed here or are not for ${self.platform}`
+    return { status: 'up-to-date', release: null, reason }
+  }
+  const obstacle = decision.conditions.find(({ ok }) => ok === false)
+  const unmet = evaluated && obstacle && (plainReasons[obstacle.id] ?? obstacle.text)
+  const isFollower = input.pool.memberOf(self.nodeKey) === null && decision.view.small
+  const isUnplaced = obstacle?.id === 'place'
+  const reason = lacksReporters(input, decision)
+    ? noReportersText
+    : isFollower && isUnplaced
+      ? 'installations without an invite wait until the members have completed the rollout'
+      : (unmet ?? 'an earlier rollout has not ended')
+  return { status: 'not-your-turn', release: toReleaseInfo(awaited, self.platform), reason }
+}

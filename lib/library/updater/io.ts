@@ -1,0 +1,45 @@
+import type { Clock } from '../../core/base/ports.ts'
+import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
+import type { UpdaterState } from './state.ts'
+import type { CheckResult, UpdaterEvent, UpdaterOptions } from './types.ts'
+import type { VersionStore } from './version-store.ts'
+
+/** How a process ends, as far as it can tell itself. `error` is an exit code other than 0. */
+export type ProcessEnd = 'ok' | 'error' | 'crash'
+
+/** What the updater needs from its machine besides a disk. A simulation replaces it. */
+export interface UpdaterIo {
+  /** Its timers keep the process alive. */
+  readonly clock: Clock
+  /** Its timers do not. */
+  readonly idleClock: Clock
+  /** File operations that finish before they return, for an exiting process. They never throw. */
+  readonly atExit: {
+    rename(from: string, to: string): void
+    write(path: string, text: string): boolean
+    append(path: string, text: string): void
+  }
+  /** Calls `listener` when the process exits. Replaces the earlier listener with this key. */
+  onExit(key: string, listener: (end: ProcessEnd) => void): void
+  /** Calls `listener` if the process is told to stop. Returns a function that ends the watch. */
+  onInterrupt(listener: () => void): () => void
+  link(link: string, target: string): Promise<void>
+  openSession(deps: SessionDeps): Promise<OnlineSession>
+  /** Starts a process that looks for an update and outlives this one. Never throws. */
+  updateDetached(options: UpdaterOptions): void
+}
+
+/** One period online. */
+export interface OnlineSession {
+  check(signal: AbortSignal): Promise<CheckResult>
+  poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult>
+  download(release: ReleaseInfo, signal: AbortSignal): Promise<void>
+  close(): Promise<void>
+}
+
+export interface SessionDeps {
+  readonly io: UpdaterIo
+  readonly store: VersionStore
+  readonly options: UpdaterOptions
+  readonly emit: (event: UpdaterEvent) => void
+}

@@ -1,0 +1,107 @@
+import type * as childProcess from 'node:child_process'
+import { createRequire } from 'node:module'
+import { appendFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { noop } from '../../core/base/noop.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import { addonError } from '../../host/system/addons.ts'
+import { realClock } from '../../host/system/clock.ts'
+import { bestEffort } from '../../host/system/system-errors.ts'
+import type { ProcessEnd, UpdaterIo } from './io.ts'
+import type { UpdaterOptions } from './types.ts'
+import { updateLink } from './updater.ts'
+
+/** Carries the options to the detached process. Other users could read an invite in its arguments. */
+export const optionsVariable = 'UPSWELL_UPDATER_OPTIONS'
+/** Bounds a file that nothing empties while the program is offline. */
+const appendedBytesMax = 1 << 20
+const stopSignals = ['SIGINT', 'SIGTERM', ...(process.platform === 'win32' ? [] : ['SIGHUP'])]
+
+const idleClock = realClock()
+const clock: Clock = {
+  ...idleClock,
+  after(delayMs, fn) {
+    const timer = setTimeout(fn, Math.min(delayMs, 0x7fff_ffff))
+    return () => clearTimeout(timer)
+  }
+}
+
+export const realIo: UpdaterIo = {
+  clock,
+  idleClock,
+  atExit: {
+    rename: (from, to) => bestEffort(() => renameSync(from, to)),
+    write(path, text) {
+      let isWritten = false
+      bestEffort(() => {
+        writeFileSync(path, text, { mode: 0o600 })
+        isWritten = true
+      })
+      return isWritten
+    },
+    append(path, text) {
+      bestEffort(() => {
+        const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
+        if (size < appendedBytesMax) appendFileSync(path, text, { mode: 0o600 })
+      })
+    }
+  },
+  onExit,
+  onInterrupt,
+  link: updateLink,
+  async openSession(deps) {
+    // The network stack is slow to load, and most starts do not wait for it.
+    const { Session } = await import('./session.ts').catch((cause: unknown) => {
+      throw addonError(cause)
+    })
+    return await Session.open(deps)
+  },
+  updateDetached
+}
+
+const exitListeners = new Map<string, (end: ProcessEnd) => void>()
+
+function onExit(key: string, listener: (end: ProcessEnd) => void): void {
+  if (exitListeners.size === 0) {
+    let hasThrown = false
+    // Unlike `uncaughtException`, this event does not change what the process does next.
+    process.on('uncaughtExceptionMonitor', () => (hasThrown = true))
+    process.on('exit', (code) => {
+      const end = Number(process.exitCode ?? code) === 0 ? 'ok' : hasThrown ? 'crash' : 'error'
+      for (const notify of exitListeners.values()) notify(end)
+    })
+  }
+  exitListeners.set(key, listener)
+}
+
+/** A signal that the app does not handle itself is raised again, so that it still ends the process. */
+function onInterrupt(listener: () => void): () => void {
+  const stop = (): void => {
+    for (const signal of stopSignals) process.off(signal, onSignal)
+  }
+  const onSignal = (signal: NodeJS.Signals): void => {
+    stop()
+    listener()
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+  }
+  for (const signal of stopSignals) process.prependListener(signal as NodeJS.Signals, onSignal)
+  return stop
+}
+
+function updateDetached({ signal: _signal, log: _log, ...options }: UpdaterOptions): void {
+  // Loaded here, because most runs start no process.
+  const { spawn } = createRequire(import.meta.url)('node:child_process') as typeof childProcess
+  const script = fileURLToPath(new URL('./detached-main.js', import.meta.url))
+  const env = { ...process.env, [optionsVariable]: JSON.stringify(options) }
+  bestEffort(() => {
+    const settings = {
+      detached: true,
+      stdio: 'ignore',
+      windowsHide: true,
+      cwd: options.folder
+    } as const
+    spawn(process.execPath, [script], { ...settings, env })
+      .on('error', noop)
+      .unref()
+  })
+}

@@ -1,0 +1,101 @@
+import { noop } from '../../core/base/noop.ts'
+import { CheckSchedule } from './detached.ts'
+import type { ProcessEnd, SessionDeps } from './io.ts'
+import { RunRecord, startUpMs } from './runs.ts'
+import { afterRun, isFailing, isLastChance, type RunEnd, type UpdaterState } from './state.ts'
+
+type Deps = Pick<SessionDeps, 'io' | 'store' | 'options'>
+
+/** Watches how this process ends, and starts the detached checks of a short-lived program. */
+export class RunWatch {
+  readonly #deps: Deps
+  readonly #beforeExit: () => void
+  readonly #schedule: CheckSchedule | null
+  #run: { readonly record: RunRecord; readonly state: UpdaterState } | null = null
+  #isConfirmed = false
+  #isClosed = false
+  #stopTimer: () => void = noop
+  #stopSignals: () => void = noop
+
+  constructor(deps: Deps, beforeExit: () => void) {
+    const { io, store, options } = deps
+    this.#deps = deps
+    this.#beforeExit = beforeExit
+    const isDetached = options.background === 'detached'
+    this.#schedule = isDetached ? new CheckSchedule(io, store, options) : null
+  }
+
+  get isRecorded(): boolean {
+    return this.#run !== null
+  }
+
+  /** Begins a run of the current version, unless `commit` throws. Call with the store locked. */
+  async begin(state: UpdaterState, commit: () => Promise<void>): Promise<void> {
+    const { io, store } = this.#deps
+    await this.#schedule?.load()
+    const record = new RunRecord(io, store, state.current?.id ?? null)
+    try {
+      await commit()
+    } catch (error) {
+      record.discard()
+      throw error
+    }
+    this.#stop()
+    this.#run?.record.discard()
+    this.#run = { record, state }
+    this.#isConfirmed = false
+    io.onExit(store.path(), (end) => this.#onExit(end))
+    // A listener delays Ctrl-C in a busy program, so there is one only when the answer matters.
+    if (isLastChance(state)) this.#stopSignals = io.onInterrupt(() => record.mark('interrupted'))
+    this.#stopTimer = io.idleClock.after(startUpMs, () => {
+      record.mark('late')
+      this.#stopSignals()
+      void this.#checkWhileRunning()
+    })
+    // The last run was killed or failed, and this one may not live to start a check either.
+    if (state.streak !== undefined) this.#schedule?.checkIfDue(state.current?.id ?? null, false)
+  }
+
+  confirm(): void {
+    this.#isConfirmed = true
+  }
+
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#end(this.#isConfirmed ? 'ok' : 'unconfirmed')
+  }
+
+  #onExit(end: ProcessEnd): void {
+    this.#beforeExit()
+    if (!this.#isClosed) this.#end(end)
+    // A program may close the updater long before it crashes.
+    else if (end === 'crash') this.#end(end)
+  }
+
+  #end(end: RunEnd): void {
+    if (this.#run === null) return
+    const { record, state } = this.#run
+    this.#stop()
+    record.mark(end)
+    record.close()
+    if (this.#schedule === null) return
+    const after = afterRun(state, end, { isDetached: true, atMs: 0 })
+    const isFirstSuccess = after.state.current?.hasRun !== state.current?.hasRun
+    const hasNews = isFirstSuccess || after.failure !== null || isFailing(after.state)
+    this.#schedule.checkIfDue(state.current?.id ?? null, hasNews)
+  }
+
+  async #checkWhileRunning(): Promise<void> {
+    const schedule = this.#schedule
+    if (schedule === null) return
+    this.#stopTimer = this.#deps.io.idleClock.after(startUpMs, () => void this.#checkWhileRunning())
+    await schedule.load().catch(noop)
+    schedule.checkIfDue(this.#run?.state.current?.id ?? null, false)
+  }
+
+  #stop(): void {
+    this.#stopTimer()
+    this.#stopSignals()
+  }
+}

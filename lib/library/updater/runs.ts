@@ -1,0 +1,91 @@
+/**
+ * Records how each run of the app ends, for the next start to judge. A run is an empty file that
+ * its process keeps locked and renames when it ends, so one that is unlocked and has no ending was
+ * killed. Nothing is flushed, because a short-lived program pays for this at every start.
+ */
+import { MINUTE } from '../../core/base/units.ts'
+import type { FileLock } from '../../host/system/file-lock.ts'
+import type { UpdaterIo } from './io.ts'
+import {
+  afterFailure,
+  afterRun,
+  isOnTrial,
+  runEnds,
+  type FailureDraft,
+  type RunEnd,
+  type UpdaterState
+} from './state.ts'
+import type { UpdaterOptions } from './types.ts'
+import { uniqueName } from './unique-name.ts'
+import type { VersionStore } from './version-store.ts'
+
+const folder = 'runs'
+/** A program that is killed later than this was probably stopped by its user or its machine. */
+export const startUpMs = MINUTE
+const bundledName = 'bundled'
+
+export class RunRecord {
+  readonly #io: UpdaterIo
+  readonly #base: string
+  readonly #lock: FileLock | null
+  #path: string
+
+  /** Call with the store locked. Throws if the folder is not writable. */
+  constructor(io: UpdaterIo, store: VersionStore, version: string | null) {
+    const name = [io.clock.wallMs(), uniqueName(), version ?? bundledName].join('-')
+    this.#io = io
+    this.#base = store.path(folder, name)
+    this.#path = this.#base
+    this.#lock = store.tryLock(this.#base)
+  }
+
+  /** Says how the run has ended, or would have if it were killed now. A later call replaces it. */
+  mark(end: RunEnd): void {
+    const path = `${this.#base}.${end}`
+    if (path !== this.#path) this.#io.atExit.rename(this.#path, path)
+    this.#path = path
+  }
+
+  /** Ends a run that says nothing about its version. */
+  discard(): void {
+    this.#io.atExit.rename(this.#path, `${this.#base}-discarded`)
+    this.close()
+  }
+
+  close(): void {
+    this.#lock?.close()
+  }
+}
+
+/** Applies the runs that have ended to the stored state, and returns it. Call with the store locked. */
+export async function settleRuns(
+  store: VersionStore,
+  options: Pick<UpdaterOptions, 'bundled' | 'background'>
+): Promise<UpdaterState> {
+  const before = await store.read()
+  const names = (await store.disk.list(store.path(folder))).filter(
+    (name) => !store.isLocked(store.path(folder, name))
+  )
+  // The instance that began a trial decides it.
+  const isTrialUnderWay = isOnTrial(before) && store.isHeld(`${before.current?.id}.trial`)
+  const fail = (state: UpdaterState, draft: FailureDraft): UpdaterState => {
+    store.log('updater.failed', { ...draft })
+    return afterFailure(state, { id: uniqueName(), ...draft }, options.bundled !== undefined)
+  }
+  const isDetached = options.background === 'detached'
+  let state = before
+  for (const name of isTrialUnderWay ? [] : names) {
+    const [, , version, suffix] = name.split(/[-.]/)
+    if (suffix === 'discarded' || version !== (state.current?.id ?? bundledName)) continue
+    const end = runEnds.find((known) => known === suffix) ?? 'killed'
+    // The name starts with the time.
+    const result = afterRun(state, end, { isDetached, atMs: Number.parseInt(name, 10) || 0 })
+    state = result.failure === null ? result.state : fail(result.state, result.failure)
+  }
+  // No record excuses the end of the trial: an earlier Upswell ran it, or the power was cut.
+  if (state.current !== null && isOnTrial(state) && state.starts > 0 && !isTrialUnderWay)
+    state = fail(state, { release: state.current.id, cause: 'crash' })
+  await store.write(before, state)
+  for (const name of names) await store.disk.remove(store.path(folder, name))
+  return state
+}

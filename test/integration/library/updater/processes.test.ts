@@ -1,0 +1,112 @@
+// The published entry point in real processes, which end in every way that a program can.
+import { execFile } from 'node:child_process'
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'brittle'
+import { buildSync } from 'esbuild'
+import {
+  installVersions,
+  offlineOptions,
+  storedState
+} from '../../../support/library/installed-folder.ts'
+import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
+import { waitFor } from '../../../support/wait.ts'
+
+const entry = new URL('../../../../lib/library/updater/bundle.js', import.meta.url)
+
+async function node(...args: readonly string[]): Promise<{ out: string; err: string }> {
+  return await new Promise((resolve) => {
+    execFile(process.execPath, args, { env: {} }, (_, out, err) =>
+      resolve({ out: out.trim(), err })
+    )
+  })
+}
+
+/** Prints the label that runs, and then runs `code`. */
+function launcher(options: object, code = '', from = entry.href): string {
+  return `const { openUpdater } = await import('${from}')
+    const updater = await openUpdater(${JSON.stringify({ ...offlineOptions, background: false, ...options })})
+    console.log(updater.current.label)
+    ${code}`
+}
+
+async function launch(options: object, code = '', before = ''): ReturnType<typeof node> {
+  return await node('--input-type=module', '-e', `${before}\n${launcher(options, code)}`)
+}
+
+const confirm = 'await updater.confirm();'
+const signal = (name: string): string =>
+  `process.kill(process.pid, '${name}'); setTimeout(() => {}, 60_000)`
+
+const endings = [
+  ['staged', 'process.exit(0)', '2 2'],
+  ['staged', 'process.exit(1)', '2 1'],
+  ['staged', 'throw new Error()', '2 1'],
+  ['staged', `${confirm} await updater.close(); throw new Error()`, '2 2 2 1'],
+  ['confirmed', `${confirm} ${signal('SIGKILL')}`, '2 2 2 1'],
+  ['confirmed', `${confirm} ${signal('SIGINT')}`, '2 2 2 2'],
+  ['confirmed', `${confirm} process.exit(2)`, '2 2 2 2']
+] as const
+
+test('crashes fail a version, and ordinary exits do not', socketTimeout, async (t) => {
+  const results = endings.map(async ([second, code, expected]) => {
+    const folder = await t.tmp()
+    installVersions(folder, second)
+    const majors: string[] = []
+    for (const _ of expected.split(' ')) majors.push((await launch({ folder }, code)).out[0] ?? '')
+    t.is(majors.join(' '), expected, `${second}: ${code}`)
+    t.is(storedState(folder).failures.length, expected.endsWith('1') ? 1 : 0)
+  })
+  await Promise.all(results)
+})
+
+test('a tool checks in another process, once per interval', socketTimeout, async (t) => {
+  const folder = await t.tmp()
+  installVersions(folder, 'staged')
+  const options = { folder, background: 'detached', intervalMs: 3_600_000 }
+  const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
+  await launch(options, "updater.metric('errors', 1); process.exit(0)")
+  await waitFor('the check', () => existsSync(join(folder, 'last-check.json')))
+  t.ok(storedState(folder).current?.hasRun, 'the exit confirmed the version')
+  t.ok(read('metrics.log').includes('"errors"'), 'and kept its readings')
+  const schedule = read('schedule.json')
+  const { out } = await launch(
+    options,
+    `${confirm} console.log(process.moduleLoadList.filter((name) => /dgram|crypto/.test(name)))`
+  )
+  t.is(out, '2.0.0\n[]', 'the tool itself loads no network code')
+  t.is(read('schedule.json'), schedule, 'no further check was started')
+})
+
+test('a folder that cannot be written keeps no version from starting', socketTimeout, async (t) => {
+  const root = await t.tmp()
+  chmodSync(root, 0o755)
+  const [folder, bundled] = [join(root, 'updates'), join(root, 'app')]
+  installVersions(folder, 'staged')
+  mkdirSync(bundled)
+  writeFileSync(join(bundled, 'main.mjs'), '')
+  chmodSync(folder, 0o555)
+  // Permissions do not bind root, and its replacement may be unable to read the package.
+  const before = `await import('${entry.href}'); await import('${new URL('../../index.js', entry).href}')
+    if (process.getuid() === 0) process.setuid(65534)`
+  const rest = `${confirm} console.log((await updater.update()).status); await updater.close()`
+  const installed = await launch({ folder }, rest, before)
+  t.is(installed.out, '1.0.0\noffline', 'a trial that cannot be recorded does not begin')
+  t.ok(installed.err.includes('updates are not possible'), installed.err)
+  const options = { folder: join(folder, 'new'), bundled, version: '0.1.0', chanel: 'beta' }
+  const fresh = await launch(options, rest, before)
+  t.is(fresh.out, '0.1.0\noffline')
+  t.ok(fresh.err.includes('unknown option "chanel"'))
+  chmodSync(folder, 0o755)
+})
+
+test('an unsuitable runtime or bundle is named', socketTimeout, async (t) => {
+  const folder = await t.tmp()
+  const bun = await launch({ folder }, '', "process.versions.bun = '1.0.0'")
+  t.ok(bun.err.includes('do not work in Bun'), bun.err)
+  const outfile = join(folder, 'launcher.mjs')
+  const stdin = { contents: launcher({ folder }, '', entry.pathname), resolveDir: folder }
+  buildSync({ stdin, outfile, bundle: true, platform: 'node', format: 'esm', logLevel: 'error' })
+  const { err } = await node(outfile)
+  t.ok(err.includes('cannot load its native addons') && err.includes('external'), err)
+})
