@@ -205,6 +205,27 @@ test('a similar base without a patch downloads only the missing chunks', async (
   t.ok(gossip.bytes.value - before < 100 * KIB, `${gossip.bytes.value - before} bytes on the wire`)
 })
 
+test(
+  'chunks from before a solid stream appears fit the budget',
+  { timeout: 120_000 },
+  async (t) => {
+    const root = await t.tmp()
+    const { publisher, node } = await pair(t, root)
+    const one = await release(root, similarFiles(noise(700 * KIB, 3)))
+    await publisher.store.buildTreeCore(one.pack)
+    const abort = new AbortController()
+    const onProgress = ({ route, blocks, blocksNeeded }: DownloadProgress): void => {
+      if (route === 'chunks' && blocks > blocksNeeded / 3) abort.abort(new Error('stop here'))
+    }
+    const into = `${root}/into`
+    const first = { into: `${root}/first`, signal: abort.signal, onProgress }
+    await Promise.allSettled([node.store.fetchTree(one.artifact, first)])
+    await publish(publisher, one)
+    await node.store.fetchTree(one.artifact, { into })
+    await t.execution(verifyTree(disk, into, one.artifact))
+  }
+)
+
 test('a release that exhausts its fetch budget is HELD', async (t) => {
   const root = await t.tmp()
   const { publisher, node, gossip } = await pair(t, root)

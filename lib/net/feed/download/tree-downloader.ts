@@ -252,7 +252,9 @@ export class TreeDownloader {
     items: readonly PatchIndexItem[],
     costMax: number
   ): Promise<boolean> {
-    const { open, log } = this.#deps
+    const { open, log, failures } = this.#deps
+    // What peers served before a cheaper route appeared is no fault of the release.
+    if (failures.invalidRoutes.size === 0) return true
     const { artifact } = this.#request
     const stored = await this.#storedBytes(items)
     const bytesLeft = Math.min(costMax, await remainingBytes(open, artifact, route))
