@@ -4,7 +4,8 @@ import HyperDHT, {
   type DhtAddress,
   type DhtReply,
   type DhtRequest,
-  type DialledStream
+  type DialledStream,
+  type QueryOptions
 } from 'hyperdht'
 import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { proxyAddress } from '../../../core/base/container-addresses.ts'
@@ -25,6 +26,12 @@ const relayPingMs = keepAliveMs - 2 * SECOND
 /** hyperdht checks its routing table every 40 seconds. Queries do that too, so one in this many is made. */
 const tableChecksPerPing = 15
 /**
+ * Every five minutes hyperdht queries 20 nodes to update that table, and as many to choose its
+ * relays. Of each kind, one in this many is made while nothing has changed.
+ */
+const roundsPerQuery = 6
+const relaysMax = 3
+/**
  * hyperdht punches through a symmetric NAT for one peer at a time, and then pauses for 20 seconds.
  * One peer that is out of reach would then block all others. Each punch holds up to 256 sockets.
  */
@@ -44,6 +51,8 @@ export class DirectDialDht extends HyperDHT {
   protected override _randomPunchInterval = 0
   readonly #relayReplies = new Map<string, { readonly atMs: number; readonly reply: DhtReply }>()
   #tableChecks = 0
+  #tableRefreshes = 0
+  #renewals = 0
   readonly #addresses = new Map<string, DhtAddress>()
   #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
 
@@ -158,9 +167,35 @@ export class DirectDialDht extends HyperDHT {
     this.onNewAddress()
   }
 
+  /** Whether the routing table works, and serves only this node. */
+  get #mayIdle(): boolean {
+    return this.ephemeral && this.online && this.toArray({ limit: 1 }).length > 0
+  }
+
   protected override _pingSome(): void {
-    const isNeeded = !this.ephemeral || !this.online || this.toArray({ limit: 1 }).length === 0
-    if (isNeeded || ++this.#tableChecks % tableChecksPerPing === 0) super._pingSome()
+    if (!this.#mayIdle || ++this.#tableChecks % tableChecksPerPing === 0) super._pingSome()
+  }
+
+  override refresh(): void {
+    if (!this.#mayIdle || ++this.#tableRefreshes % roundsPerQuery === 0) super.refresh()
+  }
+
+  /** Called after a sleep or a change of address, and followed by a refresh that must be made. */
+  protected override _onwakeup(): void {
+    this.#tableRefreshes = roundsPerQuery - 1
+    super._onwakeup()
+  }
+
+  /** To renew this node's announcement with relays that still answer, it asks only those. */
+  override findPeer(target: Uint8Array, options: QueryOptions = {}): unknown {
+    const relays = options.nodes?.slice(0, relaysMax) ?? []
+    const isRenewal = [...this.listening].some(
+      (server) => server.target === target && server._announcer?._refreshing === false
+    )
+    const isRoutine = isRenewal && this.#mayIdle && relays.length === relaysMax
+    return isRoutine && ++this.#renewals % roundsPerQuery !== 0
+      ? super.findPeer(target, { ...options, nodes: relays, onlyClosestNodes: true })
+      : super.findPeer(target, options)
   }
 
   /** Every host with a container has the proxy's address, so a peer would dial itself. */

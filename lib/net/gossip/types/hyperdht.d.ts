@@ -17,6 +17,11 @@ declare module 'hyperdht' {
     readonly relayAddresses?: readonly DhtAddress[] | null
     readonly relayKeepAlive?: number
   }
+  export interface QueryOptions {
+    /** The nodes to ask first, closest first. */
+    readonly nodes?: readonly DhtAddress[] | null
+    readonly onlyClosestNodes?: boolean
+  }
   export interface DialledStream {
     readonly rawBytesRead: number
     once(event: 'open' | 'close', listener: () => void): void
@@ -50,6 +55,10 @@ declare module 'hyperdht' {
     get id(): Uint8Array | null
     protected readonly listening: Iterable<{
       readonly relayAddresses: readonly DhtAddress[]
+      /** The hash of its key. */
+      readonly target: Uint8Array | null
+      /** `_refreshing` is set while it announces out of turn, such as after losing a relay. */
+      readonly _announcer: { readonly _refreshing: boolean } | null
       refresh(): void
     }>
     protected readonly bootstrapNodes: DhtAddress[]
@@ -99,6 +108,9 @@ declare module 'hyperdht' {
     validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]>
     connect(key: Uint8Array, options?: ConnectOptions): DialledStream
     ping(to: DhtAddress, options?: object): Promise<DhtReply>
+    /** Queries the DHT to update the routing table. */
+    refresh(): void
+    findPeer(target: Uint8Array, options?: QueryOptions): unknown
     /** Yields the peers announced on a topic, one result per DHT node. */
     lookup(
       topic: Uint8Array

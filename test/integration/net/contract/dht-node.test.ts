@@ -1,4 +1,5 @@
 /** Pins the internals of hyperdht and dht-rpc with which an idle node saves traffic. */
+/* oxlint-disable no-underscore-dangle -- names defined by hyperdht */
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import HyperDHT from 'hyperdht'
@@ -88,4 +89,40 @@ test('a swarm knows which keys its lookups have returned', async (t) => {
   swarm.join(topic, { server: false, client: true })
   await waitFor('the lookup', () => swarm.hasFound(announced!.publicKey))
   t.absent(swarm.hasFound(topic))
+})
+
+test('an idle node renews its announcement with its relays, and seldom asks others', async (t) => {
+  const { bootstrap } = await createTestnet(8, t)
+  const [dht, client] = [new DirectDialDht({ host, bootstrap }), new HyperDHT({ host, bootstrap })]
+  t.teardown(() => Promise.all([dht.destroy(), client.destroy()]))
+  const { key, secret } = keyPairFromSeed(alloc(32))
+  const server = dht.createServer({ firewall: () => false }, (stream) => stream.destroy())
+  await server.listen({ publicKey: key, secretKey: secret })
+  type Announcer = { _runUpdate(): Promise<void>; _closestNodes: unknown[]; refresh(): void }
+  const announcer = Reflect.get(server, '_announcer') as Announcer
+  const asksOthers = async (): Promise<boolean> => {
+    await announcer._runUpdate()
+    return announcer._closestNodes.length > 3
+  }
+  const rounds: boolean[] = []
+  for (let round = 0; round < 7; round++) rounds.push(await asksOthers())
+  t.alike(rounds, [false, false, false, false, false, true, false])
+  let holders = 0
+  for await (const _ of client.findPeer(key) as AsyncIterable<unknown>) holders += 1
+  t.ok(holders >= 3, 'others find it')
+  announcer.refresh()
+  t.ok(await asksOthers(), 'a lost relay is replaced at once')
+
+  const { queries } = Reflect.get(dht, 'stats') as { queries: { total: number } }
+  const refreshes = (): number => {
+    const before = queries.total
+    dht.refresh()
+    return queries.total - before
+  }
+  t.is(
+    Array.from({ length: 12 }, refreshes).reduce((a, b) => a + b),
+    2
+  )
+  Reflect.get(dht, '_onwakeup').call(dht)
+  t.is(refreshes(), 1, 'the table is refreshed after a sleep')
 })
