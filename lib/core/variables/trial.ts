@@ -4,7 +4,7 @@ import type { Trial as TrialResult } from '../records/evidence/types.ts'
 import type { VariableSet } from './values.ts'
 
 /** Twice the default `badFor`, and long enough for a rise in errors to show. */
-export const watchMs = 30 * SECOND
+const watchMs = 30 * SECOND
 /** Once the values have passed, a single exit may have any cause. */
 const lateExitsMin = 2
 

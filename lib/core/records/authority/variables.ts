@@ -10,7 +10,7 @@ export const variablesSince = '0.15.0'
 /** Changes refer to each other by this many bytes of their ids. */
 export const changeRefBytes = 16
 /** Above the variables of a channel, which may each have a change of their own. */
-export const earlierChangesMax = 224
+const earlierChangesMax = 224
 
 const variableName = refine(text(128), (value, fail) => {
   if (!/^[A-Za-z_]\w*$/.test(value)) fail('NOT_CANONICAL', 'invalid name of a variable')
