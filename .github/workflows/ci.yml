@@ -50,7 +50,7 @@ jobs:
           path: build/test-logs
 
   packages:
-    if: github.ref_type == 'tag'
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -67,6 +67,7 @@ jobs:
         with:
           init-shell: none
       - name: Compare the tag with the version
+        if: github.ref_type == 'tag'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: sudo apt-get update && sudo apt-get install --yes binutils-aarch64-linux-gnu
       - name: Download the official Node builds
@@ -85,7 +86,13 @@ jobs:
       - run: npm run package -- --node "$RUNNER_TEMP/x64/bin/node" --node "$RUNNER_TEMP/arm64/bin/node"
       - name: Install the x64 package
         run: sudo apt-get install --yes ./build/packages/upswell_*_amd64.deb && /usr/bin/ota-node --version
+      - run: npm pack --pack-destination build/packages
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: build/packages
       - name: Draft the release
+        if: github.ref_type == 'tag'
         env:
           GH_TOKEN: ${{ github.token }}
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes 'See CHANGELOG.md.' build/packages/*

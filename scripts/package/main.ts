@@ -55,6 +55,11 @@ function writeChecksums(out: string): void {
 async function main(folder: string): Promise<void> {
   const { node: given, format, out, quick, help } = parseFlags()
   if (help) return void process.stdout.write(`usage: ${usage}\n`)
+  if (process.platform !== 'linux') {
+    throw new PackageError(
+      'building the packages needs Linux; the CI workflow also builds them (see docs/servers.md)'
+    )
+  }
   const options = {
     formats: format?.map(parseFormat) ?? defaultFormats(),
     out,

@@ -24,6 +24,13 @@ export async function runDemo(
     readonly rows: (seconds: number) => readonly (readonly [string, string])[]
   }>
 ): Promise<number> {
+  if (process.platform !== 'linux') {
+    const message = 'the demo needs Linux, because it runs real nodes'
+    const hint = 'simulate a rollout instead: npx ota-publish rehearse --nodes 20 --effect 404'
+    process.stderr.write(`${name}: error: ${message}\n${name}: hint: ${hint}\n`)
+    reporter.final({ ok: false, code: 'UNSUPPORTED', exit: 1, message, hint, seconds: 0 })
+    return 1
+  }
   const startMs = performance.now()
   const testnet = await createTestnet(6)
   const root = await mkdtemp(join(tmpdir(), `upswell-${name}-`))

@@ -119,6 +119,8 @@ async function runOptIn({ parts, shard }: Selection): Promise<void> {
 
 async function main(): Promise<void> {
   const selection = readSelection()
+  if (process.platform !== 'linux' && selection.parts.length === 0)
+    usageError('the tests need Linux, because many of them run real nodes')
   process.chdir(repoRoot)
   if (!hasCurrentBundle('ota-node') || !hasCurrentBundle('ota-publish'))
     await import('../../scripts/bundle.ts')
@@ -126,7 +128,7 @@ async function main(): Promise<void> {
   if (outcomes.size === 0) usageError('this shard has no tests')
 
   saveDurations(Object.fromEntries([...outcomes].map(([file, run]) => [file, run.wallSeconds])))
-  printSummary()
+  printSummary(selection)
   process.exitCode = [...outcomes.values()].some(({ results }) => results.some(isFailed)) ? 1 : 0
 }
 
@@ -144,24 +146,32 @@ function printFile(file: string, { results, output, wallSeconds, cpuSeconds }: O
   print(`     full output: ${saveLog(file, mapped)}`)
 }
 
-function printSummary(): void {
-  if (outcomes.size > slowestShown) {
-    const slowest = [...outcomes]
-      .toSorted(([, a], [, b]) => b.wallSeconds - a.wallSeconds)
-      .slice(0, slowestShown)
-      .map(([file, { wallSeconds }]) => `${file} ${wallSeconds.toFixed(0)} s`)
-    const cpu = [...outcomes].reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0)
-    print(`slowest: ${slowest.join(', ')}`)
-    print(`time: ${process.uptime().toFixed(0)} s, ${cpu.toFixed(0)} s CPU`)
+function printTimes(): void {
+  const slowest = [...outcomes]
+    .toSorted(([, a], [, b]) => b.wallSeconds - a.wallSeconds)
+    .slice(0, slowestShown)
+    .map(([file, { wallSeconds }]) => `${file} ${wallSeconds.toFixed(0)} s`)
+  const cpu = [...outcomes].reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0)
+  print(`slowest: ${slowest.join(', ')}`)
+  print(`time: ${process.uptime().toFixed(0)} s, ${cpu.toFixed(0)} s CPU`)
+}
+
+function printSummary({ suite, parts }: Selection): void {
+  const results = [...outcomes].flatMap(([, outcome]) => outcome.results)
+  print('')
+  if (suite !== 'default') {
+    printTimes()
+    print(`security ${scenarioLine(listedScenarios(), results)}`)
+  } else if (parts.length === 0) {
+    print(`Ran ${outcomes.size} test files in ${process.uptime().toFixed(0)} seconds.`)
+    print('"npm run test:all" adds lint and the slower integration and security tests.')
   }
-  for (const [file, { results }] of outcomes) {
-    for (const { name, status, reason } of results) {
+  for (const [file, outcome] of outcomes) {
+    for (const { name, status, reason } of outcome.results) {
       if (status === 'passed') continue
       print(`${status}: ${file}: ${name}${reason === undefined ? '' : ` (${reason})`}`)
     }
   }
-  const results = [...outcomes].flatMap(([, outcome]) => outcome.results)
-  print(scenarioLine(listedScenarios(), results))
   print(summarize(results))
 }
 
