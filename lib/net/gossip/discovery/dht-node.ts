@@ -50,6 +50,8 @@ export class DirectDialDht extends HyperDHT {
   protected override _randomPunchLimit = symmetricPunchesMax
   protected override _randomPunchInterval = 0
   readonly #relayReplies = new Map<string, { readonly atMs: number; readonly reply: DhtReply }>()
+  /** Topics whose last announcement went to all 20 of their nodes. */
+  readonly #fullyAnnounced = new Set<string>()
   #tableChecks = 0
   #tableRefreshes = 0
   #renewals = 0
@@ -183,6 +185,7 @@ export class DirectDialDht extends HyperDHT {
   /** Called after a sleep or a change of address, and followed by a refresh that must be made. */
   protected override _onwakeup(): void {
     this.#tableRefreshes = roundsPerQuery - 1
+    this.widenAnnouncements()
     super._onwakeup()
   }
 
@@ -196,6 +199,25 @@ export class DirectDialDht extends HyperDHT {
     return isRoutine && ++this.#renewals % roundsPerQuery !== 0
       ? super.findPeer(target, { ...options, nodes: relays, onlyClosestNodes: true })
       : super.findPeer(target, options)
+  }
+
+  /**
+   * hyperswarm announces a topic every ten minutes, and a record lasts for 20. Every other time, the
+   * closest few nodes are therefore enough.
+   */
+  override announce(
+    ...[topic, keyPair, relays, options]: Parameters<HyperDHT['announce']>
+  ): ReturnType<HyperDHT['announce']> {
+    const nodes = options?.closestNodes?.slice(0, relaysMax) ?? []
+    if (this.#fullyAnnounced.delete(toHex(topic)) && this.#mayIdle && nodes.length === relaysMax)
+      return super.announce(topic, keyPair, relays, { ...options, nodes, onlyClosestNodes: true })
+    this.#fullyAnnounced.add(toHex(topic))
+    return super.announce(topic, keyPair, relays, options)
+  }
+
+  /** Call before looking for more peers, so that the next announcements ask all nodes. */
+  widenAnnouncements(): void {
+    this.#fullyAnnounced.clear()
   }
 
   /** Every host with a container has the proxy's address, so a peer would dial itself. */

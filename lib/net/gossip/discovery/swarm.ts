@@ -159,6 +159,7 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   refresh(onError: OnError): void {
+    this.#instance.dht.widenAnnouncements()
     this.#instance.topics.refresh(onError)
     this.#detectOpenPort(this.#instance, onError)
   }

@@ -20,6 +20,8 @@ declare module 'hyperdht' {
   export interface QueryOptions {
     /** The nodes to ask first, closest first. */
     readonly nodes?: readonly DhtAddress[] | null
+    /** The same, as hyperswarm passes it. */
+    readonly closestNodes?: readonly DhtAddress[] | null
     readonly onlyClosestNodes?: boolean
   }
   export interface DialledStream {
@@ -118,7 +120,9 @@ declare module 'hyperdht' {
     /** Announces a key on a topic. Reachability is not verified. */
     announce(
       topic: Uint8Array,
-      keyPair: { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array }
+      keyPair: { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array },
+      relays?: readonly DhtAddress[],
+      options?: QueryOptions
     ): { finished(): Promise<void> }
     destroy(options?: { readonly force?: boolean }): Promise<void>
   }

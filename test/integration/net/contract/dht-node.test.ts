@@ -126,3 +126,25 @@ test('an idle node renews its announcement with its relays, and seldom asks othe
   Reflect.get(dht, '_onwakeup').call(dht)
   t.is(refreshes(), 1, 'the table is refreshed after a sleep')
 })
+
+test('every other announcement of a topic goes to the closest nodes only', async (t) => {
+  const { bootstrap } = await createTestnet(8, t)
+  const dht = new DirectDialDht({ host, bootstrap, ephemeral: true })
+  const { key, secret } = keyPairFromSeed(alloc(32))
+  const limits = { maxPeers: 1, maxClientConnections: 0, backoffs: [1, 1, 1, 1] }
+  const swarm = new DelayingSwarm({
+    ...limits,
+    keyPair: { publicKey: key, secretKey: secret },
+    dht
+  })
+  t.teardown(() => swarm.destroy())
+  const session = swarm.join(alloc(32).fill(3), { server: true, client: true })
+  const discovery = Reflect.get(session, 'discovery') as { _closestNodes: unknown[] }
+  const asksAll = async (): Promise<boolean> => {
+    await session.refresh()
+    return discovery._closestNodes.length > 3
+  }
+  t.alike([await asksAll(), await asksAll(), await asksAll()], [true, false, true])
+  dht.widenAnnouncements()
+  t.ok(await asksAll())
+})
