@@ -11,7 +11,7 @@ const probe = 'ip link add v0 type veth peer name v1 && nft add table ip nat'
 export const canBuildNetworks =
   spawnSync('unshare', ['-n', 'sh', '-c', probe], { env }).status === 0
 
-type Scope = Pick<TestContext, 'teardown'>
+export type Scope = Pick<TestContext, 'teardown'>
 
 interface Peer extends PeerReport {
   /** Makes the peer issue a revocation of this slot. */

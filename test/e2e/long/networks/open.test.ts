@@ -1,0 +1,3 @@
+import { testPublisherOn } from './scenario.ts'
+
+testPublisherOn('open')
