@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { isOtaError } from '../core/base/errors.ts'
+import { attempt, isOtaError } from '../core/base/errors.ts'
 import type { Log } from '../core/base/ports.ts'
 import { inBackground } from '../core/base/resource.ts'
 import { SerialQueue } from '../core/base/queue.ts'
 import type { ReleaseStore } from '../net/feed/release-store.ts'
-import type { Artifact } from '../core/records/authority/release.ts'
+import type { Artifact, CoreRef, Release } from '../core/records/authority/release.ts'
 import { toZ32 } from '../core/trust/z32.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { waitForAbort } from './run-daemon.ts'
@@ -19,6 +19,10 @@ import {
 import { privateReleaseOf } from '../core/trust/private/release-keys.ts'
 import { releasesToSeed } from '../core/rollout/decide/in-service.ts'
 import { connectReplica, openReplica } from '../net/replica/replication.ts'
+import { toHex } from '../core/base/bytes.ts'
+import { coresOf } from '../core/records/authority/platforms.ts'
+import { byChannel, heldReleases } from '../core/trust/state/derive-state.ts'
+import type { TrustState } from '../core/trust/state/trust-state.ts'
 
 /** Number of releases per channel that a seeder stores in full, besides the one in service. */
 const releasesPerChannel = 3
@@ -57,13 +61,15 @@ export async function runSeeder(
   })
 }
 
-/** Downloads the newest releases of every channel. */
+/** Downloads the newest releases of every channel, and deletes the others. */
 class ReleaseDownloader {
   readonly #context: DaemonContext
   readonly #store: ReleaseStore
   readonly #stop = new AbortController()
-  readonly #scheduled = new Set<string>()
+  /** By tree key. Aborted once a release is no longer seeded, since its peers may be gone too. */
+  readonly #scheduled = new Map<string, AbortController>()
   readonly #downloads = new SerialQueue()
+  #countAtPruning = 0
   #unsubscribe: () => void = () => undefined
 
   constructor(context: DaemonContext, store: ReleaseStore) {
@@ -84,27 +90,55 @@ class ReleaseDownloader {
 
   #scheduleLatest(): void {
     if (this.#stop.signal.aborted) return
-    const { trustState } = this.#context.authority
-    for (const { body } of releasesToSeed(trustState, releasesPerChannel))
-      for (const artifact of body.artifacts) this.#schedule(artifact)
+    const artifacts = this.#wanted().flatMap(({ artifacts: all }) => all)
+    const names = new Set(artifacts.map(({ tree }) => toZ32(tree.key)))
+    for (const [name, download] of this.#scheduled) {
+      if (names.has(name)) continue
+      download.abort()
+      this.#scheduled.delete(name)
+    }
+    const added = artifacts.filter((artifact) => this.#schedule(artifact))
+    // Expected failures are retried or logged; any other ends the process.
+    if (added.length > 0 || this.#scheduled.size !== this.#countAtPruning)
+      void this.#downloads.run(() => this.#prune())
+    this.#countAtPruning = this.#scheduled.size
   }
 
-  #schedule(artifact: Artifact): void {
+  #wanted(): readonly Release[] {
+    const { trustState } = this.#context.authority
+    return releasesToSeed(trustState, releasesPerChannel).map(({ body }) => body)
+  }
+
+  /** Returns whether the download is new. */
+  #schedule(artifact: Artifact): boolean {
     const name = toZ32(artifact.tree.key)
-    if (this.#scheduled.has(name)) return
-    this.#scheduled.add(name)
-    // Expected failures are retried by `#fetch`; any other ends the process.
-    void this.#downloads.run(() => this.#fetch(artifact, name))
+    if (this.#scheduled.has(name)) return false
+    const download = new AbortController()
+    this.#scheduled.set(name, download)
+    const signal = AbortSignal.any([this.#stop.signal, download.signal])
+    void this.#downloads.run(() => this.#fetch(artifact, name, signal))
+    return true
+  }
+
+  async #prune(): Promise<void> {
+    if (this.#stop.signal.aborted) return
+    const { authority, log } = this.#context
+    const dropped = await attempt(async () => {
+      const kept = await coresToKeep(this.#store, authority.trustState)
+      return kept === null ? 0 : await this.#store.dropAllExcept(kept)
+    })
+    if (isOtaError(dropped)) log('store-error', { text: dropped.message })
+    else if (dropped > 0) log('cores-dropped', { count: dropped })
   }
 
   /** Unpacks a public tree into a temporary folder, to rebuild the full core from it. */
-  async #fetch(artifact: Artifact, name: string): Promise<void> {
+  async #fetch(artifact: Artifact, name: string, signal: AbortSignal): Promise<void> {
     const { disk, log, home, clock } = this.#context
     const into = join(home, 'tmp', name)
     // A private release is carried as it is, so that no plaintext reaches a seeder's disk.
     const isPublic = privateReleaseOf(this.#context.authority.trustState, artifact.tree) === null
     try {
-      const { signal } = this.#stop
+      signal.throwIfAborted()
       if (isPublic && !(await this.#store.hasWhole(artifact.tree))) {
         await disk.remove(into)
         await disk.makeFolder(join(home, 'tmp'), 0o700)
@@ -116,7 +150,7 @@ class ReleaseDownloader {
       await this.#store.fetchCore(artifact.tree, { signal })
       if (artifact.patch !== null) await this.#store.fetchCore(artifact.patch, { signal })
     } catch (error) {
-      if (this.#stop.signal.aborted) return
+      if (signal.aborted) return
       if (!isOtaError(error)) throw error
       log('carry-failed', { core: name, code: error.code, message: error.message })
       this.#scheduled.delete(name)
@@ -125,4 +159,35 @@ class ReleaseDownloader {
       await disk.remove(into)
     }
   }
+}
+
+/**
+ * The cores of the seeded releases. While a channel's releases cannot be downloaded, the newest
+ * complete ones stay in their place: they may be the only copies that a new node can install. Null
+ * if no release is known yet.
+ */
+async function coresToKeep(
+  store: Pick<ReleaseStore, 'hasWhole'>,
+  trustState: TrustState
+): Promise<readonly CoreRef[] | null> {
+  if (trustState.releases.length === 0) return null
+  const kept = new Set(releasesToSeed(trustState, releasesPerChannel))
+  const complete = new Map<string, number>()
+  // Releases that lost their quorum come last, since they may regain it.
+  const lapsed = heldReleases(trustState).filter(({ id }) => {
+    const { settled, status } = trustState.held.get(toHex(id)) ?? {}
+    return settled === true && status?.tag === 'pending'
+  })
+  for (const release of [...trustState.releases, ...lapsed.toSorted(byChannel)]) {
+    const { channel, artifacts } = release.body
+    const count = complete.get(channel) ?? 0
+    if (count >= releasesPerChannel) continue
+    const stored = await Promise.all(artifacts.map(({ tree }) => store.hasWhole(tree)))
+    if (stored.includes(true)) kept.add(release)
+    if (!stored.includes(false)) complete.set(channel, count + 1)
+  }
+  return [...kept].flatMap(({ body: { artifacts, source } }) => [
+    ...artifacts.flatMap(coresOf),
+    ...(source === null ? [] : [source.core])
+  ])
 }

@@ -187,7 +187,9 @@ test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) 
     scripts: Record<string, string>
   }
   const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
-  const names = Object.keys(scripts).filter((name) => name.startsWith('test:'))
+  const names = Object.keys(scripts).filter(
+    (name) => name.startsWith('test:') || name in optInSuites
+  )
   t.alike(names.toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
   for (const { line } of optInCommands('full')) {
     t.absent(shellCommandOf(line, scripts).includes('npm run'), `${line} does not build again`)

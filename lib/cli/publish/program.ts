@@ -99,6 +99,7 @@ Rollout control
   pause, resume RELEASE    pause or resume a rollout
   abort RELEASE            end a rollout permanently and roll nodes back
   widen RELEASE            advance a rollout to a later stage
+  retire CHANNEL           end a channel, to make room for another
 
 Other
   rehearse                 run a rollout on a simulated fleet

@@ -152,7 +152,7 @@ export class Authority {
 
   /** The AUTH_IDS list for a peer at trust version `peerTrust` (0 if it has no trust). */
   list(peerTrust = 0): readonly AuthId[] {
-    return offeredIds(this.#trustState, peerTrust)
+    return offeredIds(this.#trustState, peerTrust, this.#inUse())
   }
 
   /** An encoded statement with its signatures, or null if it is not offered to peers. */

@@ -7,6 +7,8 @@ import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
 import type { ParsedStatement } from '../trust/state/known-statement.ts'
 import { keyPartType } from '../records/authority/key-record.ts'
 import { keyPartOf } from '../trust/private/held-records.ts'
+import { retirementOf } from '../records/authority/control.ts'
+import { historicReleases } from '../trust/intake/eviction.ts'
 
 /** The record of tried ids is cleared at this size, at the cost of some repeated requests. */
 const maxTried = 4_096
@@ -20,15 +22,22 @@ function isOffered({ status }: HeldStatement): boolean {
 }
 
 /**
- * The AUTH_IDS list, ordered so that truncation loses the least important entries:
+ * The AUTH_IDS list. It leaves out old releases, unless they are `inUse` here, and is ordered so that truncation loses the least important entries:
  * 1. The current trust and trust 1.
  * 2. Trusts above the peer's version `peerTrust`, ascending, so that it can catch up.
  * 3. Other quorum statements, newest first.
  * 4. Revokes, of which one stolen enrol key could create a thousand.
  * 5. The remaining trusts.
  */
-export function offeredIds(trustState: TrustState, peerTrust: number): readonly AuthId[] {
-  const offered = [...trustState.held.values()].filter(isOffered)
+export function offeredIds(
+  trustState: TrustState,
+  peerTrust: number,
+  inUse: readonly Bytes[] = []
+): readonly AuthId[] {
+  const [historic, used] = [historicReleases(trustState), inUse.map(toHex)]
+  const offered = [...trustState.held]
+    .filter(([hex, held]) => isOffered(held) && (!historic.has(hex) || used.includes(hex)))
+    .map(([, held]) => held)
   const ranked = offered.map((held) => ({ held, rank: rank(held, trustState, peerTrust) }))
   return ranked
     .toSorted(
@@ -56,6 +65,7 @@ export function offeredBytes({ held }: TrustState, id: Bytes): Bytes | null {
 export class StatementRequests {
   readonly #tried = new Map<string, number>()
   #chain: TrustState['trusts'] = []
+  #retirements = 0
 
   /** Records that a statement was tried with `sigs` signatures under the current chain. */
   recordAttempt(trustState: TrustState, hex: string, sigs: number): void {
@@ -87,9 +97,11 @@ export class StatementRequests {
     return held === undefined || sigs > held.parsed.known.signers.length
   }
 
-  /** A new trust may accept signatures that earlier ones did not. */
-  #resetIfChainChanged({ trusts }: TrustState): void {
-    if (trusts === this.#chain) return
+  /** A new trust may accept signatures that earlier ones did not, and a retirement makes room. */
+  #resetIfChainChanged({ trusts, controls }: TrustState): void {
+    const count = controls.filter(({ body }) => retirementOf(body) !== null).length
+    if (trusts === this.#chain && count === this.#retirements) return
+    this.#retirements = count
     this.#chain = trusts
     this.#tried.clear()
   }

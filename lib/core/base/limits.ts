@@ -32,7 +32,9 @@ export const authoritySetMax = 256
 export const authoritySetBytesMax = 8 * MIB // Their total size.
 /** The newest releases of a channel are never pruned: live, queued and last completed. */
 export const releasesKeptMax = 8
-/** Channels with an active release. The authority set limit applies to each. */
+/** The newest releases of a channel are offered to new nodes, and older ones only if needed. */
+export const releasesOfferedMin = 24
+/** Channels with a release. `ota-publish retire` ends one. */
 export const channelsMax = 8
 /**
  * Permanent statements (refusals, floors, resumes, eras) per trust, and revokes per key. Stolen
@@ -47,6 +49,10 @@ export const trustStepsMax = 256
 export const feedsMax = 4
 /** One block of a feed. */
 export const feedBlockBytesMax = 64 * KIB
+/** A feed is read from its end, until this many blocks were useful. */
+export const feedBlocksRead = 32
+/** Blocks of a feed that stay on disk. */
+export const feedBlocksKept = 256
 /** A feed is ignored after this many blocks without a useful statement. */
 export const feedJunkBlocksMax = 4_096
 /** A frame of the gossip channel. */

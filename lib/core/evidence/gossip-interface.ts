@@ -43,6 +43,10 @@ export interface EvidencePool {
    * null if it is not needed. Pools that never need one omit this method.
    */
   membershipFor?(item: Bytes): Bytes | null
+  /** The part of the set of memberships whose nodes have a status in `known`, or recent evidence. */
+  activeMemberships?(nowMs: number, known: () => readonly Bytes[]): SetView
+  /** False for a set on a release that is unknown or only history. */
+  wantsSet?(ref: SetRef): boolean
   /** Null if the key is not a member. */
   memberOf?(nodeKey: Bytes): object | null
 }

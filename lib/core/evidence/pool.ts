@@ -1,6 +1,6 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError, attempt } from '../base/errors.ts'
-import { decodeEvidence } from '../records/evidence/envelope.ts'
+import { decodeEvidence, signerIn } from '../records/evidence/envelope.ts'
 import type { Evidence } from '../records/evidence/types.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { verifyEvidence } from '../trust/sign.ts'
@@ -28,7 +28,13 @@ import {
   type CensusEstimate,
   type EraCensus
 } from './census/census-store.ts'
-import { hourly, tenMinutes, censusTtlMs, type CensusMember } from './census/census-set.ts'
+import {
+  hourly,
+  tenMinutes,
+  censusMax,
+  censusTtlMs,
+  type CensusMember
+} from './census/census-set.ts'
 import { verdictRank, type U64 } from './draws.ts'
 import { summariseFleet, type FleetSummary } from './census/fleet-summary.ts'
 import { indexSetView } from './set-view-index.ts'
@@ -38,7 +44,7 @@ import { MembershipStore } from './membership/membership-store.ts'
 import type { PoolOptions, PoolView } from './pool-view.ts'
 import { type ShadowSummary, noShadows } from './preflight/shadow-results.ts'
 import type { VoteTally } from './preflight/votes.ts'
-import type { EvidencePool, OfferResult, SetView } from './gossip-interface.ts'
+import type { EvidencePool, OfferResult, SetRef, SetView } from './gossip-interface.ts'
 import type { Reporter } from './reports/reporter.ts'
 import type { ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'
@@ -56,6 +62,8 @@ import { DurableRecords, splitRecords } from './durable-records.ts'
 import { evidenceId } from '../trust/ids.ts'
 import { ChangeTrials } from './change-trials.ts'
 
+/** Reports, verdicts and votes. */
+const rolloutSetTypes = [32, 35, 49]
 const noMembers: readonly MemberNode[] = []
 
 /** Maximum records buffered while their signers' certificates have not arrived. */
@@ -153,7 +161,7 @@ export class Pool implements EvidencePool, PoolView {
 
   sets(): readonly SetView[] {
     const censuses = [...this.#census.views(), ...this.#eraCensus.views(), this.#presence.view()]
-    const rollouts = this.#rollouts.all
+    const rollouts = this.#rollouts.current
     const reports = rollouts.flatMap((entry) => entry.views())
     const preflights = rollouts.flatMap(({ preflight }) => preflight.views())
     const views = [
@@ -165,6 +173,37 @@ export class Pool implements EvidencePool, PoolView {
       ...this.#roles.views()
     ]
     return views.filter((view) => view.count > 0)
+  }
+
+  wantsSet({ type, subject }: SetRef): boolean {
+    const prefix = toHex(subject)
+    const { current } = this.#rollouts
+    return (
+      !rolloutSetTypes.includes(type) ||
+      current.some(({ rollout }) => rollout.hex.startsWith(prefix))
+    )
+  }
+
+  activeMemberships(nowMs: number, known: () => readonly Bytes[]): SetView {
+    if (this.#memberships.isReviewDue(nowMs)) {
+      const reporting = [...this.members(nowMs).map(({ hex }) => hex), ...this.presence.keys()]
+      const seen = new Set([...reporting, ...known().map(toHex)])
+      // A census that is only a sample does not show who has left.
+      const isSample = this.census(nowMs).nodes >= censusMax
+      this.#memberships.review(
+        nowMs,
+        (node) => isSample || seen.has(node),
+        () => this.#signers()
+      )
+    }
+    return this.#memberships.activeView()
+  }
+
+  /** The hex keys of all who signed stored evidence, which counts only while they are members. */
+  #signers(): ReadonlySet<string> {
+    const verdicts = this.#rollouts.all.flatMap((entry) => entry.verdictViews())
+    const sets = [...this.sets().filter(({ ref }) => ref.type !== 0), ...verdicts]
+    return new Set(sets.flatMap(({ members }) => members.map(({ wire }) => toHex(signerIn(wire)))))
   }
 
   get(id: Bytes): Bytes | null {

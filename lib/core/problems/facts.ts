@@ -4,6 +4,7 @@ import type { NodeFaults } from '../records/node-faults.ts'
 import type { StatusReason } from '../records/status-report.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { toZ32 } from '../trust/z32.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */
 export const graceMs = 90 * SECOND
@@ -60,8 +61,22 @@ export interface ChannelFacts {
   readonly nodes: readonly NodeFacts[]
 }
 
+export interface TrustFacts {
+  readonly version: number
+  /** Negative once it has expired. */
+  readonly leftMs: number
+}
+
+export function trustFacts({ trust }: TrustState, nowMs: number): TrustFacts | undefined {
+  return trust === null
+    ? undefined
+    : { version: trust.body.version, leftMs: trust.body.expiresMs - nowMs }
+}
+
 export interface FleetFacts {
   readonly channels: readonly ChannelFacts[]
+  /** Absent if its expiry is reported elsewhere. */
+  readonly trust?: TrustFacts | undefined
   /** Whether the list is read on its only node, which changes the commands. */
   readonly isLocal?: boolean
 }

@@ -1,10 +1,13 @@
 /** The one list of current problems that every view shows. It never affects a decision. */
-import type { ChannelFacts, FleetFacts, NodeFacts } from './facts.ts'
+import type { ChannelFacts, FleetFacts, NodeFacts, TrustFacts } from './facts.ts'
 import { nodeProblems } from './node-problems.ts'
 import { problemKinds, type Problem } from './types.ts'
+import { formatDuration } from '../base/quantities.ts'
+import { SECOND } from '../base/units.ts'
+import { renewalPeriodMs } from '../trust/queries/expiry.ts'
 
 /** Worst first: by severity, kind and share of failed requests, and then in the order of the nodes. */
-export function listProblems({ channels, isLocal = false }: FleetFacts): readonly Problem[] {
+export function listProblems({ channels, trust, isLocal = false }: FleetFacts): readonly Problem[] {
   return channels
     .flatMap((channel) => {
       const failsOnlyOldVersion = isOnlyOldVersionFailing(channel)
@@ -12,12 +15,28 @@ export function listProblems({ channels, isLocal = false }: FleetFacts): readonl
         nodeProblems({ node, channel, isLocal, failsOnlyOldVersion })
       )
     })
+    .concat(trust === undefined ? [] : trustProblems(trust))
     .toSorted(
       (a, b) =>
         Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
         problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
         failedShare(b) - failedShare(a)
     )
+}
+
+function trustProblems({ version, leftMs }: TrustFacts): readonly Problem[] {
+  if (leftMs > renewalPeriodMs) return []
+  const time = formatDuration(Math.abs(leftMs))
+  const text =
+    leftMs > 0
+      ? `trust ${version} expires in ${time}; no server can then be added or upgraded`
+      : `trust ${version} expired ${time} ago, so no server can be added or upgraded`
+  const severity = leftMs > 0 ? 'warning' : 'critical'
+  const figure = { value: Math.round(leftMs / SECOND), unit: 'seconds' } as const
+  const remedies = [{ purpose: 'to renew it', command: 'ota-publish trust propose' }]
+  return [
+    { kind: 'trust', severity, channel: null, node: null, release: null, text, figure, remedies }
+  ]
 }
 
 function failedShare({ figure }: Problem): number {

@@ -9,7 +9,8 @@ export const problemKinds = [
   'disk',
   'variables',
   'resources',
-  'behind'
+  'behind',
+  'trust'
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 

@@ -1,5 +1,5 @@
 /** Decides which invites, slots and certificates have ended. */
-import { equal, type Bytes } from '../base/bytes.ts'
+import { concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { rotatedKeysOf, type KeptInvite } from '../records/authority/kept-invites.ts'
 import type { Invite } from '../records/authority/membership.ts'
 import { revokedClaimsOf, type SlotClaim } from '../records/authority/revoked-claims.ts'
@@ -7,6 +7,9 @@ import type { Trust } from '../records/authority/trust.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 import { hasKey } from './state/quorum.ts'
 import type { TrustState } from './state/trust-state.ts'
+import { revokesSlot, slotsRevokedBy } from './merged-revokes.ts'
+import { memoize } from '../base/memoize.ts'
+import { hash } from './hash.ts'
 
 export type Revocations = Pick<TrustState, 'revokes' | 'trust'>
 /** A slot, or with `node` one node's certificate for it. */
@@ -33,9 +36,7 @@ export function findRevoke(
 ): KnownRevoke | undefined {
   const { invite, slot } = subject
   return revokes.find(
-    ({ body }) =>
-      (equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot))) ||
-      isAmong(revokedClaimsOf(body), subject)
+    ({ body }) => revokesSlot(body, invite, slot) || isAmong(revokedClaimsOf(body), subject)
   )
 }
 
@@ -52,11 +53,16 @@ export function revokedAtMs(state: Revocations, subject: Subject): number | null
 
 /** The revoked slots of an invite; null if all of it is revoked. */
 export function revokedSlotsOf({ revokes, trust }: Revocations, invite: Bytes): number[] | null {
-  const matching = revokes.map(({ body }) => body).filter((body) => equal(body.invite, invite))
-  if (matching.some(({ slots }) => slots.length === 0)) return null
+  const lists = revokes.map(({ body }) => slotsRevokedBy(body, invite))
+  if (lists.includes(null)) return null
   const kept = keptInvitesOf(trust?.body).find((entry) => equal(entry.invite, invite))
-  return [...new Set([...(kept?.revoked ?? []), ...matching.flatMap(({ slots }) => slots)])]
+  return [...new Set([...(kept?.revoked ?? []), ...lists.flatMap((slots) => slots ?? [])])]
 }
+
+/** Changes with the revokes in force. Their number may not, since some replace others. */
+export const revokesVersion = memoize(({ revokes }: Pick<TrustState, 'revokes'>): string =>
+  toHex(hash([concat(revokes.map(({ id }) => id))]))
+)
 
 export function isAmong(claims: readonly SlotClaim[], { invite, slot, node }: Subject): boolean {
   if (node === undefined) return false

@@ -109,14 +109,28 @@ export class SlotRegistry {
     for (const slotId of this.#byNode.get(hex) ?? []) {
       const claims = this.#claims.get(slotId) ?? []
       const remaining = claims.filter(({ member }) => !equal(nodeOf(member), nodeKey))
+      for (const { member } of claims) this.#invites.delete(toHex(member.invite.invite))
       this.#setClaims(slotId, remaining)
     }
     this.#byNode.delete(hex)
   }
 
-  /** Revalidates all members under a new trust state, without verifying signatures again. */
-  setTrustState(trustState: TrustState): void {
+  /** Whether the node with this hex key has a valid claim to the slot, contested or not. */
+  hasClaim(slotId: string, node: string): boolean {
+    return this.#byNode.get(node)?.includes(slotId) ?? false
+  }
+
+  /**
+   * Revalidates all members under a new trust state, without verifying signatures again. Returns
+   * false if it has the same trust and revocations, so that nothing can have changed.
+   */
+  setTrustState(trustState: TrustState): boolean {
+    const { trust, revokes } = this.#trustState
     this.#trustState = trustState
+    const hasSameRevokes =
+      revokes.length === trustState.revokes.length &&
+      revokes.every((revoke, index) => revoke === trustState.revokes[index])
+    if (trust === trustState.trust && hasSameRevokes) return false
     for (const [slotId, claims] of this.#claims) {
       const valid = claims.filter(
         ({ membership }) => checkMembershipTerms(trustState, membership) === null
@@ -126,6 +140,7 @@ export class SlotRegistry {
     this.#byNode.clear()
     this.#invites.clear()
     for (const { member } of [...this.#claims.values()].flat()) this.#indexByNode(member)
+    return true
   }
 
   #uncontestedMember(slotId: string): VerifiedMember | null {

@@ -33,6 +33,7 @@ import type {
 } from './types.ts'
 import type { FeedView } from '../../net/feed/signer-feeds/feed-set.ts'
 import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { entriesOf, isMerged } from '../../core/trust/merged-revokes.ts'
 
 interface DumpInput {
   readonly source: TrustDump['source']
@@ -68,8 +69,9 @@ export function createTrustDump(input: DumpInput): TrustDump {
     eras: trustState.eras.map(({ id, body: { name, action, bit, seq, source: from, at } }) => {
       return { id: toZ32(id), name, action, bit, seq, source: from, at }
     }),
-    revokes: trustState.revokes.map(({ id, body: { invite, slots } }) => {
-      return { id: toZ32(id), invite: toZ32(invite), slots }
+    revokes: trustState.revokes.map(({ id, body }) => {
+      const merged = isMerged(body) ? { merged: entriesOf(body).length } : {}
+      return { id: toZ32(id), invite: toZ32(body.invite), slots: body.slots, ...merged }
     }),
     ...dumpWaiting(trustState),
     feeds: dumpFeeds(input),

@@ -42,6 +42,8 @@ export interface TrustDump {
     readonly invite: string
     /** Empty: the whole invite. */
     readonly slots: readonly number[]
+    /** For a merged revoke, the number of invites and slots that it lists. */
+    readonly merged?: number
   }[]
   /** Statements that still lack signatures, draw values or trusts. */
   readonly pending: readonly (WaitingStatement & QuorumCount)[]

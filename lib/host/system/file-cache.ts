@@ -8,9 +8,12 @@ import { errnoOf } from './system-errors.ts'
 import { withFileSync } from './files.ts'
 
 const checksumBytes = 32
-const minBudgetBytes = 256 * MIB
+const minBudgetBytes = 16 * MIB
+/** The most that is reserved for other apps of the home, which may be larger than the last one. */
+const sharedBudgetBytes = 256 * MIB
 /** Leaves room for the builds of several platforms, and for the patches between them. */
 const budgetPerUsedByte = 4
+const budgetName = 'budget'
 const maxAgeMs = 30 * DAY
 /** Raising it makes all earlier entries unreachable, and pruning then removes them. */
 const format = 2
@@ -77,11 +80,12 @@ export class FileCache implements WorkCache {
   }
 
   /** If anything was added, removes old entries, and the least recently used beyond the budget. */
-  prune(minBytes = minBudgetBytes): void {
+  prune(minBytes?: number): void {
     if (!this.#hasWritten) return
     const usedBytes = [...this.#used.values()].reduce((sum, size) => sum + size, 0)
+    minBytes ??= Math.min(sharedBudgetBytes, this.#recentBudget(usedBytes))
     const others = (this.#attempt(() => fs.readdirSync(this.#folder)) ?? [])
-      .filter((name) => !this.#used.has(name))
+      .filter((name) => !this.#used.has(name) && name !== budgetName)
       .flatMap((name) => {
         const path = `${this.#folder}/${name}`
         const stat = this.#attempt(() => fs.lstatSync(path))
@@ -92,6 +96,17 @@ export class FileCache implements WorkCache {
       left -= size
       if (left < 0 || usedMs < Date.now() - maxAgeMs) this.#attempt(() => fs.unlinkSync(path))
     }
+  }
+
+  /** The largest budget of the last 30 days. */
+  #recentBudget(usedBytes: number): number {
+    const path = `${this.#folder}/${budgetName}`
+    const stored = this.#attempt(() => fs.readFileSync(path, 'utf8')) ?? ''
+    const [bytes = 0, atMs = 0] = stored.split(' ').map(Number)
+    const own = Math.max(minBudgetBytes, budgetPerUsedByte * usedBytes)
+    if (bytes > own && atMs > Date.now() - maxAgeMs) return bytes
+    this.#attempt(() => fs.writeFileSync(path, `${own} ${Date.now()}\n`))
+    return own
   }
 
   #markUsed(name: string, size: number): void {

@@ -1,7 +1,7 @@
 import Hypercore, { type InnerCore } from 'hypercore'
 import type Corestore from 'corestore'
 import { assert } from '../../core/base/assert.ts'
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { noop } from '../../core/base/noop.ts'
 import { KeyedMutex } from '../../core/base/queue.ts'
 import { translateStoreError, withStoreErrors } from './store-errors.ts'
@@ -75,9 +75,23 @@ export class CoreManager {
     let bytes = 0
     await withStoreErrors('measure the store', async () => {
       for await (const discoveryKey of this.store.list())
-        bytes += await this.#mutex.run(toHex(discoveryKey), () => this.#sizeOf(discoveryKey))
+        bytes += (await this.#ifStatic(discoveryKey, estimateStoredBytes)) ?? 0
     })
     return bytes
+  }
+
+  /** The keys of the stored static cores. Those in `known` are left out without being opened. */
+  async staticKeysExcept(known: readonly Bytes[]): Promise<readonly Bytes[]> {
+    const skipped = new Set(known.map((key) => toHex(Hypercore.discoveryKey(key))))
+    const keys: Bytes[] = []
+    await withStoreErrors('list the store', async () => {
+      for await (const discoveryKey of this.store.list()) {
+        if (skipped.has(toHex(discoveryKey))) continue
+        const key = await this.#ifStatic(discoveryKey, async (core) => copy(core.key))
+        if (key !== null) keys.push(key)
+      }
+    })
+    return keys
   }
 
   /** Evicts a core and its channels from memory, unless it has a session. */
@@ -130,16 +144,22 @@ export class CoreManager {
     return this.store.cores.get(toHex(Hypercore.discoveryKey(key)))
   }
 
-  async #sizeOf(discoveryKey: Bytes): Promise<number> {
-    if (!(await this.store.storage.hasCore(discoveryKey))) return 0
-    const core = this.passiveStore.get({ discoveryKey, active: false })
-    try {
-      await core.ready()
-      const isStatic = (core.core.header?.manifest?.prologue ?? null) !== null
-      return isStatic ? await estimateStoredBytes(core) : 0
-    } finally {
-      await core.close()
-    }
+  /** Null for a feed, and for a core that has no data yet or is gone. */
+  async #ifStatic<T>(
+    discoveryKey: Bytes,
+    read: (core: Hypercore) => Promise<T>
+  ): Promise<T | null> {
+    return await this.#mutex.run(toHex(discoveryKey), async () => {
+      if (!(await this.store.storage.hasCore(discoveryKey))) return null
+      const core = this.passiveStore.get({ discoveryKey, active: false })
+      try {
+        await core.ready()
+        const isStatic = (core.core.header?.manifest?.prologue ?? null) !== null
+        return isStatic ? await read(core) : null
+      } finally {
+        await core.close()
+      }
+    })
   }
 
   /** Closes a core after its sessions, whose owners see their `close` event. */

@@ -253,10 +253,15 @@ export class ReleaseStore extends Resource {
     this.#feedKeys = keys
   }
 
-  /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
+  /** Subscribes to the blocks of all feeds. The newest are read again at every start. */
   onBlock(listener: BlockListener): () => void {
     this.#deps.blockListeners.add(listener)
     return () => this.#deps.blockListeners.delete(listener)
+  }
+
+  /** Reads the feeds further back for as long as `isWanted` returns true. */
+  readEarlier(isWanted: () => boolean): void {
+    if (!this.#isDown) this.#session?.feedSet.readEarlier(isWanted)
   }
 
   onAlarm(listener: AlarmListener): () => void {
@@ -370,6 +375,11 @@ export class ReleaseStore extends Resource {
   /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */
   async drop(core: CoreRef): Promise<void> {
     await this.#withTrees(async (trees) => await trees.drop(core))
+  }
+
+  /** Deletes all other tree and patch cores, also incomplete ones. Returns their number. */
+  async dropAllExcept(kept: readonly Pick<CoreRef, 'key'>[]): Promise<number> {
+    return await this.#withTrees(async (trees) => await trees.dropAllExcept(kept))
   }
 
   #requireSession(): StoreSession {

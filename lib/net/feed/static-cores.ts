@@ -196,7 +196,13 @@ export class StaticCores {
     return 'rebuilt'
   }
 
-  async drop(ref: CoreRef): Promise<void> {
+  async dropAllExcept(kept: readonly Pick<CoreRef, 'key'>[]): Promise<number> {
+    const others = await this.#cores.staticKeysExcept(kept.map(({ key }) => key))
+    for (const key of others) await this.drop({ key })
+    return others.length
+  }
+
+  async drop(ref: Pick<CoreRef, 'key'>): Promise<void> {
     await this.#writeMutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))
       await this.#cores.erase(ref.key)

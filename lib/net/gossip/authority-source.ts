@@ -5,7 +5,7 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import type { Heads, AuthId } from '../../core/records/frames/authority.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { verifyMembership } from '../../core/trust/membership.ts'
-import { findRevoke } from '../../core/trust/revocations.ts'
+import { findRevoke, revokesVersion } from '../../core/trust/revocations.ts'
 import { readerKeys, signerRoles } from '../../core/trust/private/readers.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
@@ -80,9 +80,10 @@ export function createAuthoritySource(authority: GossipAuthority) {
     },
     /** Changes whenever a membership may have ended. Empty until there is a trust. */
     membershipRules(): string {
-      const { trust, revokes } = authority.trustState
-      // Under one trust, revokes are only ever added.
-      return trust === null ? '' : `${toHex(trust.id)} ${revokes.length}`
+      const { trustState } = authority
+      return trustState.trust === null
+        ? ''
+        : `${toHex(trustState.trust.id)} ${revokesVersion(trustState)}`
     },
     /** What a peer needs to learn that its access has ended: the current trust and its revoke. */
     grounds(membership: Bytes | null, peerTrust: number): readonly AuthId[] {

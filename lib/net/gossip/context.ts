@@ -23,6 +23,8 @@ export interface GossipContext {
   catchingUp(): boolean
   /** Whether a search for statements that peers may be withholding is running. */
   searching(): boolean
+  /** The nodes that have a status record. Absent if no member is ever taken for departed. */
+  readonly statusKeys?: (() => readonly Bytes[]) | undefined
   /** Notifies listeners that peer state changed. */
   changed(): void
   /** Notifies listeners of accepted evidence, and requests any statements a beacon reveals. */

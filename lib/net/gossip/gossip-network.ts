@@ -54,6 +54,7 @@ import { StatementSync } from './statement-sync.ts'
 import { VersionExchange } from './versions/version-exchange.ts'
 import { explainTcpFailure, type NoPeersCause } from './discovery/no-peers.ts'
 import { RemoteExchange } from './status/remote-exchange.ts'
+import { HELLO_FEATURE } from '../../core/records/frames/hello.ts'
 
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
@@ -124,6 +125,7 @@ export class GossipNetwork extends Resource {
       scaled: (ms) => scaleInterval(ms, settleMs?.()),
       catchingUp: () => authority.heads().trustVersion === 0,
       searching: () => this.#search.isRunning,
+      statusKeys: options.syncsDeparted === true ? undefined : () => this.status.table.keys(),
       changed: () => this.#emit('peers'),
       accepted: (item, ref) => this.#onAccepted(ref, beaconDigests.isNew(item, ref))
     }
@@ -559,6 +561,7 @@ function toPeerView(peer: Peer): PeerView {
     digest: heads?.digest ?? null,
     variables: peer.variables,
     offers: peer.offers,
+    isSlow: !peer.hasFeature(HELLO_FEATURE.recent),
     skewMs,
     member,
     ready

@@ -39,6 +39,8 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   readonly scalesRounds?: boolean
   /** Fleet size from the census, or 0 if unknown. Above 2,048 the topic is sharded. */
   readonly fleetSize?: () => number
+  /** Whether to synchronise the memberships of departed nodes too, as older versions do. */
+  readonly syncsDeparted?: boolean
   /** Whether this node serves release data. Defaults to true. */
   readonly servesBytes?: boolean
   /** Overrides the supported protocol versions, for tests. */
@@ -83,6 +85,8 @@ export interface PeerView {
   readonly variables?: Bytes | null
   /** The statements the peer last listed, if any. */
   readonly offers?: readonly AuthId[]
+  /** Whether it may be of a version that serves only a few statements at a time. */
+  readonly isSlow?: boolean
   /** The peer's clock minus ours, as of its last frame. 0 before HELLO. */
   readonly skewMs: number
   /** The peer's verified reporting key. */

@@ -1,7 +1,7 @@
 import { isPeerFault } from '../../core/authority/peer-fault.ts'
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
-import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { KIB, MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'
 import {
@@ -22,6 +22,7 @@ import type { Peer } from './peer.ts'
 import { sampleItems, evictOldest } from './collections.ts'
 import type { GossipContext } from './context.ts'
 import { HELLO_FEATURE } from '../../core/records/frames/hello.ts'
+import { statementBytesMax } from '../../core/base/limits.ts'
 
 /** Batches the announcements of statements that arrive together. */
 const headsDelayMs = 20
@@ -40,6 +41,8 @@ const retryMs = 250
 const samePairMs = MINUTE
 /** Delay before asking again for a statement that could not be stored. */
 const storeRetryMs = 30 * SECOND
+/** A connection is served this many bytes of statements. A small one counts as `minEach`. */
+const servedBytes = { burst: 16 * statementBytesMax, perSecond: 24 * KIB, minEach: KIB }
 const maxCachedLists = 16
 /** Delay before also asking another peer. Doubles with each peer asked. */
 const initialRetryMs = 2 * SECOND
@@ -113,7 +116,7 @@ export class StatementSync {
       serveSinceMs: 0,
       idsOut: new TokenBucket(clock, 3, 0.2),
       idsIn: new TokenBucket(clock, 5, 0.25),
-      authOut: new TokenBucket(clock, 16, 0.4),
+      authOut: new TokenBucket(clock, servedBytes.burst, servedBytes.perSecond),
       headsOut: new TokenBucket(clock, 3, 1),
       sentDigest: toHex(this.#heads.digest),
       lastPair: '',
@@ -336,17 +339,19 @@ export class StatementSync {
   #serve(peer: Peer, state: State): void {
     if (state.cancelServe !== null) return
     while (state.serveQueue.length > 0) {
+      const [id] = state.serveQueue
+      const bytes = id === undefined ? null : this.#context.authority.read(id)
+      const cost = Math.max(servedBytes.minEach, bytes?.byteLength ?? 0)
       const mustYield = peer.isBehind && this.#shouldYield(state)
-      if (mustYield || !state.authOut.take()) {
-        const waitMs = mustYield ? retryMs : state.authOut.waitMs()
+      if (mustYield || !state.authOut.take(cost)) {
+        const waitMs = mustYield ? retryMs : state.authOut.waitMs(cost)
         state.cancelServe = this.#context.clock.after(waitMs, () => {
           state.cancelServe = null
           this.#serve(peer, state)
         })
         return
       }
-      const id = state.serveQueue.shift()
-      const bytes = id === undefined ? null : this.#context.authority.read(id)
+      state.serveQueue.shift()
       if (bytes !== null) peer.send(FRAME.auth, bytes)
     }
   }

@@ -1,6 +1,7 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { feedBlocksKept } from '../../core/base/limits.ts'
 
 const peersRequired = 4
 const feedsRequired = 2
@@ -21,13 +22,13 @@ export interface Observation {
  */
 export class FirstInstallCheck {
   #agreed: { readonly trust: string; readonly sinceMs: number } | null = null
-  readonly #feeds = new Map<string, Set<string>>()
+  /** The hex ids of the statements that each feed delivered last. */
+  readonly #feeds = new Map<string, readonly string[]>()
 
   /** Records that `feed` delivered the statement `id`. */
   fromFeed(feed: Bytes, id: Bytes): void {
-    const key = toHex(id)
-    const feeds = this.#feeds.get(key) ?? new Set<string>()
-    this.#feeds.set(key, feeds.add(toHex(feed)))
+    const earlier = this.#feeds.get(toHex(feed)) ?? []
+    this.#feeds.set(toHex(feed), [...earlier.slice(-feedBlocksKept), toHex(id)])
   }
 
   /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
@@ -43,7 +44,10 @@ export class FirstInstallCheck {
     if (checkpoint !== null) return version >= checkpoint.version ? 0 : null
     const id = toHex(trust.id)
     const hasPeers = peers.filter((peer) => peer.trustVersion === version).length >= peersRequired
-    const hasFeeds = (this.#feeds.get(id)?.size ?? 0) >= feedsRequired
+    const agreeing = [...this.#feeds.values()].filter((ids) =>
+      ids.some((hex) => hex === id || namedTrustId(trustState, hex) === id)
+    )
+    const hasFeeds = agreeing.length >= feedsRequired
     if (!hasPeers && !hasFeeds) {
       this.#agreed = null
       return null
@@ -53,4 +57,10 @@ export class FirstInstallCheck {
     const waitMs = peers.some((peer) => peer.trustVersion > version) ? disputedMs : agreementMs
     return Math.max(0, this.#agreed.sinceMs + waitMs - steadyMs)
   }
+}
+
+/** A feed is read from its end, where it may only have statements that were signed under the trust. */
+function namedTrustId({ held }: TrustState, hex: string): string | null {
+  const body = held.get(hex)?.parsed.known.body
+  return body !== undefined && 'head' in body ? toHex(body.head.trustId) : null
 }

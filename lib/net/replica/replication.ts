@@ -8,6 +8,9 @@ import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { EvidenceStore } from './evidence-store.ts'
+import { evictedMessage } from '../../core/trust/intake/admission.ts'
+import { authWantMax } from '../../core/records/frames/authority.ts'
+import { retiredMessage } from '../../core/trust/state/release-order.ts'
 
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01
@@ -20,9 +23,12 @@ interface Replica {
 
 interface ReplicationDeps extends Replica {
   /** Already open; null to take part in gossip only. */
-  readonly store: Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> | null
+  readonly store:
+    | (Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> &
+        Partial<Pick<ReleaseStore, 'readEarlier'>>)
+    | null
   /** Null when offline. */
-  readonly gossip: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange'> | null
+  readonly gossip: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange' | 'peers'> | null
 }
 
 interface ReplicationHooks {
@@ -105,10 +111,19 @@ export class Replication extends Resource {
     }
     const unsubscribe = authority.onChange(() => {
       schedule(() => this.#openFeeds())
+      store?.readEarlier?.(() => this.#waitsForSlowPeer())
       onChange()
     })
     this.own({ close: unsubscribe })
     await this.#openFeeds()
+  }
+
+  /** Older peers serve a statement every few seconds, but have the whole feeds. */
+  #waitsForSlowPeer(): boolean {
+    const { authority, gossip } = this.#deps
+    return (gossip?.peers() ?? []).some(
+      ({ isSlow, offers = [] }) => isSlow === true && authority.wants(offers).length > authWantMax
+    )
   }
 
   async #openFeeds(): Promise<void> {
@@ -116,7 +131,7 @@ export class Replication extends Resource {
     if (this.closing === null) await store?.openFeeds(authority.trustState.trust?.body.feeds ?? [])
   }
 
-  /** Whether the block was useful. Duplicates are, or a feed read again would count as junk. */
+  /** Whether the block was useful. Duplicates and pruned statements are: an honest feed has them. */
   async #receive(feed: Bytes, bytes: Bytes): Promise<boolean> {
     const { clock, authority, pool, gossip } = this.#deps
     const { onChange, onFeedEvidence, onFeedStatement, sourceName } = this.#hooks
@@ -126,9 +141,9 @@ export class Replication extends Resource {
       if (offer.answer === 'accepted') onChange()
       return offer.answer === 'accepted' || offer.answer === 'duplicate'
     }
-    const { tag, id } = await authority.intake(bytes, sourceName?.(feed) ?? 'feed')
-    if (tag === 'refused') return false
-    if (id !== null) onFeedStatement?.(feed, id)
+    const verdict = await authority.intake(bytes, sourceName?.(feed) ?? 'feed')
+    if (verdict.tag === 'refused') return [evictedMessage, retiredMessage].includes(verdict.message)
+    onFeedStatement?.(feed, verdict.id)
     return true
   }
 }

@@ -9,7 +9,7 @@ import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { countSigners, roleMembers } from '../../core/trust/state/quorum.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
 import { checkPolicy } from '../../core/rollout/plan/validate-policy.ts'
@@ -26,6 +26,7 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import { reportersExtension } from '../../core/records/authority/reporters-extension.ts'
 import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
+import { retirementOf, type Retirement } from '../../core/records/authority/control.ts'
 
 /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
 export interface SignedNumbers {
@@ -114,20 +115,31 @@ export function nextNumbers(
   series: Pick<Release, 'channel' | 'epoch'>,
   signed: SignedNumbers
 ): SignedNumbers {
-  const draws = heldReleases(trustState).map(({ body }) => body.drawNumber ?? -1)
   return {
     seq: Math.max(highestSeq(trustState, series), signed.seq) + 1,
-    draw: Math.max(...draws, signed.draw) + 1
+    draw: Math.max(nextDrawNumber(trustState), signed.draw + 1)
   }
+}
+
+export function nextDrawNumber(trustState: TrustState): number {
+  const held = heldReleases(trustState).map(({ body }) => (body.drawNumber ?? -1) + 1)
+  return Math.max(0, ...held, ...retirementsOf(trustState).map(({ nextDraw }) => nextDraw))
+}
+
+/** Those of former signers are left out, who could otherwise use up every number. */
+function retirementsOf({ controls, trust }: TrustState): readonly Retirement[] {
+  return controls
+    .filter((control) => trust !== null && countSigners(trust.body, 'release', control).have > 0)
+    .flatMap(({ body }) => retirementOf(body) ?? [])
 }
 
 function highestSeq(
   trustState: TrustState,
   { channel, epoch }: Pick<Release, 'channel' | 'epoch'>
 ): number {
-  return heldReleases(trustState)
-    .filter(({ body }) => body.channel === channel && body.epoch === epoch)
-    .reduce((highest, { body }) => Math.max(highest, body.seq), 0)
+  return [...heldReleases(trustState).map(({ body }) => body), ...retirementsOf(trustState)]
+    .filter((known) => known.channel === channel && known.epoch === epoch)
+    .reduce((highest, { seq }) => Math.max(highest, seq), 0)
 }
 
 function requestedSeq(

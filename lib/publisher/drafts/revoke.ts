@@ -6,7 +6,7 @@ import {
   revokedClaimsMax,
   type SlotClaim
 } from '../../core/records/authority/revoked-claims.ts'
-import { keptInvitesOf } from '../../core/trust/revocations.ts'
+import { keptInvitesOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
 import { countSigners, hasKey, hasQuorum, roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -16,6 +16,7 @@ import {
   inServiceExtension,
   type NamedOutcomes
 } from '../../core/records/authority/in-service-extension.ts'
+import { isMerged } from '../../core/trust/merged-revokes.ts'
 
 /** Maximum slots per statement. */
 const SLOTS_MAX = 256
@@ -88,23 +89,38 @@ export function lapsingRevokes({ revokes, trusts }: TrustState, next: Trust): re
     return slots.length > 0 && slots.every((slot) => revoked.includes(slot))
   }
   // If no enrol key that could have signed an invite remains, it ends unless the trust keeps it.
-  const hasEnroller = trusts.some(({ body }) =>
-    roleMembers(body, 'enrol').some(({ key }) => hasKey(next, 'enrol', key))
-  )
+  const hasEnroller = keepsEnroller(trusts, next)
   const hasEnded = ({ invite, slots }: RevokeTarget): boolean =>
     slots.length === 0 && !hasEnroller && !kept.some((entry) => equal(entry.invite, invite))
   const isLapsing = (target: RevokeTarget): boolean =>
     !isRevoked(lasting, target) && !isCarried(target) && !hasEnded(target)
-  const lapsing = revokes.filter(({ body }) => isLapsing(body))
+  const lapsing = revokes.filter(({ body }) => !isMerged(body) && isLapsing(body))
   const args = lapsing.flatMap(({ body: { invite, slots } }) =>
     slots.length === 0 ? [toZ32(invite)] : slots.map((slot) => `${toZ32(invite)}:${slot}`)
   )
   return [...new Set(args)]
 }
 
+/** The merged revokes that another enrol key must sign too. They cannot be repeated by name. */
+export function lapsingMergedRevokes(
+  { revokes, trusts }: TrustState,
+  next: Trust
+): readonly Bytes[] {
+  if (!keepsEnroller(trusts, next)) return []
+  return revokes
+    .filter((revoke) => isMerged(revoke.body) && !hasQuorum(countSigners(next, 'enrol', revoke)))
+    .map(({ id }) => id)
+}
+
+function keepsEnroller(trusts: TrustState['trusts'], next: Trust): boolean {
+  return trusts.some(({ body }) =>
+    roleMembers(body, 'enrol').some(({ key }) => hasKey(next, 'enrol', key))
+  )
+}
+
 function isRevoked(revokes: TrustState['revokes'], { invite, slots }: RevokeTarget): boolean {
-  const matching = revokes.filter(({ body }) => equal(body.invite, invite))
-  if (matching.some(({ body }) => body.slots.length === 0)) return true
-  const revoked = new Set(matching.flatMap(({ body }) => [...body.slots]))
+  const known = revokedSlotsOf({ revokes, trust: null }, invite)
+  if (known === null) return true
+  const revoked = new Set(known)
   return slots.length > 0 && slots.every((slot) => revoked.has(slot))
 }

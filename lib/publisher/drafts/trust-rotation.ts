@@ -20,6 +20,7 @@ import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
 import { keepChanges } from '../variables/kept-changes.ts'
+import { nextDrawNumber } from './release.ts'
 
 export interface NewRoleMember {
   readonly role: RoleName
@@ -70,7 +71,7 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
     epoch: before.epoch + (rotation.raiseEpoch ? 1 : 0),
     issuedMs: rotation.nowMs,
     expiresMs: rotation.nowMs + rotation.expiresMs,
-    roles,
+    roles: roles.map((role) => withDrawRanges(trustState, role)),
     feeds: rotation.feeds ?? before.feeds,
     ...protocolRange(before, rotation.protocol ?? null)
   }
@@ -88,6 +89,22 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
     })
   }
   return createDraft(trustState.network, { tag: 'trust', trust: next })
+}
+
+/**
+ * The values of a new draw signer begin at the next draw number. One that was listed before keeps
+ * its range, since its earlier values are public.
+ */
+function withDrawRanges(trustState: TrustState, role: Role): Role {
+  const listed = trustState.trusts.flatMap(({ body }) => roleMembers(body, 'draw'))
+  const members = role.members.map((member) => {
+    const { draw } = member
+    if (draw === null) return member
+    const earlier = listed.find((other) => other.draw !== null && equal(other.draw.root, draw.root))
+    const first = earlier?.draw?.first ?? Math.max(draw.first, nextDrawNumber(trustState))
+    return { ...member, draw: { ...draw, first } }
+  })
+  return { ...role, members }
 }
 
 /** Rejects a minimum this program does not support, which would lock the publisher out. */

@@ -4,10 +4,14 @@ import { DAY } from '../../core/base/units.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import * as json from '../../core/records/json-format.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
+import { revokedSlotsOf, type Revocations } from '../../core/trust/revocations.ts'
 
 const maxNodes = 8_192
+/** Members that have not been seen for `departedAfterMs`, besides one for each invite in use. */
+const maxDeparted = 256
+const departedAfterMs = 30 * DAY
 const maxNames = 8
 const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
@@ -49,8 +53,14 @@ export async function readKnownNodes(publisher: PublisherContext): Promise<reado
   return bytes === null ? [] : json.parseOr(file, toText(bytes), () => ({ nodes: [] })).nodes
 }
 
-export async function rememberNodes(publisher: PublisherContext, seen: Sighting): Promise<void> {
-  const nodes = mergeNodes(await readKnownNodes(publisher), seen, publisher.clock.wallMs())
+export async function rememberNodes(
+  publisher: PublisherContext,
+  seen: Sighting,
+  trustState: Revocations
+): Promise<void> {
+  const nowMs = publisher.clock.wallMs()
+  const merged = mergeNodes(await readKnownNodes(publisher), seen, nowMs)
+  const nodes = withoutDeparted(merged, seen, trustState, nowMs)
   const text = `${json.stringify(file, { nodes })}\n`
   await publisher.disk.writeDurable(pathOf(publisher), fromText(text))
 }
@@ -104,6 +114,36 @@ export function mergeNodes(
 /** Hides a name that contains a full key, which commands would take for that key. */
 export function shownName(name: string): string {
   return /[a-z0-9]{52}/.test(name) ? '' : name
+}
+
+/** An invite keeps its last node, by which it can be revoked or carried over to a new enrol key. */
+export function withoutDeparted(
+  nodes: readonly KnownNode[],
+  { memberships }: Pick<Sighting, 'memberships'>,
+  trustState: Revocations,
+  nowMs: number
+): readonly KnownNode[] {
+  const present = new Set(
+    memberships.map(({ wire }) => toZ32(decodeMembership(wire).certificate.node))
+  )
+  const invites = new Set<string>()
+  const isLastOfInvite = ({ invite }: KnownSlot): boolean =>
+    !invites.has(invite) && revokedSlotsOf(trustState, fromZ32(invite)) !== null
+  const departed = nodes
+    .toSorted((a, b) => lastSignMs(b) - lastSignMs(a))
+    .filter(({ key, slots, seenMs }) => {
+      const isKept =
+        present.has(key) || nowMs - seenMs < departedAfterMs || slots.some(isLastOfInvite)
+      for (const { invite } of slots) invites.add(invite)
+      return !isKept
+    })
+  const forgotten = new Set(departed.slice(maxDeparted))
+  return nodes.filter((node) => !forgotten.has(node))
+}
+
+/** When the node was last seen, or else when it joined. */
+export function lastSignMs({ seenMs, joinedMs = 0 }: KnownNode): number {
+  return Math.max(seenMs, joinedMs)
 }
 
 export function isSameSlot(a: KnownSlot, b: KnownSlot): boolean {

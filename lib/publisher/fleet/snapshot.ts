@@ -11,6 +11,7 @@ import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { signerLabels } from '../drafts/control.ts'
 import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
 import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
+import { trustFacts, type TrustFacts } from '../../core/problems/facts.ts'
 
 /** Polls the observer for everything that the dashboard shows. */
 export function takeSnapshot(observer: RolloutObserver, trustState: TrustState): FleetSnapshot {
@@ -30,15 +31,15 @@ export function takeSnapshot(observer: RolloutObserver, trustState: TrustState):
     network: toZ32(trustState.network),
     name: trustState.trust?.body.name ?? null,
     trust: summarizeTrust(trustState, list.atMs),
-    problems: problemsOf(rows),
+    problems: problemsOf(rows, trustFacts(trustState, list.atMs)),
     rollouts: rows.map(({ progress }) => progress),
     releases: releases.toSorted((a, b) => b.issuedMs - a.issuedMs)
   }
 }
 
 /** The current problems of these channels, worst first. */
-export function problemsOf(rows: readonly ChannelStatus[]): readonly Problem[] {
-  return listProblems({ channels: rows.map(({ facts }) => facts) })
+export function problemsOf(rows: readonly ChannelStatus[], trust?: TrustFacts): readonly Problem[] {
+  return listProblems({ channels: rows.map(({ facts }) => facts), trust })
 }
 
 export function releaseState(

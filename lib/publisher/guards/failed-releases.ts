@@ -10,6 +10,7 @@ import type { PublisherContext } from '../context.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
 import { orNull } from '../../core/base/errors.ts'
+import { heldReleases } from '../../core/trust/state/derive-state.ts'
 
 const format = json.struct({
   /** `failed`: on every node that tried it. */
@@ -76,6 +77,18 @@ export async function recordFailures(
         await disk.remove(path)
       }
     }
+  }
+}
+
+/** Removes the records of releases that the home no longer holds. */
+export async function forgetOldFailures(
+  publisher: PublisherContext,
+  trustState: TrustState
+): Promise<void> {
+  const held = new Set(heldReleases(trustState).map(({ id }) => `${toZ32(id)}.json`))
+  for (const name of await publisher.disk.list(folderOf(publisher))) {
+    if (name.endsWith('.json') && !held.has(name))
+      await publisher.disk.remove(`${folderOf(publisher)}/${name}`)
   }
 }
 

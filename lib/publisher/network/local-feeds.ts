@@ -1,4 +1,4 @@
-import { equal } from '../../core/base/bytes.ts'
+import { alloc, equal, type Bytes } from '../../core/base/bytes.ts'
 import { feedKey } from '../../net/feed/core-manager.ts'
 import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
 import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
@@ -10,6 +10,11 @@ import { wipe } from '../../core/trust/secretbox.ts'
 import type { OperationOptions } from '../operation.ts'
 import { requireAuthority } from '../trust-store.ts'
 import { withPeer } from './peer-session.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { feedsMax } from '../../core/base/limits.ts'
+import { keyPairFromSeed } from '../../core/trust/keys.ts'
+import { toLine } from '../../core/trust/z32-file.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 
 /** Appends a statement to the local feeds, even without a quorum. */
 export async function appendAnswer(
@@ -35,4 +40,31 @@ export async function ownsFeed(
   for (const { secret } of pairs) wipe(secret)
   const feeds = trust?.body.feeds ?? []
   return pairs.some(({ key }) => feeds.some((feed) => equal(feed, feedKey(key))))
+}
+
+/** The trust's feeds, with a new one in place of those that this machine writes. */
+export async function replaceOwnFeeds(
+  publisher: PublisherContext,
+  feeds: readonly Bytes[],
+  { dryRun }: { readonly dryRun: boolean }
+): Promise<readonly Bytes[]> {
+  const { disk, random, paths } = publisher
+  const pairs = await feedPairs(publisher)
+  const others = feeds.filter((feed) => !pairs.some(({ key }) => equal(feed, feedKey(key))))
+  const seed = random.fill(alloc(32))
+  const [pair, line] = [keyPairFromSeed(seed), toLine(seed)]
+  const feed = feedKey(pair.key)
+  try {
+    if (others.length >= feedsMax) {
+      throw new OtaError('OVER_LIMIT', `the trust lists ${feedsMax} feeds of other machines`, {
+        hint: 'name those to keep with --feed'
+      })
+    }
+    if (dryRun) return [...others, feed]
+    await disk.makeFolder(paths.feeds, 0o700)
+    await disk.create(`${paths.feeds}/${toZ32(feed)}.feed`, line, 0o600)
+    return [...others, feed]
+  } finally {
+    for (const bytes of [seed, line, ...[pair, ...pairs].map(({ secret }) => secret)]) wipe(bytes)
+  }
 }

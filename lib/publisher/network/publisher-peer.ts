@@ -48,6 +48,8 @@ export interface PublisherNetworkOptions {
   readonly dialsKnownNodes?: boolean
   /** `all` also searches local subnets in which no peer is known, if there is no DHT. */
   readonly searchesLan?: 'known' | 'all'
+  /** Whether to fetch the memberships of nodes that have left too. */
+  readonly syncsDeparted?: boolean
 }
 
 interface Connection {
@@ -85,6 +87,7 @@ export class PublisherPeer extends Resource {
   #evidence: EvidenceStore | null = null
   #reader: BoxPair | null = null
   #knowsNodes = false
+  #hasLostFeed = false
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
@@ -103,6 +106,11 @@ export class PublisherPeer extends Resource {
   /** Null while offline. Each `connect` replaces it. */
   get gossip(): GossipNetwork | null {
     return this.#gossip
+  }
+
+  /** Whether the last `append` skipped a feed that the connected peers could not complete. */
+  get hasLostFeed(): boolean {
+    return this.#hasLostFeed
   }
 
   /** False if it dials nobody and has no fixed address at which others could dial it. */
@@ -229,13 +237,16 @@ export class PublisherPeer extends Resource {
       const isRestored = await isUnsynced(this.#publisher, 'feeds')
       let appended = 0
       let skipped = 0
+      this.#hasLostFeed = false
       for (const pair of pairs) {
         const localFeed = await this.store.ownFeed(pair)
         const isListed = feeds.some((feed) => equal(feed, localFeed.key))
         if (!isListed || inactive.some(({ key }) => equal(key, localFeed.key))) continue
         const answered =
           this.#gossip === null ? 0 : await localFeed.settle({ peers: 2, withinMs: settleMs })
-        if ((isRestored && answered === 0) || !(await localFeed.isCurrent())) {
+        const isCurrent = await localFeed.isCurrent()
+        if ((isRestored && answered === 0) || !isCurrent) {
+          this.#hasLostFeed ||= !isCurrent && (this.#gossip?.peers().length ?? 0) > 0
           this.#log('feed-skipped', { feed: toHex(localFeed.key) })
           skipped += 1
           continue
@@ -305,7 +316,8 @@ export class PublisherPeer extends Resource {
     const memberships = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
     if (status.table.size === 0 && memberships.length === 0) return
     const { rememberNodes } = await import('../fleet/known-nodes.ts')
-    await rememberNodes(this.#publisher, { statuses: names.list(), memberships })
+    const seen = { statuses: names.list(), memberships }
+    await rememberNodes(this.#publisher, seen, this.#authority.trustState)
   }
 
   /** Saves a non-zero census for `propose`. */

@@ -1,5 +1,5 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
@@ -9,7 +9,7 @@ import { bundlePath } from '../source-cache.ts'
 import type { Artifact, CoreRef, Release, Source } from '../../core/records/authority/release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { compareOrder, retires } from '../../core/trust/state/release-order.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
 import { saveExcludePatterns } from '../exclusions.ts'
 import { cryptBlocks } from '../../core/trust/private/core-cipher.ts'
@@ -18,6 +18,8 @@ import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
 import { releasesToSeed } from '../../core/rollout/decide/in-service.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
 import { heldReleases } from '../../core/trust/state/derive-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import { forgetOldFailures } from '../guards/failed-releases.ts'
 
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
@@ -166,40 +168,34 @@ export async function pruneOldCores(
   trustState: TrustState
 ): Promise<number> {
   const stored = keptReleases(trustState)
-  const keep = new Set(
-    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(contentIds))
-  )
-  const old = heldReleases(trustState).filter((release) => !stored.includes(release))
-  let dropped = 0
-  for (const artifact of old.flatMap(({ body }) => body.artifacts)) {
-    for (const core of coresOf(artifact)) {
-      if (keep.has(toHex(core.key)) || !(await peer.store.hasWhole(core))) continue
-      await peer.store.drop(core)
-      await removeCipher(publisher, core)
-      dropped += 1
+  const contents = stored.flatMap(({ body }) => [...body.artifacts, body.source])
+  const keep = new Set(contents.flatMap(contentIds).map(toZ32))
+  const names = await publisher.disk.list(publisher.paths.packs)
+  const cached = new Set(names.map((name) => name.slice(0, name.indexOf('.'))))
+  const isUnused = (id: Bytes): boolean => cached.has(toZ32(id)) && !keep.has(toZ32(id))
+  for (const { body } of heldReleases(trustState).filter((one) => !stored.includes(one))) {
+    const { artifacts, source } = body
+    for (const core of [...artifacts.flatMap(coresOf), ...(source === null ? [] : [source.core])])
+      if (isUnused(core.key)) await removeCipher(publisher, core)
+    for (const { treeDigest } of artifacts.filter((artifact) => isUnused(artifact.treeDigest))) {
+      await removeCachedPack(publisher, treeDigest)
+      await saveExcludePatterns(publisher, treeDigest, [])
     }
-    if (!keep.has(toHex(artifact.treeDigest))) {
-      await removeCachedPack(publisher, artifact.treeDigest)
-      await saveExcludePatterns(publisher, artifact.treeDigest, [])
-    }
-  }
-  for (const { source } of old.map(({ body }) => body)) {
-    if (source === null || keep.has(toHex(source.core.key))) continue
-    if (await peer.store.hasWhole(source.core)) {
-      await peer.store.drop(source.core)
-      dropped += 1
-    }
-    await removeCipher(publisher, source.core)
     // The recipe is kept for comparison.
-    if (!keep.has(toHex(source.bundleHash)))
+    if (source !== null && isUnused(source.bundleHash))
       await publisher.disk.remove(bundlePath(publisher, source))
   }
-  return dropped
+  await forgetOldFailures(publisher, trustState)
+  // A home that has lost its statements may still have the only copy of their files.
+  if (stored.length === 0) return 0
+  return await peer.store.dropAllExcept(contents.flatMap(contentIds).map((key) => ({ key })))
 }
 
 /** Includes recent releases that lost their quorum, since they may regain it. */
 function keptReleases(trustState: TrustState): readonly KnownRelease[] {
-  const held = heldReleases(trustState)
+  const held = heldReleases(trustState).filter(
+    ({ body }) => !trustState.controls.some((control) => retires(control.body, body))
+  )
   const channels = [...new Set(held.map(({ body }) => body.channel))]
   const newest = channels.flatMap((channel) =>
     held
@@ -210,9 +206,8 @@ function keptReleases(trustState: TrustState): readonly KnownRelease[] {
   return [...new Set([...servedReleases(trustState), ...newest])]
 }
 
-function contentIds(artifact: Artifact | Source | null): readonly string[] {
+function contentIds(artifact: Artifact | Source | null): readonly Bytes[] {
   if (artifact === null) return []
-  if ('core' in artifact) return [artifact.core.key, artifact.bundleHash].map(toHex)
-  const keys: readonly Bytes[] = coresOf(artifact).map(({ key }) => key)
-  return [...keys, artifact.treeDigest].map(toHex)
+  if ('core' in artifact) return [artifact.core.key, artifact.bundleHash]
+  return [...coresOf(artifact).map(({ key }) => key), artifact.treeDigest]
 }

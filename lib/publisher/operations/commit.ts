@@ -32,6 +32,8 @@ import { prepareCommit } from '../network/sync.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
 import { refuseStaleKey } from '../private/usable-record.ts'
 import { lapsingChanges } from '../variables/kept-changes.ts'
+import { limitWarnings } from '../limit-warnings.ts'
+import { requireRoomForChannel } from '../drafts/retire.ts'
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND
@@ -127,6 +129,12 @@ export async function commitWithPeer(
   const updated = await addReleaseSignatures(operation, authority, commit)
   const feeds = await peer.append(bytes, SETTLE_MS)
   for (const release of updated) await peer.append(release, 0)
+  for (const warning of limitWarnings(authority.trustState)) operation.out.warn(warning)
+  if (peer.hasLostFeed) {
+    operation.out.warn(
+      "this home's feed is incomplete, and no peer has supplied the rest; statements still reach the nodes; to replace the feed: ota-publish trust propose --new-feed"
+    )
+  }
   const copies = await waitForCopies(operation, publisher, peer, commit)
   if (draft.body.tag === 'release') await pruneOldCores(publisher, peer, authority.trustState)
   return { feeds, copies, trustState: authority.trustState }
@@ -170,6 +178,7 @@ async function validateCommit(
     checkNoOrphans(trustState, draft.body.trust, carryover)
     if (isReviewed !== true) warnOfTrustChange(operation, trustState, draft.body.trust)
   }
+  if (draft.body.tag === 'release') requireRoomForChannel(trustState, draft.body.release.channel)
   refuseTakenNumber(trustState, draft)
   refuseStaleKey(trustState, draft)
   const statement = { ...draft.statement, entries }

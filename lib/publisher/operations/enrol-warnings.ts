@@ -7,7 +7,7 @@ import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { isInviteOf } from '../../core/trust/revocations.ts'
 import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { lapsingRevokes } from '../drafts/revoke.ts'
+import { lapsingMergedRevokes, lapsingRevokes } from '../drafts/revoke.ts'
 import type { Operation } from '../operation.ts'
 import { nameInvites, replaceInviteSteps } from '../private/record-warnings.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
@@ -22,6 +22,11 @@ export function warnOfEnrolChanges(operation: Out, trustState: TrustState, next:
   for (const member of removed) {
     warnOfEndedInvites(operation, trustState, next, member)
     if (isPrivateNetwork(trustState)) warnOfReading(operation, trustState, next, member)
+  }
+  for (const id of lapsingMergedRevokes(trustState, next).map((one) => operation.out.id(one))) {
+    operation.out.warn(
+      `the revocations in ${id} end with the key that signed them; to keep them, run: ota-publish sign ${id} --key OTHER --append`
+    )
   }
   const lapsing = lapsingRevokes(trustState, next)
   if (lapsing.length === 0) return

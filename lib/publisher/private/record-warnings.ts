@@ -79,7 +79,7 @@ export function warnOfRecordSize(
   const remedy =
     largest.bytes > recordBytesMax / 10
       ? `replace ${nameInvites(operation, [largest])}, which has ${pluralize(largest.revoked.length, 'revoked slot')}`
-      : 'revoke the invites that are no longer used'
+      : 'revoke the invites that are no longer used, as with "ota-publish revoke --departed 7d"'
   operation.out.warn(`${state}: ${remedy}`)
 }
 

@@ -1,13 +1,13 @@
 /** A publisher's home and build folder, driven through the real commands. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { errorCode } from '../../../lib/core/base/errors.ts'
 import { reservePort } from '../../support/ports.ts'
 import { run } from '../delta/run-command.ts'
+import { cpuTicks, familyTicks, readIfPresent } from './processes.ts'
 
 const offline = '--bootstrap none --host 127.0.0.1'
 const signing = '--yes --passphrase-fd 3 3<passphrase'
@@ -133,32 +133,5 @@ export class Workspace {
 
   #path(name: string): string {
     return join(this.#folder, name)
-  }
-}
-
-/** In hundredths of a second: the process itself, and the descendants that it has waited for. */
-function cpuTicks(pid: number): { readonly own: number; readonly reaped: number } {
-  const fields = readIfPresent(`/proc/${pid}/stat`).split(') ').at(-1)?.split(' ') ?? []
-  const sum = (from: number): number => Number(fields[from] ?? 0) + Number(fields[from + 1] ?? 0)
-  return { own: sum(11), reaped: sum(13) }
-}
-
-function familyTicks(root: number): number {
-  const parents = readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name))
-    .map((pid) => [Number(pid), Number(/\) . (\d+)/.exec(readIfPresent(`/proc/${pid}/stat`))?.[1])])
-  const family = new Set([root])
-  for (const member of family) {
-    for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
-  }
-  return [...family].map(cpuTicks).reduce((sum, { own, reaped }) => sum + own + reaped, 0)
-}
-
-function readIfPresent(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return ''
-    throw error
   }
 }

@@ -16,12 +16,12 @@ const junk = (count: number): Bytes[] => upTo(count).map(() => alloc(1))
 test('a feed is read up to its limits, and ignored beyond them', slow, async (t) => {
   const store = new Corestore(await t.tmp())
   t.teardown(() => store.close(), { order: 2 })
-  const leads = [0, 1].flatMap((over) => [
+  const tails = [0, 1].flatMap((over) => [
     [alloc(limits.feedBlockBytesMax + over)],
     junk(limits.feedJunkBlocksMax - 1 + over)
   ])
-  t.is(leads.length, limits.feedsMax)
-  const cores = leads.map((_, index) => {
+  t.is(tails.length, limits.feedsMax)
+  const cores = tails.map((_, index) => {
     const { key: publicKey, secret: secretKey } = build.nodePair(index)
     const manifest = { version: 1, signers: [{ publicKey }] }
     return store.get({ manifest, keyPair: { publicKey, secretKey } })
@@ -30,16 +30,16 @@ test('a feed is read up to its limits, and ignored beyond them', slow, async (t)
   const feeds = cores.map(({ key }) => key)
   const network = await ScriptedNetwork.start(t, { feeds })
   for (const [index, core] of cores.entries()) {
-    await core.append([...(leads[index] ?? []), build.wire(network.release(index + 1))])
+    await core.append([build.wire(network.release(index + 1)), ...(tails[index] ?? [])])
   }
   store.replicate((await network.connect()).stream)
   const isRead = async (): Promise<boolean> => {
     const { feeds: views, channels } = await network.held()
     const states = feeds.map((feed) => views.find(({ key }) => key === toZ32(feed))?.state)
     const numbers = channels[0]?.releases.map(({ seq }) => seq)
-    return `${states.join()} ${numbers?.join()}` === 'reading,reading,junk,junk 2,1'
+    return `${states.join()} ${numbers?.join()}` === 'reading,reading,junk,junk 3,2,1'
   }
-  await network.node.until('the releases of the first two feeds', isRead, HOUR / 4)
+  await network.node.until('the releases that no junk hides', isRead, HOUR / 4)
 
   // The list of feeds is followed by two protocol versions and the count of extensions.
   const valid = network.trust({ version: 2 })

@@ -1,4 +1,4 @@
-/** The `pause`, `abort`, `widen` and `resume` commands. */
+/** The `pause`, `abort`, `widen`, `resume` and `retire` commands. */
 import { fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -14,7 +14,7 @@ import {
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
 import { draftName } from '../../../publisher/drafts/request.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
@@ -25,6 +25,9 @@ import { findControlledRelease } from '../find-release.ts'
 import { decide } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
 import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
+import { draftRetirement } from '../../../publisher/drafts/retire.ts'
+import { readKnownNodes, retentionMs } from '../../../publisher/fleet/known-nodes.ts'
+import { retirementSince } from '../../../core/records/authority/control.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -66,6 +69,31 @@ export async function resumeRelease(context: CommandContext): Promise<CommandRes
   const lifts = context.flags.list('lift')
   const exclude = context.flags.list('exclude').map(fromZ32)
   return await control(context, 'resume', { lifts, exclude })
+}
+
+/** `retire`: ends a channel, so that it no longer counts towards the limit. */
+export async function retireChannel(context: CommandContext): Promise<CommandResult> {
+  const { out, flags, args } = context
+  const [channel = ''] = args
+  const { publisher, authority } = await openHome(context)
+  const nowMs = publisher.clock.wallMs()
+  const reason = normaliseReason(flags.text('reason'))
+  const draft = draftRetirement(authority.trustState, channel, { reason, nowMs })
+  const followers = (await readKnownNodes(publisher)).filter(
+    (node) => node.channel === channel && nowMs - node.seenMs < retentionMs
+  )
+  if (followers.length > 0)
+    out.warn(`${pluralize(followers.length, 'node')} followed ${channel} in the last week`)
+  out.warn(
+    `Upswell before ${retirementSince} keeps the channel: upgrade all nodes, seeders and publishers first`
+  )
+  const text = `${draftName(draft)} retires channel ${channel}: its nodes keep their app, and new ones install nothing`
+  return await decide(context, publisher, {
+    draft,
+    file: `retire-${channel}.req`,
+    subject: `the retirement of channel ${channel}`,
+    result: { tag: 'retire', data: { control: draft.id, channel }, text }
+  })
 }
 
 interface ControlRequest {

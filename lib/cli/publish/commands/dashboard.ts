@@ -15,6 +15,7 @@ import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
+import { revokesVersion } from '../../../core/trust/revocations.ts'
 
 /** Events wait this long after startup, so that they do not describe an outdated home. */
 const syncMs = 8 * SECOND
@@ -36,14 +37,14 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     const { url } = server
     const syncedMs = clock.steadyMs() + syncMs
     const problemEvents = new ProblemEvents()
-    let revokes = authority.trustState.revokes.length
+    let revokes = revokesVersion(authority.trustState)
     try {
       if (!server.isLoopback)
         warn('the dashboard has no login: anyone who can reach it can read it')
       out.result('dashboard', { url }, `dashboard at ${url} (Ctrl-C stops it)`)
       while (!signal.aborted) {
-        if (revokes !== authority.trustState.revokes.length) {
-          revokes = authority.trustState.revokes.length
+        if (revokes !== revokesVersion(authority.trustState)) {
+          revokes = revokesVersion(authority.trustState)
           await observer.load()
         }
         const fleet = takeSnapshot(observer, authority.trustState)

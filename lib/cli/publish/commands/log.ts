@@ -15,6 +15,8 @@ import { keyPartOf } from '../../../core/trust/private/held-records.ts'
 import type { Output } from '../../shared/output.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { openHome } from '../home.ts'
+import { entriesOf, isMerged } from '../../../core/trust/merged-revokes.ts'
+import { retirementOf } from '../../../core/records/authority/control.ts'
 
 /** Loads the evidence, which no other offline command needs. */
 async function storedEvidence(home: PublisherHome): Promise<readonly EvidenceView[]> {
@@ -131,12 +133,18 @@ function summarise(parsed: ParsedStatement): string {
       const { channel, epoch, seq, label } = parsed.known.body
       return `${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
     }
-    case 'control':
-      return `${parsed.known.body.action} ${escapeText(parsed.known.body.reason)}`.trimEnd()
+    case 'control': {
+      const { body } = parsed.known
+      const retired = retirementOf(body)
+      const action = retired === null ? body.action : `retire ${retired.channel}`
+      return `${action} ${escapeText(body.reason)}`.trimEnd()
+    }
     case 'era':
       return `${parsed.known.body.action} ${escapeText(parsed.known.body.name)}`
     case 'revoke':
-      return 'revokes an invite or some of its slots'
+      return isMerged(parsed.known.body)
+        ? `repeats ${entriesOf(parsed.known.body).length} revocations`
+        : 'revokes an invite or some of its slots'
     case 'variables': {
       const { channel, edits } = parsed.known.body
       return `${channel}: ${listFirst(

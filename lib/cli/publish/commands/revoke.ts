@@ -21,7 +21,7 @@ import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { storedInService } from '../../../publisher/stored-evidence.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../../publisher/drafts/invite.ts'
-import { readKnownNodes, type KnownNode } from '../../../publisher/fleet/known-nodes.ts'
+import { lastSignMs, readKnownNodes, type KnownNode } from '../../../publisher/fleet/known-nodes.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import type { SlotClaim } from '../../../core/records/authority/revoked-claims.ts'
@@ -36,8 +36,16 @@ import type { Entry } from '../../../core/records/authority/statement.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import { warnOfExposedVariables } from '../variables/review.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
+import { isMerged, mergedRevokesSince } from '../../../core/trust/merged-revokes.ts'
+import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
+import { DAY, HOUR } from '../../../core/base/units.ts'
+import { censusMax } from '../../../core/evidence/census/census-set.ts'
+import { revokedSlotsOf } from '../../../core/trust/revocations.ts'
 
 const shownMax = 8
+/** Each is committed by itself, so more than these are published only in merged form. */
+const singlesMax = 256
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
@@ -45,7 +53,10 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const home = await openHome(context)
   const { publisher, authority } = home
   const wait = readSeedCount(context, 1)
-  const { targets, nodes } = await resolveRevokeTargets(context, home)
+  const { targets, nodes } = await (flags.has('departed') ? findDeparted : resolveRevokeTargets)(
+    context,
+    home
+  )
   const { trustState } = authority
   const trust = currentTrust(trustState).body
   // A second enrol key may repeat a revocation, so that it outlasts the first.
@@ -57,12 +68,22 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const ended = targets.map((item) =>
     single.some(({ invite }) => equal(invite, item.invite)) ? { ...item, slots: [] } : item
   )
-  const drafts = ended.map((item) =>
+  const planned = ended.map((item) =>
     draftRevoke(trustState, { ...item, inService }, nowMs, chosen?.key)
   )
   const keyInfo = chosen ?? (await selectRoleKey(context, publisher, trust, 'enrol'))
   const { label } = keyInfo
-  const names = targets.map((item) => formatTarget(context, item)).join(', ')
+  const merged = draftMergedRevokes(trustState, keyInfo.key, { nowMs, inService, planned })
+  const drafts = merged.length > 0 && planned.length > singlesMax ? merged : [...planned, ...merged]
+  if (merged.length > 0 && !trustState.revokes.some(({ body }) => isMerged(body))) {
+    out.warn(
+      `revocations are merged from now on; Upswell older than ${mergedRevokesSince} can then miss some: upgrade all nodes, seeders and publishers`
+    )
+  }
+  const names = listFirst(
+    targets.map((item) => formatTarget(context, item)),
+    64
+  )
   for (const node of nodes) out.note(`node ${nodeLabel(node)}`)
   warnOfRecordSize(context, trustState, ended)
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
@@ -94,8 +115,69 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
     targets.map(({ invite }) => invite)
   )
   if (nodes.length > 0) out.note('if the invite file was exposed too, revoke the whole invite')
-  warnOfExposure(context, (await requireAuthority(publisher)).trustState)
+  const after = (await requireAuthority(publisher)).trustState
+  warnOfExposure(context, after)
+  await warnOfSpentInvites(context, publisher, after, targets)
   return { data: { revoked: data, revokes, key: label } }
+}
+
+/** The single-slot invites whose machines have long been silent. */
+async function findDeparted(
+  context: CommandContext,
+  home: PublisherHome
+): ReturnType<typeof resolveRevokeTargets> {
+  const { publisher, authority } = home
+  if (context.args.length > 0) throw new OtaError('USAGE', '--departed takes no node or invite')
+  const absentMs = context.flags.duration('departed') ?? 0
+  if (absentMs < DAY) throw new OtaError('USAGE', '--departed must be at least 1d')
+  const known = await lookUpNodes(context, home)
+  const { trustState } = authority
+  const nowMs = publisher.clock.wallMs()
+  const seenWithin = (ms: number): number =>
+    known.filter(({ seenMs }) => nowMs - seenMs < ms).length
+  if (seenWithin(HOUR) === 0) {
+    throw new OtaError('NO_PEERS', 'no node has answered, so it is not known which have left', {
+      hint: 'nothing was revoked; name a node with --peers'
+    })
+  }
+  if (seenWithin(HOUR) >= censusMax)
+    throw new OtaError('OVER_LIMIT', 'so many nodes are only sampled: name those to revoke')
+  const issued = await listIssuedInvites(publisher, trustState.network)
+  const single = [...issued, ...listedInvites(trustState)].filter(({ slots }) => slots === 1)
+  const isGone = (node: KnownNode): boolean =>
+    node.seenMs > 0 && nowMs - lastSignMs(node) >= absentMs
+  const invitesOf = (nodes: readonly KnownNode[]): ReadonlySet<string> =>
+    new Set(nodes.flatMap((node) => liveSlots(node, trustState)).map(({ invite }) => invite))
+  const [gone, inUse] = [
+    invitesOf(known.filter(isGone)),
+    invitesOf(known.filter((node) => !isGone(node)))
+  ]
+  const targets = single
+    .map(({ invite }) => ({ invite: toZ32(invite), slot: null }))
+    .filter(({ invite }) => gone.has(invite) && !inUse.has(invite))
+  if (targets.length > 0) return { targets: groupByInvite(targets), nodes: [] }
+  throw new OtaError(
+    'NOTHING_TO_DO',
+    `this home knows of no machine with an invite of its own that has been gone for ${formatDuration(absentMs)}`
+  )
+}
+
+/** A revoked slot is never free again. */
+async function warnOfSpentInvites(
+  { out }: CommandContext,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  targets: readonly RevokeTarget[]
+): Promise<void> {
+  const issued = await listIssuedInvites(publisher, trustState.network)
+  for (const { invite } of targets.filter(({ slots }) => slots.length > 0)) {
+    const total = issued.find((one) => equal(one.invite, invite))?.slots ?? Infinity
+    const revoked = revokedSlotsOf(trustState, invite)?.length ?? 0
+    if (total === 1 || revoked < 0.75 * total) continue
+    out.warn(
+      `${revoked} of the ${total} slots of invite ${out.id(invite)} are revoked; for new machines, run: ota-publish invite --slots 65535`
+    )
+  }
 }
 
 function formatTarget({ out }: CommandContext, { invite, slots }: RevokeTarget): string {
@@ -123,6 +205,10 @@ async function resolveRevokeTargets(
   home: PublisherHome
 ): Promise<{ readonly targets: readonly RevokeTarget[]; readonly nodes: readonly KnownNode[] }> {
   const { publisher, authority } = home
+  if (context.args.length === 0)
+    throw new OtaError('USAGE', 'missing a node or an invite', {
+      hint: 'name one, or pass --departed'
+    })
   const targets: Target[] = []
   const unresolved: Unresolved[] = []
   let known = await readKnownNodes(publisher)
@@ -204,7 +290,9 @@ async function lookUpNodes(
   if (!context.flags.has('alone') || (await readSeederRecord(home.publisher)) !== null) {
     // `--timeout` is for the copies of the revocation.
     const operation = { ...context, timeoutMs: null }
-    await withObserver(operation, await online(context, home), ({ sync }) => sync('rollouts'))
+    const { network, ...rest } = await online(context, home)
+    const options = { ...rest, network: { ...network, syncsDeparted: true } }
+    await withObserver(operation, options, ({ sync }) => sync('rollouts'))
     context.signal.throwIfAborted()
   }
   return await readKnownNodes(home.publisher)

@@ -1,7 +1,6 @@
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { DAY } from '../../../core/base/units.ts'
 import { ROLE, type RoleName } from '../../../core/records/authority/roles.ts'
 import type { Card } from '../../../core/records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -28,8 +27,8 @@ import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { openHome } from '../home.ts'
 import { readerKeys, signerRoles } from '../../../core/trust/private/readers.ts'
+import { trustLifetimeMs } from '../../../publisher/drafts/trust-renewal.ts'
 
-const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
 
 /** `trust show`: prints the current roles and thresholds. */
@@ -64,7 +63,13 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
     const { role, value } = parseRolePair(text, '--drop ROLE=LABEL')
     return { role, label: value }
   })
-  const feeds = readFeeds(context)
+  let feeds = readFeeds(context)
+  if (flags.has('new-feed')) {
+    // Imported lazily because it loads the network stack.
+    const { replaceOwnFeeds } = await import('../../../publisher/network/local-feeds.ts')
+    const listed = feeds ?? currentTrust(home.authority.trustState).body.feeds
+    feeds = await replaceOwnFeeds(publisher, listed, context)
+  }
   const cards = await Promise.all(flags.list('card').map((path) => readCard(publisher, path)))
   const edits = { add, drop, feeds, cards, isPrivate: flags.has('private') }
   return await writeTrustDraft(context, home, edits)
@@ -107,7 +112,7 @@ async function writeTrustDraft(
     signed: (await highestSigned(publisher, trustState.network, { tag: 'trust' })) ?? 0,
     raiseEpoch: flags.has('raise-epoch'),
     protocol: flags.count('protocol', 1, 255),
-    expiresMs: flags.duration('expires') ?? EXPIRES_MS,
+    expiresMs: flags.duration('expires') ?? trustLifetimeMs,
     allowSplit: flags.has('allow-split'),
     nowMs: publisher.clock.wallMs()
   })

@@ -30,6 +30,7 @@ import {
 import { commandsForOthers } from '../../../core/base/delegating-error.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
+import { trustFacts } from '../../../core/problems/facts.ts'
 
 const POLL_MS = SECOND
 
@@ -112,7 +113,7 @@ class StatusPrinter {
     const next = rows
       .filter(isOpenHalt)
       .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
-    const problems = problemsOf(rows)
+    const problems = problemsOf(rows, trustFacts(this.#home.authority.trustState, list.atMs))
     const live = [
       ...this.#problems.lines(problems),
       ...lines.flat(),

@@ -56,6 +56,16 @@ brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decis
     run: async (context) => (await import('../commands/control.ts')).resumeRelease(context)
   },
   {
+    name: 'retire',
+    synopsis: ['CHANNEL'],
+    description: `Ends a channel, to make room for another. Its nodes keep their app, and its releases are
+deleted. A new release opens it again.${decisionHelp}`,
+    flags: { ...controlFlags, output: outputFlag('REQ', 'default retire-CHANNEL.req') },
+    examples: ['pr-12'],
+    args: { min: 1, max: 1, what: 'a channel' },
+    run: async (context) => (await import('../commands/control.ts')).retireChannel(context)
+  },
+  {
     name: 'widen',
     synopsis: ['RELEASE [--to STAGE | --all]'],
     description: `Advances a rollout to a later stage of its signed plan, and accepts a rise in resource

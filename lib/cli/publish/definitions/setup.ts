@@ -149,6 +149,7 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.${decision
       add: repeatable('ROLE=CARD', 'add a key to a role; a builder as build=ORG=CARD'),
       drop: repeatable('ROLE=LABEL', 'remove a key from a role'),
       private: toggle('encrypt later releases; this cannot be undone'),
+      'new-feed': toggle("replace this machine's feed, if it is lost or has forked"),
       card: repeatable('CARD', 'list the reader key of an external signer, from "keys card"'),
       ...nextTrustFlags
     },
@@ -220,13 +221,19 @@ private releases must be given once.`,
   },
   {
     name: 'revoke',
-    synopsis: ['(NODE | INVITE[:SLOT])...'],
+    synopsis: ['(NODE | INVITE[:SLOT])...', '--departed DURATION'],
     description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is a name
 or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix of a
 locally issued invite. Certificates stay valid until they are revoked.`,
-    flags: decisionFlags,
+    flags: {
+      departed: option(
+        'DURATION',
+        'the single-slot invites of machines that have been silent this long'
+      ),
+      ...decisionFlags
+    },
     examples: ['web-7', 'demo.invite:3 --alone'],
-    args: { min: 1, max: 64, what: 'a node or an invite' },
+    args: { min: 0, max: 64, what: 'a node or an invite' },
     run: async (context) => (await import('../commands/revoke.ts')).revoke(context)
   }
 ]

@@ -39,6 +39,7 @@ import { timeLeftText } from '../output/plan.ts'
 import { ProblemPrinter } from '../output/problem-printer.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
+import { trustFacts } from '../../../core/problems/facts.ts'
 
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
@@ -302,7 +303,8 @@ class ReleaseProgress {
     } else {
       const blocking = blockingRelease(authority.trustState, release, status)
       this.#printQueue(blocking)
-      this.#printStatus(status, list, verdict === null ? blocking : null, problemsOf(channels))
+      const problems = problemsOf(channels, trustFacts(authority.trustState, list.atMs))
+      this.#printStatus(status, list, verdict === null ? blocking : null, problems)
       this.#printFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])

@@ -85,6 +85,9 @@ import {
 } from './follow-release.ts'
 import { candidateKeys } from '../../../publisher/sign.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
+import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
+import { offerRenewal } from './renew-trust.ts'
+import { requireRoomForChannel } from '../../../publisher/drafts/retire.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
@@ -150,6 +153,12 @@ export async function publishRelease(
     })
   } finally {
     passphrases.wipe()
+    // Repeated here, because the review and the rollout have scrolled it away.
+    const warning = expiryWarning(
+      authority.trustState.trust?.body ?? null,
+      publisher.clock.wallMs()
+    )
+    if (warning !== null) context.out.warn(warning)
   }
 }
 
@@ -178,6 +187,7 @@ async function publishSelection(
   const name = releaseName({ id, body })
   const text = isNew ? `published ${name}` : `${name} is already published`
   out.result('release', data, `${text} on ${channel}`)
+  await offerRenewal(context, session, passphrases)
   if (session.network !== null)
     return await followRelease(context, session, { draft, origin, passphrases }, data)
   const earlier = likelyBlocking(authority.trustState, { body }, publisher.clock.wallMs())
@@ -243,6 +253,7 @@ export async function draftCandidate(
     out.note('the files are unchanged; --again publishes them as a new release')
     return { ...asPending(draftFromStatement(newest.statement)), prepare }
   }
+  requireRoomForChannel(authority.trustState, settings.channel)
   const fingerprint = await fingerprintOf(publisher, artifacts, settings)
   const earlier = await findReusable(publisher, authority.trustState, fingerprint)
   if (earlier !== null && !flags.has('again')) {

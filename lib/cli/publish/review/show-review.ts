@@ -16,7 +16,11 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { thisPlatform } from '../../../publisher/platform.ts'
 import type { SuspectedSecret } from '../../../publisher/secrets.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
-import type { Control } from '../../../core/records/authority/control.ts'
+import {
+  type Control,
+  retirementOf,
+  retirementTag
+} from '../../../core/records/authority/control.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
@@ -38,6 +42,7 @@ import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
 import { policyTags } from '../../../core/records/authority/statement-body.ts'
+import { entriesOf, isMerged, mergedRevokeTags } from '../../../core/trust/merged-revokes.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -119,15 +124,12 @@ async function render(
     }
     case 'trust':
       return await showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
-    case 'control': {
-      const { action, release, reason, resume, stage, lifts, exclude } = body.control
-      const more = { stage, lifts, exclude, trust: body.control.head.trustId }
+    case 'control':
       return {
-        data: { control: draft.id, action, release, reason, resume, ...more },
+        data: { control: draft.id, ...controlData(body.control) },
         lines: controlLines(out, body.control, trustState),
-        sentence: `${action} of release ${out.id(release)} of ${name}`
+        sentence: `${controlName(out, body.control)} of ${name}`
       }
-    }
     case 'revoke': {
       const { invite, slots } = body.revoke
       return {
@@ -230,9 +232,33 @@ const widenAllLines = [
   '  nodes older than 0.13.0 take it as an ordinary widen, and keep their pace'
 ]
 
+function controlData(control: Control): Readonly<Record<string, OutputValue>> {
+  const { action, release, reason, resume, stage, lifts, exclude, head } = control
+  const retires = retirementOf(control)?.channel
+  const data = { action, release, reason, resume, stage, lifts, exclude, trust: head.trustId }
+  return retires === undefined ? data : { ...data, retires }
+}
+
+function controlName(out: Output, control: Control): string {
+  const retired = retirementOf(control)
+  if (retired !== null) return `retirement of channel ${retired.channel}`
+  return `${control.action} of release ${out.id(control.release)}`
+}
+
 /** Formats a control statement for review. */
 function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
   const { action, head, reason, exclude, lifts, floor } = control
+  const retired = retirementOf(control)
+  if (retired !== null) {
+    return [
+      `retirement of channel ${retired.channel}, up to epoch ${retired.epoch} seq ${retired.seq}`,
+      '  its nodes keep their app, new ones install nothing, and its releases are deleted',
+      `  older nodes take it for a pause of ${releaseText(out, control.release, trustState)}`,
+      `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
+      ...(reason === '' ? [] : [`  reason "${escapeText(reason)}"`]),
+      ...extLines(control.ext, retirementTag)
+    ]
+  }
   const isForAll = action === 'widen' && isImmediate(control)
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
@@ -265,7 +291,12 @@ function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): string[
     ...revokedClaimsOf({ ext }).map(
       ({ node, slot }) => `  also ends the claim of node ${out.id(node)} to slot ${slot}`
     ),
-    ...extLines(ext, inServiceTag, revokedClaimsTag)
+    ...(isMerged({ ext })
+      ? [
+          `  also repeats ${pluralize(entriesOf({ invite, slots, ext }).length, 'revocation')}, which cannot be shown`
+        ]
+      : []),
+    ...extLines(ext, inServiceTag, revokedClaimsTag, ...mergedRevokeTags)
   ]
 }
 

@@ -11,6 +11,8 @@ import type { Tiers } from '../stage-plan.ts'
 import type { MemberNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { toPoolMember, type PoolMember } from './pool-member.ts'
+import { HOUR, SECOND } from '../../base/units.ts'
+import { findSilentSlots, forgetAfterMs, newestKept, type Sighting } from './departures.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -25,17 +27,20 @@ export interface MembershipLimits {
 
 const defaults: MembershipLimits = { common: 4_096, others: 16_384 }
 
-interface StoredMembership {
+const reviewEveryMs = 10 * SECOND
+/** Finding the members that must stay reads all evidence, so it is rare. */
+const forgetEveryMs = HOUR
+
+interface StoredMembership extends Sighting {
   readonly wire: Bytes
-  readonly node: string
-  readonly slotId: string
   /** Set for the first view, and kept because gossip recognises ids by identity. */
   id?: Bytes
 }
 
 /**
- * Stores memberships and resolves node keys to members. Memberships outside the common slots are
- * sent along with their nodes' evidence (see `membershipFor`) and retained while in use.
+ * Stores memberships and resolves node keys to members. Memberships outside the common slots, and
+ * those of silent nodes, are sent along with their nodes' evidence (see `membershipFor`) and
+ * retained while in use.
  */
 export class MembershipStore {
   readonly #slots: SlotRegistry
@@ -47,7 +52,12 @@ export class MembershipStore {
   readonly #members = new Map<string, PoolMember>()
   /** Members that were looked up since the last eviction. */
   readonly #recentlyUsed = new Set<string>()
+  /** Slots whose nodes showed no sign of life at the last review. */
+  #silent: ReadonlySet<string> = new Set()
+  #reviewedMs = -Infinity
+  #forgotMs = -Infinity
   #view: SetView | null = null
+  #activeView: SetView | null = null
   #tiers: Tiers | null = null
   #memberList: readonly MemberNode[] | null = null
 
@@ -86,7 +96,10 @@ export class MembershipStore {
     if (isSurplusClaim) return { ...base, answer: 'ignored', spread: 'none' }
     const slotId = isClash ? result.slotId : result.member.slotId
     const node = toHex(certificate.node)
-    this.#wires.set(hex, { wire: membership.wire, node, slotId })
+    const times = { issuedMs: certificate.issuedMs, receivedMs: nowMs, seenMs: null }
+    this.#wires.set(hex, { wire: membership.wire, node, slotId, ...times })
+    if (this.#silent.has(slotId))
+      this.#silent = new Set([...this.#silent].filter((other) => other !== slotId))
     const shouldRelay = this.#common.add(slotId) || isClash
     if (shouldRelay || this.#slots.hasClashes) this.#clearCaches()
     else this.#members.delete(node)
@@ -95,10 +108,10 @@ export class MembershipStore {
 
   /** The membership that peers need to accept this evidence, or null if they already have it. */
   membershipFor(evidence: Bytes): Bytes | null {
-    if (!this.#common.isPartial) return null
+    if (!this.#common.isPartial && this.#silent.size === 0) return null
     const key = signerIn(evidence)
     const member = this.#slots.slotOf(key)
-    return member === null || this.#common.has(member.slotId) ? null : this.membershipOf(key)
+    return member === null || this.#isActive(member.slotId) ? null : this.membershipOf(key)
   }
 
   /** The membership record of a member, or null. */
@@ -115,7 +128,40 @@ export class MembershipStore {
   }
 
   setTrustState(trustState: TrustState): void {
-    this.#slots.setTrustState(trustState)
+    if (!this.#slots.setTrustState(trustState)) return
+    for (const [hex, { slotId, node }] of this.#wires)
+      if (!this.#slots.hasClaim(slotId, node)) this.#wires.delete(hex)
+    this.#common.reset(this.#slots.claimed())
+    this.#clearCaches()
+  }
+
+  isReviewDue(nowMs: number): boolean {
+    const mayHaveSilent = this.#wires.size > newestKept || this.#silent.size > 0
+    return mayHaveSilent && Math.abs(nowMs - this.#reviewedMs) >= reviewEveryMs
+  }
+
+  /**
+   * Sets aside the members that are not seen, and forgets those that have long been silent, unless
+   * they are among the `signers` of stored evidence. Both use hex keys.
+   */
+  review(
+    nowMs: number,
+    isSeen: (node: string) => boolean,
+    signers: () => ReadonlySet<string>
+  ): void {
+    const all = [...this.#wires.values()]
+    const before = this.#silent
+    const silent = findSilentSlots(all, (node) => node === this.#ownKey || isSeen(node), nowMs)
+    this.#silent = silent
+    this.#reviewedMs = nowMs
+    if (silent.size !== before.size || [...silent].some((slotId) => !before.has(slotId)))
+      this.#clearCaches()
+    if (Math.abs(nowMs - this.#forgotMs) < forgetEveryMs) return
+    const kept = new Set(all.filter((one) => !this.#isDeparted(one, nowMs)).map(({ node }) => node))
+    if (all.every(({ node }) => kept.has(node))) return
+    this.#forgotMs = nowMs
+    const needed = signers()
+    this.#forget(({ node }) => !kept.has(node) && !needed.has(node))
     this.#common.reset(this.#slots.claimed())
     this.#clearCaches()
   }
@@ -132,7 +178,7 @@ export class MembershipStore {
     return this.#tiers
   }
 
-  /** The common members and this node's. Returns the same array until they change. */
+  /** The common members that are not silent, and this node's. Returns the same array until they change. */
   memberList(): readonly MemberNode[] {
     this.#memberList ??= this.#slots
       .members()
@@ -154,16 +200,37 @@ export class MembershipStore {
     return this.#wires.get(hex)?.wire ?? null
   }
 
+  /** All common slots. Peers before 0.16.0 synchronise this set. */
   view(): SetView {
-    if (this.#view !== null) return this.#view
+    return (this.#view ??= this.#viewOf((slotId) => this.#common.has(slotId)))
+  }
+
+  /** The common slots that are not silent. */
+  activeView(): SetView {
+    if (this.#silent.size === 0) return this.view()
+    return (this.#activeView ??= this.#viewOf((slotId) => this.#isActive(slotId)))
+  }
+
+  #viewOf(includes: (slotId: string) => boolean): SetView {
     const members = [...this.#wires]
-      .filter(([, { slotId }]) => this.#common.has(slotId))
+      .filter(([, { slotId }]) => includes(slotId))
       .map(([hex, stored]) => ({ id: (stored.id ??= copy(fromHex(hex))), wire: stored.wire }))
-    return (this.#view = setView(membershipRef, members))
+    return setView(membershipRef, members)
+  }
+
+  #isActive(slotId: string): boolean {
+    return this.#common.has(slotId) && !this.#silent.has(slotId)
   }
 
   #isCounted({ slotId, certificate }: VerifiedMember): boolean {
-    return this.#common.has(slotId) || toHex(certificate.node) === this.#ownKey
+    return this.#isActive(slotId) || toHex(certificate.node) === this.#ownKey
+  }
+
+  /** One that was never seen stays only if it is common: older peers would send it again. */
+  #isDeparted({ slotId, seenMs, receivedMs }: StoredMembership, nowMs: number): boolean {
+    if (!this.#silent.has(slotId)) return false
+    if (seenMs === null && !this.#common.has(slotId)) return true
+    return nowMs - (seenMs ?? receivedMs) >= forgetAfterMs
   }
 
   #lookUpMember(hex: string, nodeKey: Bytes): PoolMember | null {
@@ -176,20 +243,27 @@ export class MembershipStore {
 
   /** Evicts memberships that are neither common nor recently used. Returns false if still full. */
   #evictUnused(): boolean {
-    for (const [hex, { node, slotId }] of this.#wires) {
-      if (node === this.#ownKey || this.#recentlyUsed.has(node) || this.#common.has(slotId))
-        continue
-      this.#wires.delete(hex)
-      this.#slots.forget(fromHex(node))
-      this.#members.delete(node)
-    }
+    this.#forget(
+      ({ node, slotId }) =>
+        node !== this.#ownKey && !this.#recentlyUsed.has(node) && !this.#common.has(slotId)
+    )
     this.#recentlyUsed.clear()
     return !this.isFull
   }
 
+  #forget(isUnused: (membership: StoredMembership) => boolean): void {
+    for (const [hex, stored] of this.#wires) {
+      if (!isUnused(stored)) continue
+      this.#wires.delete(hex)
+      this.#slots.forget(fromHex(stored.node))
+      this.#members.delete(stored.node)
+      this.#recentlyUsed.delete(stored.node)
+    }
+  }
+
   #clearCaches(): void {
     this.#members.clear()
-    this.#view = null
+    this.#view = this.#activeView = null
     this.#tiers = null
     this.#memberList = null
   }
@@ -209,7 +283,7 @@ class CommonSlots {
   readonly #max: number
   #ranks: string[] = []
   #isPartial = false
-  readonly #rankCache = new Map<string, string>()
+  #rankCache = new Map<string, string>()
 
   constructor(max: number) {
     this.#max = max
@@ -238,7 +312,9 @@ class CommonSlots {
 
   /** Rebuilds the set from these slots. */
   reset(slotIds: Iterable<string>): void {
-    const ranks = Array.from(slotIds, (slotId) => this.#rankOf(slotId)).toSorted()
+    const ranked = Array.from(slotIds, (slotId) => [slotId, this.#rankOf(slotId)] as const)
+    this.#rankCache = new Map(ranked)
+    const ranks = ranked.map(([, rank]) => rank).toSorted()
     this.#isPartial = ranks.length > this.#max
     this.#ranks = ranks.slice(0, this.#max)
   }

@@ -3,12 +3,14 @@ import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { rolloutsOf, type Rollout } from '../rollouts.ts'
 import { RolloutEvidence, type MemberLookup } from './rollout-evidence.ts'
+import { historicReleases } from '../../trust/intake/eviction.ts'
 
 /** Holds the evidence of every rollout. */
 export class ReportStore {
   readonly #memberOf: MemberLookup
   #byRelease = new Map<string, RolloutEvidence>()
   #bySubject = new Map<string, RolloutEvidence>()
+  #current: readonly RolloutEvidence[] = []
 
   constructor(trustState: TrustState, memberOf: MemberLookup) {
     this.#memberOf = memberOf
@@ -31,6 +33,9 @@ export class ReportStore {
       if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, entry)
     }
     this.#byRelease = byRelease
+    const historic = historicReleases(trustState)
+    for (const hex of historic) byRelease.get(hex)?.forgetReports()
+    this.#current = [...byRelease.values()].filter(({ rollout }) => !historic.has(rollout.hex))
     this.#bySubject = new Map(
       [...byRelease.values()].map((entry) => [entry.rollout.subject, entry])
     )
@@ -39,6 +44,11 @@ export class ReportStore {
   /** Looks up a rollout by hex release id. */
   get(hex: string): RolloutEvidence | undefined {
     return this.#byRelease.get(hex)
+  }
+
+  /** All but those of releases that are only history, whose evidence is no longer exchanged. */
+  get current(): readonly RolloutEvidence[] {
+    return this.#current
   }
 
   get all(): readonly RolloutEvidence[] {

@@ -153,12 +153,17 @@ export class RolloutEvidence {
   reports(): Evictable {
     const bytes = this.#sizes().reduce((sum, size) => sum + size.bytes, 0)
     const drop = (): void => {
-      this.#sets.clear()
-      this.#reporterCache.clear()
+      this.forgetReports()
       this.#isEvicted = true
-      this.#version++
     }
     return { bytes, drop }
+  }
+
+  forgetReports(): void {
+    if (this.#sets.size === 0) return
+    this.#sets.clear()
+    this.#reporterCache.clear()
+    this.#version++
   }
 
   /** Removes the records of nodes whose slot is unknown, contested or revoked. */

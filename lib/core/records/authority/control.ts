@@ -1,8 +1,17 @@
 import { authorityBytesMax } from '../../base/limits.ts'
-import { refine, struct, encodeAndDecode, type Fail, type Infer } from '../codec/codec.ts'
-import { ext, list } from '../codec/collections.ts'
-import { id, key, note, oneOf, u32, uint } from '../codec/primitives.ts'
+import {
+  refine,
+  struct,
+  encodeAndDecode,
+  type Fail,
+  type Infer,
+  encodeWhole
+} from '../codec/codec.ts'
+import { ext, list, type Ext } from '../codec/collections.ts'
+import { id, key, note, oneOf, u32, uint, name } from '../codec/primitives.ts'
 import { floor, head } from './common-fields.ts'
+import { memoize } from '../../base/memoize.ts'
+import { readPolicyExtension } from './approval-extensions.ts'
 
 /** Pause, resume, abort or widen of one release, signed by a quorum of role `release`. */
 export type Control = Infer<typeof fields>
@@ -42,3 +51,20 @@ function checkControl(value: Control, fail: Fail): void {
 }
 
 export const [encodeControl, decodeControl] = encodeAndDecode('control', control, authorityBytesMax)
+
+/** A pause with this extension retires its release's channel. Older nodes see only the pause. */
+export const retirementTag = 144
+export const retirementSince = '0.16.0'
+
+/** It repeats what a new home needs of the dropped releases, so that no number is used again. */
+export type Retirement = Infer<typeof retirement>
+const retirement = struct({ channel: name, epoch: uint, seq: u32, nextDraw: u32 })
+
+export function retirementExtension(value: Retirement): Ext {
+  return { tag: retirementTag, bytes: encodeWhole(retirement, value, 'retirement') }
+}
+
+export const retirementOf = memoize(({ action, ext }: Control): Retirement | null => {
+  const found = action === 'pause' ? readPolicyExtension(ext, retirementTag, retirement) : 'none'
+  return typeof found === 'string' ? null : found
+})

@@ -23,7 +23,9 @@ export const HELLO_FEATURE = {
   presence: 16,
   longNonce: 32,
   /** Variables, their trials, and requests for logs and restarts. */
-  remote: 64
+  remote: 64,
+  /** Synchronises only the memberships of nodes that are seen, and serves statements quickly. */
+  recent: 512
 } as const
 
 /** The channel and order of the release that a node runs. */

@@ -8,11 +8,11 @@ import type { TrustState, HeldStatement } from '../state/trust-state.ts'
 import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { ParsedStatement, KnownRelease } from '../state/known-statement.ts'
 import { Ledger } from '../state/ledger.ts'
-import { conflictingReleases } from '../state/release-order.ts'
+import { conflictingReleases, retires } from '../state/release-order.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
 import { lowerBound } from '../../base/sorted-list.ts'
-import { evictStatements, exceedsQuota, type Retention } from './eviction.ts'
+import { evictStatements, exceedsQuota, replacedRevokes, type Retention } from './eviction.ts'
 import {
   eligibleKeys,
   sameEntries,
@@ -116,6 +116,8 @@ export class Admission {
     const affectsPending =
       ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
+    if (parsed.tag === 'revoke' && held.status.tag === 'admitted')
+      ledger.drop(replacedRevokes(ledger, parsed.known))
     if (keyPartOf(parsed) !== null) ledger.drop(supersededParts(ledger))
     if (parsed.tag === 'variables' || trust !== ledger.trust) ledger.drop(obsoleteChanges(ledger))
     evictStatements(ledger, this.#retention, false)
@@ -212,7 +214,8 @@ function checkLimits(ledger: Ledger, parsed: ParsedStatement): string | null {
   const { channel } = parsed.known.body
   const { releases } = ledger
   if (releases[channelEnd(releases, channel) - 1]?.body.channel === channel) return null
-  const full = countChannels(releases) >= channelsMax
+  const isRetired = ledger.controls.some(({ body }) => retires(body, parsed.known.body))
+  const full = !isRetired && countChannels(releases) >= channelsMax
   return full ? `channel ${channel} exceeds the limit of ${channelsMax} channels` : null
 }
 

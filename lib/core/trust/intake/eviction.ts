@@ -4,17 +4,27 @@ import {
   authoritySetBytesMax,
   authoritySetMax,
   permanentStatementsMax,
-  releasesKeptMax
+  releasesKeptMax,
+  releasesOfferedMin
 } from '../../base/limits.ts'
 import type { TrustState, HeldStatement } from '../state/trust-state.ts'
-import type { ParsedStatement, KnownControl, KnownRelease } from '../state/known-statement.ts'
+import type {
+  ParsedStatement,
+  KnownControl,
+  KnownRelease,
+  KnownRevoke
+} from '../state/known-statement.ts'
 import type { Ledger } from '../state/ledger.ts'
-import { byNumber } from '../state/release-order.ts'
+import { byNumber, admittedReleases } from '../state/release-order.ts'
 import { byChannel } from '../state/derive-state.ts'
 import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
+import { replaces } from '../merged-revokes.ts'
+import { memoize } from '../../base/memoize.ts'
+import { refusals } from '../queries/release-permission.ts'
+import { retirementOf } from '../../records/authority/control.ts'
 
 export interface Retention {
   /** Releases this node runs, retains or is fetching. They are exempt from eviction. */
@@ -41,9 +51,14 @@ export function evictStatements(
   { inUse = [], statementsMax = authoritySetMax }: Retention,
   isEndOfBatch = true
 ): void {
-  const isOverLimit = (slack = 0): boolean =>
-    ledger.settledCount > statementsMax + slack || ledger.settledBytes > authoritySetBytesMax
-  if (!isOverLimit(isEndOfBatch ? 0 : batchSlack)) return
+  const isOver = (count: number): boolean =>
+    ledger.settledCount > count || ledger.settledBytes > authoritySetBytesMax
+  const slack = isEndOfBatch ? 0 : batchSlack
+  if (!isOver(statementsMax + slack)) return
+  // However many permanent statements there are, they leave half of the room to the others.
+  const countMax = Math.max(statementsMax, countPermanent(ledger) + statementsMax / 2)
+  const isOverLimit = (): boolean => isOver(countMax)
+  if (!isOver(countMax + slack)) return
   const { candidates, needed } = scan(ledger, inUse)
   for (const { hex } of candidates.toSorted(byEvictionOrder)) {
     if (!isOverLimit()) return
@@ -64,11 +79,30 @@ export function evictStatements(
  */
 export function exceedsQuota(ledger: Ledger, parsed: ParsedStatement): boolean {
   if (ledger.settledCount < permanentStatementsMax || !isPermanent(parsed)) return false
+  if (parsed.tag === 'revoke' && replacedRevokes(ledger, parsed.known).length > 0) return false
   let others = 0
   for (const held of ledger.held.values()) {
     if (held.settled && isPermanent(held.parsed) && sharesQuota(held.parsed, parsed)) others++
   }
   return others >= permanentStatementsMax
+}
+
+/** Hex ids of the revokes that `added` makes redundant, or its own if it is redundant itself. */
+export function replacedRevokes({ revokes }: TrustState, added: KnownRevoke): readonly string[] {
+  const others = revokes.filter(({ id }) => !equal(id, added.id))
+  if (others.some((other) => replaces(other, added))) return [toHex(added.id)]
+  return others.filter((other) => replaces(added, other)).map(({ id }) => toHex(id))
+}
+
+/** The statements that accumulate over the years. */
+function countPermanent({ held, lifted }: TrustState): number {
+  let count = 0
+  held.forEach(({ parsed, status }, hex) => {
+    const isRefusal = parsed.tag === 'control' && isPermanent(parsed) && !lifted.has(hex)
+    const isKept = isRefusal || ['trust', 'revoke', 'variables'].includes(parsed.tag)
+    if (isKept && status.tag === 'admitted') count++
+  })
+  return count
 }
 
 function isPermanent(parsed: ParsedStatement): boolean {
@@ -120,14 +154,10 @@ interface ScanResult {
 /** Finds the eviction candidates and the protected releases in one pass. */
 function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
   const candidates: Candidate[] = []
-  const needed = new Set(inUse.map(toHex))
-  const draws = new Map<number, string>()
+  const needed = new Set([...inUse.map(toHex), ...protectedReleases(ledger)])
   const lapsed: KnownRelease[] = []
   ledger.held.forEach((held, hex) => {
-    const { parsed, settled } = held
-    if (parsed.tag === 'control') protectForControl(parsed.known, ledger, needed)
-    if (parsed.tag === 'release' && settled)
-      protectForRelease(parsed.known, hex, { ledger, needed, draws })
+    const { parsed } = held
     if (ledger.waiting.has(hex)) return
     if (parsed.tag === 'release' && held.status.tag === 'pending') lapsed.push(parsed.known)
     const rank = evictionRank(held, ledger)
@@ -135,6 +165,20 @@ function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
   })
   protectNewest(lapsed.toSorted(byChannel), needed)
   return { candidates, needed }
+}
+
+/** Hex ids of the releases that controls, floors and draws depend on. */
+function protectedReleases(trustState: TrustState): ReadonlySet<string> {
+  const needed = new Set<string>()
+  const draws = new Map<number, string>()
+  trustState.held.forEach(({ parsed, settled }, hex) => {
+    if (parsed.tag === 'control') protectForControl(parsed.known, trustState, needed)
+    if (parsed.tag === 'release' && settled)
+      protectForRelease(parsed.known, hex, { ledger: trustState, needed, draws })
+  })
+  // A new home takes the next draw number from it.
+  const lastDraw = draws.get(Math.max(...draws.keys()))
+  return lastDraw === undefined ? needed : needed.add(lastDraw)
 }
 
 /** Eviction order. Null if never evicted, or only as the oldest release of its channel. */
@@ -147,7 +191,7 @@ function evictionRank(held: HeldStatement, trustState: TrustState): number | nul
       return null
     case 'control': {
       const { action } = parsed.known.body
-      if (action === 'resume') return null
+      if (action === 'resume' || retirementOf(parsed.known.body) !== null) return null
       if (action === 'widen') {
         return status.tag === 'admitted' && isLiveControl(trustState, parsed.known) ? null : 1
       }
@@ -178,7 +222,7 @@ function isNeededKeyPart({ parsed, status }: HeldStatement, trustState: TrustSta
 /** A resume protects its release; an unlifted abort protects the release its floor names. */
 function protectForControl(
   { id, body }: KnownControl,
-  { lifted }: Ledger,
+  { lifted }: TrustState,
   needed: Set<string>
 ): void {
   const { action, release, floor } = body
@@ -188,7 +232,7 @@ function protectForControl(
 }
 
 interface ScanState {
-  readonly ledger: Ledger
+  readonly ledger: TrustState
   readonly needed: Set<string>
   readonly draws: Map<number, string>
 }
@@ -283,4 +327,37 @@ function takeOldest(tails: readonly KnownRelease[][]): KnownRelease | null {
 export function issuedMs(parsed: ParsedStatement): number {
   if (parsed.tag === 'other') return 0
   return parsed.tag === 'trust' ? parsed.known.body.issuedMs : parsed.known.body.head.issuedMs
+}
+
+/** The release in service, and those to which rollbacks would return. */
+const servedKept = 4
+
+/**
+ * Hex ids of the releases that are only history: nodes keep them for a while, but do not pass them
+ * on. `trustState` must be a snapshot, since the result is cached.
+ */
+export const historicReleases = memoize((trustState: TrustState): ReadonlySet<string> => {
+  if (trustState.releases.length <= releasesOfferedMin) return new Set()
+  const needed = protectedReleases(trustState)
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  const old = [...channels].flatMap((channel) => {
+    const all = admittedReleases(trustState, channel)
+    return all.slice(Math.max(releasesOfferedMin, countCurrent(trustState, all)))
+  })
+  return new Set(old.map(({ id }) => toHex(id)).filter((hex) => !needed.has(hex)))
+})
+
+/**
+ * The number of releases, from the newest, that includes the last few that later ones name as being
+ * in service. If there are too few of those, any release could be the one that a new node needs.
+ */
+function countCurrent(trustState: TrustState, releases: readonly KnownRelease[]): number {
+  const named = releases.flatMap(({ body }) => inServiceOf(body).completed)
+  let found = 0
+  for (const [index, { id }] of releases.entries()) {
+    const wasServed =
+      named.some((other) => equal(other, id)) && refusals(trustState, id).aborted.length === 0
+    if (wasServed && ++found === servedKept) return index + 1
+  }
+  return releases.length
 }

@@ -5,6 +5,7 @@ import type { KnownEra, KnownRelease } from '../state/known-statement.ts'
 import { conflictingReleases } from '../state/release-order.ts'
 import { isLifted, resumeNumber } from './release-permission.ts'
 import { heldRecords } from '../private/held-records.ts'
+import { retirementOf } from '../../records/authority/control.ts'
 
 const domainTag = fromText('upswell/authority/1')
 
@@ -62,6 +63,7 @@ export function isLiveControl(
   { id, body }: TrustState['controls'][number]
 ): boolean {
   const { action, release, resume } = body
+  if (retirementOf(body) !== null) return true
   if (action === 'pause' || action === 'abort') return !isLifted(trustState, id)
   const entry = trustState.held.get(toHex(release))
   const isKept = entry?.status.tag === 'admitted' || entry?.status.tag === 'kept'

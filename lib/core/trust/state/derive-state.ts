@@ -8,11 +8,13 @@ import type {
   KnownEra,
   KnownRelease,
   KnownRevoke,
-  KnownTrust
+  KnownTrust,
+  ParsedStatement
 } from './known-statement.ts'
 import { byNumber } from './release-order.ts'
 import { markReusedDraws } from './draw-reuse.ts'
 import type { StatementItem, EvaluationContext } from './statement-status.ts'
+import { retirementOf } from '../../records/authority/control.ts'
 
 /** The state of a node that knows only its join string. */
 export function emptyTrustState(network: Bytes, checkpoint: Checkpoint | null = null): TrustState {
@@ -29,7 +31,21 @@ export function deriveTrustState(input: TrustStateInput): TrustState {
     start: startingTrustId(input),
     trusts: entries.flatMap(([, { parsed }]) => (parsed.tag === 'trust' ? [parsed.known] : []))
   })
-  const context: EvaluationContext = { network, checkpoint, chain, items: input.items }
+  const base: EvaluationContext = {
+    network,
+    checkpoint,
+    chain,
+    items: input.items,
+    retirements: []
+  }
+  const retirements = entries.flatMap(([, item]) =>
+    item.parsed.tag === 'control' &&
+    isRetirement(item.parsed) &&
+    evaluateStatement(item, base).tag === 'admitted'
+      ? [item.parsed.known.body]
+      : []
+  )
+  const context = { ...base, retirements }
   const all = entries.map(([hex, item]): [string, HeldStatement] => [
     hex,
     withStatus(item, context)
@@ -67,6 +83,10 @@ export function withStatus(
   const status = evaluateStatement({ parsed, settled }, context)
   const isQuorate = status.tag === 'admitted' || status.tag === 'kept'
   return { parsed, settled: settled || isQuorate, status }
+}
+
+export function isRetirement(parsed: ParsedStatement): boolean {
+  return parsed.tag === 'control' && retirementOf(parsed.known.body) !== null
 }
 
 /** Extracts the inputs from which the next state is derived. */

@@ -13,12 +13,20 @@ import type {
 } from './known-statement.ts'
 import { markReusedDraws } from './draw-reuse.ts'
 import { insertSorted, removeSorted } from '../../base/sorted-list.ts'
-import { toStateInput, byChannel, withStatus, deriveTrustState, liftedBy } from './derive-state.ts'
+import {
+  toStateInput,
+  byChannel,
+  withStatus,
+  deriveTrustState,
+  isRetirement,
+  liftedBy
+} from './derive-state.ts'
 import type { StatementItem, EvaluationContext } from './statement-status.ts'
+import { type Control, retirementOf } from '../../records/authority/control.ts'
 
 /**
  * A mutable trust state, updated incrementally with the same result as `deriveTrustState`. A change
- * of trusts recomputes everything. Otherwise there are only two dependencies: a widen depends on
+ * of trusts or retirements recomputes everything. Otherwise there are only two dependencies: a widen depends on
  * its release, and a release on others with the same draw number. Only its methods change its fields.
  */
 export class Ledger implements TrustState {
@@ -37,6 +45,7 @@ export class Ledger implements TrustState {
   /** Hex ids of the statements that have never reached their quorum. */
   readonly waiting = new Set<string>()
   readonly #widens = new Set<string>()
+  #retirements: readonly Control[] = []
   /** Approximate size of the settled statements on disk, excluding length prefixes. */
   settledBytes = 0
   #snapshot: TrustState | null
@@ -92,7 +101,7 @@ export class Ledger implements TrustState {
   put(hex: string, parsed: ParsedStatement): HeldStatement {
     const before = this.held.get(hex)
     const item: StatementItem = { parsed, settled: before?.settled ?? false }
-    if (parsed.tag === 'trust') {
+    if (parsed.tag === 'trust' || isRetirement(parsed)) {
       const items = new Map<string, StatementItem>(this.held)
       this.#reset(deriveTrustState({ ...toStateInput(this), items: items.set(hex, item) }))
     } else this.#set(hex, withStatus(item, this.#context()))
@@ -122,7 +131,8 @@ export class Ledger implements TrustState {
 
   #context(): EvaluationContext {
     const chain = { current: this.trust, path: this.trusts, fork: this.fork }
-    return { network: this.network, checkpoint: this.checkpoint, chain, items: this.held }
+    const { network, checkpoint, held: items } = this
+    return { network, checkpoint, chain, items, retirements: this.#retirements }
   }
 
   /** Re-evaluates dependent statements after a release is added, removed or signed again. */
@@ -208,6 +218,9 @@ export class Ledger implements TrustState {
     this.held = new Map(from.held)
     this.releases = [...from.releases]
     this.controls = [...from.controls]
+    this.#retirements = from.controls
+      .map(({ body }) => body)
+      .filter((body) => retirementOf(body) !== null)
     this.eras = [...from.eras]
     this.revokes = [...from.revokes]
     this.waiting.clear()

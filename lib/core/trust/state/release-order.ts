@@ -4,6 +4,7 @@ import type { Release } from '../../records/authority/release.ts'
 import type { TrustState } from './trust-state.ts'
 import type { KnownRelease } from './known-statement.ts'
 import { lowerBound } from '../../base/sorted-list.ts'
+import { retirementOf, type Control } from '../../records/authority/control.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>
 
@@ -51,4 +52,13 @@ type WithBody = Pick<KnownRelease, 'body'>
 export function byNumber(a: WithBody, b: WithBody): number {
   if (a.body.channel !== b.body.channel) return a.body.channel < b.body.channel ? -1 : 1
   return compareOrder(b.body, a.body)
+}
+
+export const retiredMessage = 'its channel has been retired'
+
+/** Like any refusal, it spares releases of a later trust. A higher number opens the channel again. */
+export function retires(control: Control, release: Release): boolean {
+  const last = retirementOf(control)
+  if (last?.channel !== release.channel) return false
+  return compareOrder(release, last) <= 0 && release.head.trustVersion <= control.head.trustVersion
 }

@@ -3,6 +3,7 @@ import type { Code } from '../../base/error-codes.ts'
 import type { TrustChain, Checkpoint } from './chain.ts'
 import type { ParsedStatement } from './known-statement.ts'
 import type { QuorumCount } from './quorum.ts'
+import type { Control } from '../../records/authority/control.ts'
 
 /** The status of a statement under this node's current trust chain. */
 export type StatementStatus =
@@ -24,6 +25,8 @@ export interface EvaluationContext {
   readonly chain: TrustChain
   /** All held statements, by hex id. */
   readonly items: ReadonlyMap<string, StatementItem>
+  /** The admitted controls that retire a channel. */
+  readonly retirements: readonly Control[]
 }
 
 export interface StatementItem {

@@ -1,7 +1,12 @@
 import type Hypercore from 'hypercore'
 import type Corestore from 'corestore'
 import { copy, type Bytes } from '../../../core/base/bytes.ts'
-import { feedBlockBytesMax, feedJunkBlocksMax } from '../../../core/base/limits.ts'
+import {
+  feedBlockBytesMax,
+  feedBlocksKept,
+  feedBlocksRead,
+  feedJunkBlocksMax
+} from '../../../core/base/limits.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -34,10 +39,17 @@ export interface FeedReaderOptions {
 
 type State = 'reading' | 'forked' | 'junk' | 'closed'
 
+/** Null if no peer delivered the block in time. */
+type Usefulness = boolean | null
+
+/** Old blocks are deleted this many at a time. */
+const clearStep = 64
+
 /**
- * Reads one feed sequentially from its first block. Stops at a fork, an oversized block or 4,096
- * useless blocks in a row; blocks already delivered remain valid. Forks are never followed, because
- * hypercore would silently rewrite the local copy.
+ * Reads the newest blocks of one feed, and those that are appended. Peers exchange older statements
+ * by id. Stops at a fork, an oversized block or 4,096 useless blocks in a row; blocks already
+ * delivered remain valid. Forks are never followed, because hypercore would silently rewrite the
+ * local copy.
  */
 export class FeedReader {
   readonly key: Bytes
@@ -48,6 +60,10 @@ export class FeedReader {
   #core: Hypercore
   #state: State = 'reading'
   #nextIndex = 0
+  /** The start of the blocks that were read last, if earlier ones were skipped. */
+  #skippedEnd = 0
+  #wantsEarlier: () => boolean = () => false
+  /** Useless blocks at the end of the feed. */
   #useless = 0
   #pumping: Promise<void> | null = null
   #needsDrain = false
@@ -93,6 +109,12 @@ export class FeedReader {
     await this.#pumping
   }
 
+  /** Reads skipped blocks, newest first, for as long as `isWanted` returns true. */
+  readEarlier(isWanted: () => boolean): void {
+    this.#wantsEarlier = isWanted
+    this.#pump()
+  }
+
   /** Truncation emits no event, so the fork numbers of peers are polled. */
   #poll(): void {
     if (this.#state !== 'reading') return
@@ -126,16 +148,67 @@ export class FeedReader {
   async #drain(): Promise<void> {
     while (this.#needsDrain && this.#state === 'reading') {
       this.#needsDrain = false
-      while (this.#state === 'reading' && this.#nextIndex < this.#core.length) {
-        const index = this.#nextIndex
-        // Without peers, wait. With peers, a missing block must not hold up later ones.
-        if (this.#core.peers.length === 0 && !(await this.#core.has(index))) return
-        const block = await this.#get(index)
-        if (this.#core.closing !== null) return
-        this.#nextIndex = index + 1
-        await this.#deliver(index, block)
-      }
+      if (this.#nextIndex < this.#core.length) await this.#readNew()
+      if (this.#skippedEnd === 0 || !this.#wantsEarlier()) continue
+      const results = await this.#readBefore(this.#skippedEnd, 0)
+      if (results === null || results.includes(null)) continue
+      this.#skippedEnd -= results.length
+      this.#needsDrain = true
     }
+  }
+
+  /** Goes back from the end until enough blocks were useful, so that junk cannot hide them. */
+  async #readNew(): Promise<void> {
+    const [first, end] = [this.#nextIndex, this.#core.length]
+    let [start, useful, trailing] = [end, 0, 0]
+    while (start > first && useful < feedBlocksRead) {
+      const results = await this.#readBefore(start, first)
+      if (results === null) return
+      start -= results.length
+      for (const result of results.toReversed()) {
+        if (result === true) useful++
+        else if (result === false && useful === 0) trailing++
+      }
+      const isFarEnough = useful > 0 && end - start - trailing >= feedBlocksKept
+      if (isFarEnough || results.includes(null) || trailing >= feedJunkBlocksMax) break
+    }
+    this.#nextIndex = end
+    if (start > first) this.#skippedEnd = start
+    this.#useless = trailing + (useful === 0 ? this.#useless : 0)
+    if (this.#useless >= feedJunkBlocksMax)
+      this.#end('FEED_JUNK', `${this.#useless} consecutive blocks were unusable`, {
+        index: end - 1,
+        useless: this.#useless
+      })
+    else await this.#clearOld()
+  }
+
+  /**
+   * Delivers one batch of blocks in order, without waiting in between, so that their statements are
+   * stored together. Returns null if it was interrupted.
+   */
+  async #readBefore(end: number, first: number): Promise<readonly Usefulness[] | null> {
+    const start = Math.max(first, end - feedBlocksRead)
+    const deliveries: Promise<Usefulness>[] = []
+    for (let index = start; index < end && this.#state === 'reading'; index++) {
+      // Without peers, wait. With peers, a missing block must not hold up later ones.
+      if (this.#core.peers.length === 0 && !(await this.#core.has(index))) break
+      const block = await this.#get(index)
+      if (this.#core.closing !== null) break
+      const delivery = this.#deliver(index, block)
+      deliveries.push(delivery)
+      if (block !== null && block.byteLength > feedBlockBytesMax) await delivery
+      // Its error is thrown below.
+      else delivery.catch(noop)
+    }
+    const results = await Promise.all(deliveries)
+    return this.#state === 'reading' && results.length === end - start ? results : null
+  }
+
+  /** Block 0 stays: without it, hypercore also deletes the proofs that a shorter copy needs to grow. */
+  async #clearOld(): Promise<void> {
+    const end = this.#core.length - feedBlocksKept
+    if (end > clearStep && (await this.#core.has(end - clearStep))) await this.#core.clear(1, end)
   }
 
   /**
@@ -169,20 +242,16 @@ export class FeedReader {
     }
   }
 
-  /** Delivers a block to the listener. A missing block counts as useless. */
-  async #deliver(index: number, block: Bytes | null): Promise<void> {
-    if (block !== null && block.byteLength > feedBlockBytesMax) {
+  async #deliver(index: number, block: Bytes | null): Promise<Usefulness> {
+    if (block === null) return null
+    if (block.byteLength > feedBlockBytesMax) {
       await this.#core.clear(index, index + 1)
       const text = `block ${index} has ${block.byteLength} bytes, at most ${feedBlockBytesMax}`
-      this.#end('FEED_JUNK', text, { index })
-      return
+      this.#end('FEED_JUNK', text, { index, bytes: block.byteLength })
+      return false
     }
-    if (block !== null) this.#hasRead = true
-    const useful = block !== null && (await this.#events.block(this.key, index, block))
-    this.#useless = useful ? 0 : this.#useless + 1
-    if (this.#useless < feedJunkBlocksMax) return
-    const text = `${this.#useless} consecutive blocks were unusable`
-    this.#end('FEED_JUNK', text, { index })
+    this.#hasRead = true
+    return await this.#events.block(this.key, index, block)
   }
 
   #end(code: FatalAlarm['code'], text: string, proof: unknown): void {
@@ -204,6 +273,7 @@ export class FeedReader {
     const core = passiveStore.get({ key: this.key, allowFork: false, active: false })
     try {
       await core.ready()
+      this.#nextIndex = Math.max(this.#nextIndex, core.length - feedBlocksKept)
       for (; this.#nextIndex < core.length; this.#nextIndex += 1) {
         const block = await core.get(this.#nextIndex, { wait: false })
         if (block === null || block.byteLength > feedBlockBytesMax) continue

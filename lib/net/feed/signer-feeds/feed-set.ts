@@ -10,7 +10,7 @@ import { HOUR, DAY, MINUTE } from '../../../core/base/units.ts'
 import * as json from '../../../core/records/json-format.ts'
 import type { CoreManager } from '../core-manager.ts'
 import { withStoreErrors } from '../store-errors.ts'
-import { OwnFeed } from './own-feed.ts'
+import { markPath, OwnFeed } from './own-feed.ts'
 import { FeedReader, type FeedAlarm, type FeedReaderEvents } from './feed-reader.ts'
 
 /** Connected time for which a feed must be unavailable. */
@@ -21,7 +21,7 @@ const maxIntervalMs = MINUTE
 const saveIntervalMs = HOUR
 
 /**
- * Called in order for each block of a feed: a statement, or an attestation (first byte 0x01).
+ * Called for each block that is read from a feed: a statement, or an attestation (first byte 0x01).
  * Returns whether the block was useful. Junk detection relies on this, because a stolen feed key
  * can write blocks that look well-formed.
  */
@@ -128,6 +128,10 @@ export class FeedSet {
     return [...read, ...denied]
   }
 
+  readEarlier(isWanted: () => boolean): void {
+    for (const reader of this.#readers.values()) reader.readEarlier(isWanted)
+  }
+
   /** Checks for truncated feeds now instead of at the next poll. */
   checkForForks(): void {
     for (const reader of this.#readers.values()) reader.checkForFork()
@@ -201,7 +205,8 @@ export class FeedSet {
     }
     if (after.isDead && !this.#alarmed.has(name)) {
       this.#alarmed.add(name)
-      const text = 'no peer has served it for seven days; publish a trust that lists another feed'
+      const text =
+        'no peer has served it for seven days; replace it: ota-publish trust propose --new-feed'
       this.#raiseAlarm({ code: 'FEED_DEAD', feed, text })
     }
   }
@@ -221,7 +226,9 @@ export class FeedSet {
         this.#alarmed.add(toHex(alarm.feed))
         this.#raiseAlarm(alarm)
         // Delete the local copy so that this node does not serve a forked branch.
-        if (!this.#isOwn(alarm.feed)) this.#deps.cores.erase(alarm.feed).catch(inBackground)
+        const mark = await this.#deps.disk.stat(markPath(this.#deps.folder, alarm.feed))
+        if (mark === null && !this.#isOwn(alarm.feed))
+          this.#deps.cores.erase(alarm.feed).catch(inBackground)
       },
       polled: async (feed, hasResponded) => await this.#updateLiveness(feed, hasResponded)
     }
@@ -233,6 +240,9 @@ export class FeedSet {
 }
 
 type DenyReason = 'fork' | 'junk'
+
+/** Versions before 0.16.0 took a long history for junk, so such a feed is judged again. */
+const outdatedJunkProof = /^\{"index":\d+\}$/m
 
 /**
  * Feeds that must never be reopened, each stored as a file with its proof. Needed because hypercore
@@ -251,7 +261,11 @@ class FeedDenylist {
   async load(): Promise<void> {
     for (const name of await this.#disk.list(this.#folder)) {
       const [, feed, reason] = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name) ?? []
-      if (feed !== undefined) this.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
+      if (feed === undefined) continue
+      const path = `${this.#folder}/${name}`
+      const proof = reason === 'junk' ? await this.#disk.read(path) : null
+      if (proof !== null && outdatedJunkProof.test(toText(proof))) await this.#disk.remove(path)
+      else this.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
     }
   }
 

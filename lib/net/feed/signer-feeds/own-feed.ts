@@ -45,7 +45,7 @@ export class OwnFeed {
     const manifest = { version: 1, signers: [{ publicKey: key }] }
     const keyPair = { publicKey: key, secretKey: secret }
     this.key = Hypercore.key(manifest)
-    this.#markFile = `${own.folder}/${toHex(this.key)}.mark`
+    this.#markFile = markPath(own.folder, this.key)
     this.#core = store.get({ manifest, keyPair, allowFork: false })
   }
 
@@ -128,6 +128,11 @@ export class OwnFeed {
   #longestRemote(): number {
     return Math.max(0, ...this.#core.peers.map((peer) => peer.remoteLength))
   }
+}
+
+/** The file exists once this store has written the feed. */
+export function markPath(folder: string, feed: Bytes): string {
+  return `${folder}/${toHex(feed)}.mark`
 }
 
 function forkError(reason: string): OtaError {

@@ -21,6 +21,7 @@ import { storesEvidence, type Peer } from '../peer.ts'
 import { sampleItems, samplePeers } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Broadcast } from './broadcast.ts'
+import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 
 const roundIntervalMs = 30 * SECOND
 const roundJitterMs = 20 * SECOND
@@ -153,8 +154,7 @@ export class AntiEntropy {
   start(peer: Peer, frames = 1): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    const views = this.#context.pool
-      .sets()
+    const views = this.#setsFor(peer)
       .filter(({ ref }) => storesEvidence(peer, ref.type))
       .toSorted(byPriority)
     state.startedMs = state.sentMs = this.#context.clock.steadyMs()
@@ -169,7 +169,7 @@ export class AntiEntropy {
   }
 
   /** Reconciles one set that is known to differ, skipping the SUM step. */
-  syncSet(peer: Peer, set: SetRef, view = this.#view(set)): void {
+  syncSet(peer: Peer, set: SetRef, view = this.#view(peer, set)): void {
     peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: bucketFingerprints(peer, view) }))
   }
 
@@ -177,8 +177,9 @@ export class AntiEntropy {
   handleSums(peer: Peer, sums: readonly Sum[]): boolean {
     const state = this.#states.get(peer)
     if (state?.sums.take() !== true) return false
-    const views = new Map(this.#context.pool.sets().map((view) => [setKey(view.ref), view]))
+    const views = new Map(this.#setsFor(peer).map((view) => [setKey(view.ref), view]))
     for (const remote of sums) {
+      if (this.#context.pool.wantsSet?.(remote.set) === false) continue
       const view = views.get(setKey(remote.set)) ?? emptySet(remote.set)
       const local = summarizeSet(peer, view)
       if (local.count === remote.count && equal(local.fingerprint, remote.fingerprint)) continue
@@ -203,7 +204,7 @@ export class AntiEntropy {
   handleBuckets(peer: Peer, { set, fingerprints: remote }: Buckets): void {
     const state = this.#states.get(peer)
     if (state?.steps.take() !== true) return
-    const local = bucketFingerprints(peer, this.#view(set))
+    const local = bucketFingerprints(peer, this.#view(peer, set))
     const differing = remote.flatMap((fingerprint, bucket) =>
       equal(fingerprint, local[bucket] ?? alloc(8)) ? [] : [bucket]
     )
@@ -219,7 +220,7 @@ export class AntiEntropy {
    */
   #sendIds(peer: Peer, set: SetRef, buckets: readonly number[]): void {
     const byBucket = new Map<number, (readonly [Bytes, string, Bytes])[]>()
-    for (const [sid, id] of peer.sids(this.#view(set))) {
+    for (const [sid, id] of peer.sids(this.#view(peer, set))) {
       const bytes = fromHex(sid)
       const bucket = bucketIndex(bytes)
       byBucket.set(bucket, [...(byBucket.get(bucket) ?? []), [bytes, sid, id]])
@@ -252,16 +253,24 @@ export class AntiEntropy {
     if (state?.steps.take() !== true) return
     const remote = new Set(sids.map(toHex))
     this.#broadcast.wantList.addAnnounced(peer, set, [...remote])
-    for (const [sid, id] of peer.sids(this.#view(set))) {
+    for (const [sid, id] of peer.sids(this.#view(peer, set))) {
       if (remote.has(sid) || !isBucketMarked(mask, bucketIndex(fromHex(sid)))) continue
       const item = this.#context.pool.get(id)
       if (item !== null) this.#broadcast.send(peer, item)
     }
   }
 
+  /** The memberships of departed nodes are compared only with a peer that expects them. */
+  #setsFor(peer: Peer): readonly SetView[] {
+    const { pool, clock, statusKeys } = this.#context
+    const active = statusKeys && pool.activeMemberships?.(clock.wallMs(), statusKeys)
+    if (active === undefined || !peer.hasFeature(HELLO_FEATURE.recent)) return pool.sets()
+    return pool.sets().map((view) => (isSameSet(view.ref, active.ref) ? active : view))
+  }
+
   /** Unknown sets are treated as empty. */
-  #view(set: SetRef): SetView {
-    const view = this.#context.pool.sets().find(({ ref }) => isSameSet(ref, set))
+  #view(peer: Peer, set: SetRef): SetView {
+    const view = this.#setsFor(peer).find(({ ref }) => isSameSet(ref, set))
     return view ?? emptySet(set)
   }
 

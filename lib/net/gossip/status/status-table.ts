@@ -130,6 +130,10 @@ export class StatusTable {
       .map(({ id, record }) => ({ id: fromHex(id), seq: record.seq }))
   }
 
+  keys(): readonly Bytes[] {
+    return Array.from(this.#entries.values(), ({ record }) => record.key)
+  }
+
   list(): readonly KnownStatus[] {
     return [...this.#entries.values()].flatMap((entry) => {
       const report = reportOf(entry)

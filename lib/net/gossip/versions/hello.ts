@@ -26,6 +26,7 @@ export function buildHello(
       HELLO_FEATURE.privacy |
       HELLO_FEATURE.presence |
       HELLO_FEATURE.longNonce |
+      (options.syncsDeparted === true ? 0 : HELLO_FEATURE.recent) |
       HELLO_FEATURE.remote |
       // Data connections are unavailable on an app's swarm.
       (options.swarm === undefined && options.dataPort !== 'off' ? HELLO_FEATURE.data : 0) |

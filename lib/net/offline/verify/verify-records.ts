@@ -32,7 +32,7 @@ import {
   decodeInviteFile,
   type InviteFile
 } from '../../../core/records/signer-exchange.ts'
-import { isInviteOf } from '../../../core/trust/revocations.ts'
+import { isInviteOf, revokedSlotsOf } from '../../../core/trust/revocations.ts'
 import { roleMembers } from '../../../core/trust/state/quorum.ts'
 import { findInviteError } from '../../../core/trust/invites.ts'
 import { verifyMembership } from '../../../core/trust/membership.ts'
@@ -347,9 +347,7 @@ function checkInviteAgainstTrust(
   if (trust !== null && !isInviteOf(trust.body, { invite, enrol })) {
     return { code: 'NOT_ELIGIBLE', reason: 'not signed by an enrol key of the current trust' }
   }
-  const isRevoked = revokes.some(
-    ({ body }) => equal(body.invite, invite) && body.slots.length === 0
-  )
+  const isRevoked = revokedSlotsOf({ revokes, trust }, invite) === null
   return isRevoked ? { code: 'NOT_ELIGIBLE', reason: 'the invite is revoked' } : null
 }
 

@@ -9,6 +9,7 @@ import { disk } from '../../../support/core/artifact/trees.ts'
 import { link, openStore, signer } from '../../../support/net/feed/stores.ts'
 import { until } from '../../../support/wait.ts'
 import { codeOf } from '../../../support/error-code.ts'
+import { feedBlocksKept, feedBlocksRead } from '../../../../lib/core/base/limits.ts'
 
 /** Collects the blocks a store reads; the listener returns `useful`. */
 function collect(store: ReleaseStore, useful = true): string[] {
@@ -61,6 +62,61 @@ test('feeds are read again at every start, without a peer', async (t) => {
   await two.store.openFeeds([own.key])
   await until(() => again.length === 3)
   t.alike(again, texts)
+})
+
+test('a long feed is read from its end, further back on demand, and stored only in part', async (t) => {
+  const root = await t.tmp()
+  const [a, early, late] = [
+    await openStore(t, `${root}/a`),
+    await openStore(t, `${root}/early`),
+    await openStore(t, `${root}/late`)
+  ]
+  const own = await a.store.ownFeed(signer(1))
+  const append = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) await own.append(fromText('x'))
+  }
+  const [ownTexts, earlyTexts, texts] = [a, early, late].map(({ store }) => collect(store))
+  await append(20)
+  await early.store.openFeeds([own.key])
+  const connection = link(t, a, early)
+  await until(() => earlyTexts!.length === 20)
+  await connection.cut()
+  await append(380)
+  await a.store.openFeeds([own.key])
+  await until(() => ownTexts!.length === feedBlocksRead)
+
+  await late.store.openFeeds([own.key])
+  link(t, a, late)
+  await until(() => texts!.includes('399 x'))
+  await append(1)
+  await until(() => texts!.includes('400 x'))
+  t.is(texts!.length, feedBlocksRead + 1)
+  t.is(texts![0], `${400 - feedBlocksRead} x`)
+  late.store.readEarlier(() => !texts!.includes('300 x'))
+  await until(() => texts!.includes('300 x'))
+  t.is(new Set(texts).size, texts!.length, 'no block is read twice')
+
+  const stored = (blocks: number): Promise<boolean> =>
+    a.store.hasWhole({ key: own.key, blocks, bytes: 0 })
+  await until(async () => !(await stored(400 - feedBlocksKept)))
+  link(t, a, early)
+  await until(() => earlyTexts!.includes('400 x'))
+  t.pass('a copy that is older than all stored blocks catches up')
+})
+
+test('a feed that an older version took for junk is read again', async (t) => {
+  const root = await t.tmp()
+  const a = await openStore(t, `${root}/a`)
+  const own = await a.store.ownFeed(signer(1))
+  await own.append(fromText('one'))
+  await disk.makeFolder(`${root}/r/feeds`)
+  await disk.writeDurable(`${root}/r/feeds/${toHex(own.key)}.junk`, fromText('{"index":4349}\n'))
+  const reader = await openStore(t, `${root}/r`)
+  const texts = collect(reader.store)
+  await reader.store.openFeeds([own.key])
+  link(t, a, reader)
+  await until(() => texts.length === 1)
+  t.is(await reader.store.proofAgainst(own.key), null)
 })
 
 test('a store that is open elsewhere is LOCKED', async (t) => {

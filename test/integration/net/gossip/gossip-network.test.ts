@@ -25,6 +25,8 @@ import {
 } from '../../../support/net/test-network.ts'
 import { reservePort } from '../../../support/ports.ts'
 import { waitFor } from '../../../support/wait.ts'
+import { newestKept } from '../../../../lib/core/evidence/membership/departures.ts'
+import { HOUR } from '../../../../lib/core/base/units.ts'
 
 const steadyMs = (): number => realClock().steadyMs()
 
@@ -213,4 +215,21 @@ test('a peer that dialled in settles a node only if that node would have dialled
     [false]
   )
   t.absent(other.gossip.settled(0))
+})
+
+const countMemberships = ({ pool }: Node<Pool>): number => pool.sets()[0]?.count ?? 0
+
+test('a new node fetches the memberships of departed nodes only if it asks for them', async (t) => {
+  const network = makeNetwork()
+  const deps = { network, makePool: ({ trustState }: Authority) => new Pool(trustState) }
+  const knows = [network.first]
+  const old = await makeNodeWith(t, deps, { knows, wallMs: () => nowMs + HOUR })
+  for (let slot = 0; slot < 40; slot++)
+    old.pool.offer(membershipOf(network, slot, pairOf(`node ${slot}`), { slots: 40 }), nowMs)
+  const peers = [old.gossip.address()!]
+  const added = await makeNodeWith(t, deps, { knows, peers })
+  await waitFor('the newest memberships', () => countMemberships(added) >= newestKept)
+  const asking = await makeNodeWith(t, deps, { knows, peers, syncsDeparted: true })
+  await waitFor('all memberships', () => countMemberships(asking) === 40)
+  t.is(countMemberships(added), newestKept)
 })

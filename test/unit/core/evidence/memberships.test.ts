@@ -2,7 +2,8 @@
 // reporters send their membership with their evidence.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { HOUR } from '../../../../lib/core/base/units.ts'
+import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { newestKept } from '../../../../lib/core/evidence/membership/departures.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { censusInterval } from '../../../../lib/core/evidence/census/census-set.ts'
 import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
@@ -86,4 +87,48 @@ test('memberships of reporters are attached and survive eviction', (t) => {
   t.ok(reader.memberOf(keyOf(39)) !== null, 'the local node is kept')
   t.ok(members(numbers).includes(null), 'some of the others were evicted')
   t.is(reader.members(nowMs).length, reporters.length)
+})
+
+test('silent members are not passed on, count again when they report, and are forgotten', (t) => {
+  const pool = new Pool(trustState)
+  for (const n of numbers) {
+    const certificateFields = { issuedMs: testNowMs + n }
+    pool.offer(
+      makeMembership({ network: network.id, slot: n, node: n, certificateFields }).wire,
+      nowMs
+    )
+  }
+  const active = (afterMs: number, ...withStatus: readonly number[]): number =>
+    pool.activeMemberships(nowMs + afterMs, () => withStatus.map(keyOf)).count
+  t.is(active(0), 40, 'a new member has time to report')
+  pool.offer(census(0), nowMs)
+  t.is(active(MINUTE, 1), newestKept + 2)
+  t.is(pool.tiers()[0], newestKept + 2)
+  t.is(commonOf(pool).length, 40, 'older peers compare them all')
+
+  t.is(pool.membershipFor(census(0)), null)
+  t.not(pool.membershipFor(census(2)), null, 'a peer may lack a silent one')
+  t.is(pool.offer(census(2), nowMs + MINUTE).answer, 'accepted')
+  t.is(active(2 * MINUTE, 1), newestKept + 3)
+
+  const known = (): readonly number[] => numbers.filter((n) => pool.memberOf(keyOf(n)) !== null)
+  active(29 * DAY, 3)
+  t.alike(known(), numbers)
+  active(31 * DAY)
+  t.alike(known(), [0, 2, 3, ...numbers.slice(-newestKept)], 'signers of stored evidence stay')
+  t.is(pool.offer(slots[5]!, nowMs + 31 * DAY).answer, 'accepted')
+})
+
+test('a clash is passed on with both claims while one of its nodes is seen', (t) => {
+  const pool = new Pool(trustState)
+  const newer = { issuedMs: testNowMs }
+  for (const n of numbers.slice(1))
+    pool.offer(
+      makeMembership({ network: network.id, slot: n, node: n, certificateFields: newer }).wire,
+      nowMs
+    )
+  for (const node of [0, 50])
+    pool.offer(makeMembership({ network: network.id, slot: 0, node }).wire, nowMs)
+  t.is(pool.activeMemberships(nowMs + 40 * DAY, () => [keyOf(50)]).count, newestKept + 2)
+  t.is(pool.memberOf(keyOf(50)), null)
 })

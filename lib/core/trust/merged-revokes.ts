@@ -1,0 +1,128 @@
+/**
+ * A merged revoke repeats the content of up to 1,024 others, which nodes then drop. Whether one
+ * statement replaces another follows from their content alone, so no revocation can be lost.
+ */
+import { compare, concat, equal, type Bytes } from '../base/bytes.ts'
+import { memoize } from '../base/memoize.ts'
+import type { Ext } from '../records/codec/collections.ts'
+import type { Revoke } from '../records/authority/revoke.ts'
+import { revokedClaimsOf } from '../records/authority/revoked-claims.ts'
+import type { KnownRevoke } from './state/known-statement.ts'
+
+/** The first version that reads more than the first invite of a merged revoke. */
+export const mergedRevokesSince = '0.16.0'
+/** One sorted list, cut into extensions. They are not critical. */
+export const mergedRevokeTags = Array.from({ length: 10 }, (_, index) => 144 + index)
+export const mergedEntriesMax = 1_024
+
+const partBytes = 1_024
+/** Only an enroller can make a valid invite, so a collision can at worst revoke one more. */
+const prefixBytes = 8
+/** The start of an invite's key, and a slot as a big-endian u16. */
+const entryBytes = prefixBytes + 2
+/** No invite has this slot. */
+const wholeInvite = 0xffff
+
+type Revoked = Pick<Revoke, 'invite' | 'slots' | 'ext'>
+
+const listOf = memoize((ext: readonly Ext[]): Bytes => {
+  const list = concat(
+    mergedRevokeTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
+  )
+  return list.subarray(0, list.byteLength - (list.byteLength % entryBytes))
+})
+
+export function isMerged({ ext }: Pick<Revoke, 'ext'>): boolean {
+  return listOf(ext).byteLength > 0
+}
+
+/** `entries` come from `entriesOf`. Repeated ones, and the slots of whole invites, are left out. */
+export function mergedExtensions(entries: readonly Bytes[]): readonly Ext[] {
+  const sorted = entries.toSorted(compare)
+  const all = concat(sorted)
+  const isNeeded = (entry: Bytes, index: number): boolean =>
+    !equal(entry, sorted[index + 1] ?? all.subarray(0, 0)) &&
+    (slotOf(entry) === wholeInvite || !has(all, toEntry(entry, wholeInvite)))
+  const list = concat(sorted.filter(isNeeded))
+  return mergedRevokeTags
+    .map((tag, index) => ({ tag, bytes: list.slice(index * partBytes, (index + 1) * partBytes) }))
+    .filter(({ bytes }) => bytes.byteLength > 0)
+}
+
+/** Every invite and slot that a statement revokes. */
+export function entriesOf({ invite, slots, ext }: Revoked): readonly Bytes[] {
+  const list = listOf(ext)
+  const own = slots.length === 0 ? [wholeInvite] : slots.filter((slot) => slot !== wholeInvite)
+  return [
+    ...own.map((slot) => toEntry(invite, slot)).filter((entry) => !has(list, entry)),
+    ...Array.from({ length: list.byteLength / entryBytes }, (_, index) => entryAt(list, index))
+  ]
+}
+
+export function revokesSlot(body: Revoked, invite: Bytes, slot: number): boolean {
+  if (equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot)))
+    return true
+  return isMerged(body) && lists(listOf(body.ext), toEntry(invite, slot))
+}
+
+/** The slots of an invite that a statement revokes; null for all. */
+export function slotsRevokedBy(body: Revoked, invite: Bytes): readonly number[] | null {
+  const isOwn = equal(body.invite, invite)
+  if (isOwn && body.slots.length === 0) return null
+  const slots = isOwn ? [...body.slots] : []
+  if (!isMerged(body)) return slots
+  const list = listOf(body.ext)
+  if (has(list, toEntry(invite, wholeInvite))) return null
+  const end = indexOf(list, toEntry(invite, wholeInvite))
+  for (let index = indexOf(list, toEntry(invite, 0)); index < end; index++)
+    slots.push(slotOf(entryAt(list, index)))
+  return slots
+}
+
+/** Whether `other` is redundant beside `merged`. Of two equal ones, the lower id stays. */
+export function replaces(merged: KnownRevoke, other: KnownRevoke): boolean {
+  if (!covers(merged, other)) return false
+  return compare(merged.id, other.id) < 0 || !covers(other, merged)
+}
+
+/** It needs the same signers too, since a revoke ends with the role of its last signer. */
+function covers({ body, signers }: KnownRevoke, other: KnownRevoke): boolean {
+  if (!isMerged(body) || revokedClaimsOf(other.body).length > 0) return false
+  if (!other.signers.every((key) => signers.some((own) => equal(own, key)))) return false
+  const list = listOf(body.ext)
+  return entriesOf(other.body).every((entry) => lists(list, entry))
+}
+
+function lists(list: Bytes, entry: Bytes): boolean {
+  return has(list, entry) || has(list, toEntry(entry, wholeInvite))
+}
+
+function has(list: Bytes, entry: Bytes): boolean {
+  return equal(entryAt(list, indexOf(list, entry)), entry)
+}
+
+/** The first index whose entry is not below `entry`. */
+function indexOf(list: Bytes, entry: Bytes): number {
+  let [low, high] = [0, list.byteLength / entryBytes]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (compare(entryAt(list, middle), entry) < 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+function entryAt(list: Bytes, index: number): Bytes {
+  return list.subarray(index * entryBytes, (index + 1) * entryBytes)
+}
+
+function toEntry(invite: Bytes, slot: number): Bytes {
+  const entry = new Uint8Array(entryBytes)
+  entry.set(invite.subarray(0, prefixBytes))
+  entry.set([slot >> 8, slot & 0xff], prefixBytes)
+  return entry
+}
+
+function slotOf(entry: Bytes): number {
+  return ((entry[prefixBytes] ?? 0) << 8) | (entry[prefixBytes + 1] ?? 0)
+}
