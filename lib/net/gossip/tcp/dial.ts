@@ -104,6 +104,7 @@ function credentialsOf({ username, password }: URL): Record<string, string> {
 }
 
 function adviceFor(status: number, { port }: HostPort): string {
+  if (status === 401) return '; check the user and password in HTTPS_PROXY'
   if (status === 407) return '; give the proxy as http://USER:PASSWORD@HOST:PORT'
   return status === 403 && port !== 443 ? '; many proxies allow only port 443' : ''
 }

@@ -59,6 +59,11 @@ async function startProxy(
   const targets: unknown[] = []
   const server = createHttpServer().on('connect', ({ url, headers }, client: Socket) => {
     targets.push(url)
+    // As tinyproxy answers a wrong password.
+    if (headers['proxy-authorization'] === `Basic ${btoa('me:wrong')}`) {
+      client.end('HTTP/1.1 401 Unauthorized\r\n\r\n')
+      return
+    }
     if (headers['proxy-authorization'] !== `Basic ${btoa('me:p@ss')}`) {
       client.end('HTTP/1.1 407 Proxy Authentication Required\r\n\r\n')
       return
@@ -135,6 +140,8 @@ test('HTTPS_PROXY carries a TCP peer, unless NO_PROXY names it', async (t) => {
     await failureOf(refused),
     `the proxy ${at}: it answered 407; give the proxy as http://USER:PASSWORD@HOST:PORT`
   )
+  const wrong = await start(t, { peers, proxyEnv: { https_proxy: `me:wrong@${at}` } })
+  t.ok((await failureOf(wrong)).endsWith('401; check the user and password in HTTPS_PROXY'))
 })
 
 test('a TCP peer that cannot be used is reported with the cause', async (t) => {
