@@ -38,7 +38,12 @@ const kept = fileURLToPath(new URL('../../../build/age', import.meta.url))
 function aged(scale: number): Age {
   if (!(scale >= 0.01 && scale <= 1.3)) throw new Error('--scale takes numbers from 0.01 to 1.3')
   const times = (count: number): number => Math.round(count * scale)
-  return { releases: times(10_000), real: 36, departed: times(50_000), revoked: times(5_000) }
+  return {
+    releases: times(10_000),
+    real: Math.max(young.real, times(36)),
+    departed: times(50_000),
+    revoked: times(5_000)
+  }
 }
 
 async function figuresOf(age: Age): Promise<Figures> {

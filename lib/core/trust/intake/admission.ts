@@ -12,7 +12,13 @@ import { conflictingReleases, retires } from '../state/release-order.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
 import { lowerBound } from '../../base/sorted-list.ts'
-import { evictStatements, exceedsQuota, replacedRevokes, type Retention } from './eviction.ts'
+import {
+  evictStatements,
+  exceedsQuota,
+  redundantRevokes,
+  replacedRevokes,
+  type Retention
+} from './eviction.ts'
 import {
   eligibleKeys,
   sameEntries,
@@ -118,6 +124,7 @@ export class Admission {
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
     if (parsed.tag === 'revoke' && held.status.tag === 'admitted')
       ledger.drop(replacedRevokes(ledger, parsed.known))
+    else if (trust !== ledger.trust) ledger.drop(redundantRevokes(ledger))
     if (keyPartOf(parsed) !== null) ledger.drop(supersededParts(ledger))
     if (parsed.tag === 'variables' || trust !== ledger.trust) ledger.drop(obsoleteChanges(ledger))
     evictStatements(ledger, this.#retention, false)

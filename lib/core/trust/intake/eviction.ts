@@ -21,7 +21,7 @@ import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
-import { replaces } from '../merged-revokes.ts'
+import { isMerged, replaces } from '../merged-revokes.ts'
 import { memoize } from '../../base/memoize.ts'
 import { refusals } from '../queries/release-permission.ts'
 import { retirementOf } from '../../records/authority/control.ts'
@@ -92,6 +92,14 @@ export function replacedRevokes({ revokes }: TrustState, added: KnownRevoke): re
   const others = revokes.filter(({ id }) => !equal(id, added.id))
   if (others.some((other) => replaces(other, added))) return [toHex(added.id)]
   return others.filter((other) => replaces(added, other)).map(({ id }) => toHex(id))
+}
+
+/** Hex ids of all revokes that another replaces. An older version stores both. */
+export function redundantRevokes(trustState: TrustState): readonly string[] {
+  const merged = trustState.revokes.filter(({ body }) => isMerged(body))
+  return trustState.revokes
+    .filter((revoke) => merged.some((other) => other !== revoke && replaces(other, revoke)))
+    .map(({ id }) => toHex(id))
 }
 
 /** The statements that accumulate over the years. */

@@ -10,6 +10,7 @@ import { toStateInput, deriveTrustState, advanceChain } from '../state/derive-st
 import { eligibleKeys, enrolKeysOfChain, mergeSignatures, withEntries } from './signatures.ts'
 import { excessPending } from './pending-limits.ts'
 import { readStatement } from './read-statement.ts'
+import { redundantRevokes } from './eviction.ts'
 
 /** A statement loaded from this node's storage. */
 export interface StoredStatement {
@@ -64,7 +65,7 @@ export function restoreTrustState(
     ...rest.map((item) => [toHex(item.parsed.known.id), verifyItem(trustState, item)] as const)
   ])
   const ledger = new Ledger(deriveTrustState({ ...toStateInput(trustState), items: all }))
-  const dropped = excessPending(ledger)
+  const dropped = new Set([...excessPending(ledger), ...redundantRevokes(ledger)])
   ledger.drop(dropped)
   return { trustState: ledger.snapshot(), dropped }
 }

@@ -17,6 +17,7 @@ import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts
 import { draftMergedRevokes } from '../../../../lib/publisher/drafts/merge-revokes.ts'
 import * as build from '../../../support/core/statements.ts'
 import { retirementExtension } from '../../../../lib/core/records/authority/control.ts'
+import { restoreTrustState } from '../../../../lib/core/trust/intake/restore.ts'
 
 const network = build.foundNetwork({ roles: { enrol: { members: [4, 5] } } })
 const seed = Number(process.env['TEST_SEED'] ?? 1)
@@ -64,7 +65,11 @@ test('merging loses no revocation, adds none, and does not depend on the order',
           isFound === expected && (revokedSlotsOf(held, key)?.includes(slot) ?? true) === expected
         )
       })
+    // An older version stores every one of them.
+    const stored = [network.first, ...statements].map((statement) => ({ statement, settled: true }))
+    const roots = { network: network.id, checkpoint: null, adopted: null }
     return (
+      digestOf(state) === digestOf(restoreTrustState(roots, stored).trustState) &&
       digestOf(state) === digestOf(stateOf([...statements, ...statements].toReversed())) &&
       isRight(state, [4, 5]) &&
       isRight(stateOf([rotation], state), [5])
