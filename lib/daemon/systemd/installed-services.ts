@@ -13,8 +13,11 @@ export interface InstalledService {
   readonly config: string | null
 }
 
-/** Sorted by name. Units that are masked, unreadable or name no home are left out. */
-export async function installedServices(folder = unitFolder): Promise<readonly InstalledService[]> {
+/** The services that run `command`, sorted by name. Units that are masked, unreadable or name no home are left out. */
+export async function installedServices(
+  folder = unitFolder,
+  command: 'run' | 'seed' = 'run'
+): Promise<readonly InstalledService[]> {
   const services: InstalledService[] = []
   for (const file of await readdir(folder).catch(orEmpty([]))) {
     const name = /^ota-node@(.+)\.service$/.exec(file)?.[1]
@@ -25,7 +28,9 @@ export async function installedServices(folder = unitFolder): Promise<readonly I
     const texts = paths.map((path) => readFile(join(folder, path), 'utf8').catch(orEmpty('')))
     const args = startArguments((await Promise.all(texts)).join('\n'))
     const home = flagValue(args, '--home')
-    if (home !== null) services.push({ name, home, config: flagValue(args, '--config') })
+    const isSeeder = args[args.indexOf('--home') - 1] === 'seed'
+    if (home !== null && isSeeder === (command === 'seed'))
+      services.push({ name, home, config: flagValue(args, '--config') })
   }
   return services.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }

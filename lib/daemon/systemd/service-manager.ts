@@ -63,9 +63,20 @@ export async function isActive(unit: string): Promise<boolean> {
 }
 
 /** The last lines that the unit has logged since `sinceMs`. */
-export async function journalTail(unit: string, sinceMs: number): Promise<readonly string[]> {
+export async function journalTail(
+  unit: string,
+  sinceMs: number,
+  lines = 15
+): Promise<readonly string[]> {
   const since = `--since=@${Math.floor(sinceMs / 1000)}`
-  const argv = ['journalctl', '--quiet', '--output=cat', '--lines=15', since, `--unit=${unit}`]
+  const argv = [
+    'journalctl',
+    '--quiet',
+    '--output=cat',
+    `--lines=${lines}`,
+    since,
+    `--unit=${unit}`
+  ]
   const { end, output } = await runBounded(argv, bounds)
   return end.exit === 0 ? output.split('\n').filter((line) => line !== '') : []
 }

@@ -47,6 +47,30 @@ export function serviceUnit(unit: UnitOptions): UnitFile {
   return { file: serviceFile(unit.name), text: serviceText(unit) }
 }
 
+/** The unit of a seeder, which has no app to wait for. Throws like `serviceUnit`. */
+export function seederUnit(unit: Omit<UnitOptions, 'sockets' | 'log'>): UnitFile {
+  const options = { ...unit, sockets: [], log: 'journal' } as const
+  checkUnit(options)
+  const text = joinLines([
+    ...unitSection(options, 'seeder'),
+    '[Service]',
+    'Type=exec',
+    startLine(options, 'seed'),
+    'Restart=always',
+    'RestartSec=1',
+    `RestartPreventExitStatus=${fatalExitCodes}`,
+    'SuccessExitStatus=130 143',
+    'LimitNOFILE=65536',
+    'UMask=0077',
+    `SyslogIdentifier=ota-node@${unit.name}`,
+    journalLine,
+    '',
+    '[Install]',
+    'WantedBy=multi-user.target'
+  ])
+  return { file: serviceFile(unit.name), text }
+}
+
 /** Returns the service and socket units. Throws like `serviceUnit`. */
 export function unitFiles(unit: UnitOptions): readonly UnitFile[] {
   const sockets = unit.sockets.map((socket): UnitFile => ({
@@ -102,28 +126,44 @@ function socketFile(name: string, listen: string): string {
   return `ota-node@${name}_${listen}.socket`
 }
 
-function serviceText({ name, home, config, program, sockets, log }: UnitOptions): string {
-  const args = [...program, 'run', '--home', home]
-  const start = config === null ? args : [...args, '--config', config]
+function unitSection({ name, home, config, program }: UnitOptions, role: string): string[] {
   const mounted = config === null ? [home] : [home, config]
-  const socketUnits = sockets.map((socket) => socketFile(name, socket.name))
-  return joinLines([
+  return [
     '# Written by `ota-node install`. Changes belong into a drop-in:',
     `# systemctl edit ${serviceFile(name).replace('.service', '')}`,
     '[Unit]',
-    `Description=Upswell node ${name}`,
+    `Description=Upswell ${role} ${name}`,
     'Wants=network-online.target',
     'After=network-online.target',
     `RequiresMountsFor=${mounted.map((path) => quote(path.replaceAll('%', '%%'))).join(' ')}`,
     // Removing the package leaves the unit.
     `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',
-    '',
+    ''
+  ]
+}
+
+function startLine({ home, config, program }: UnitOptions, command: string): string {
+  const args = [
+    ...program,
+    command,
+    '--home',
+    home,
+    ...(config === null ? [] : ['--config', config])
+  ]
+  return `ExecStart=${args.map(quoteArg).join(' ')}`
+}
+
+function serviceText(unit: UnitOptions): string {
+  const { name, sockets, log } = unit
+  const socketUnits = sockets.map((socket) => socketFile(name, socket.name))
+  return joinLines([
+    ...unitSection(unit, 'node'),
     '[Service]',
     'Type=notify',
     'NotifyAccess=all',
     'TimeoutStartSec=infinity',
-    `ExecStart=${start.map(quoteArg).join(' ')}`,
+    startLine(unit, 'run'),
     ...(socketUnits.length === 0 ? [] : [`Sockets=${socketUnits.join(' ')}`]),
     'Restart=always',
     'RestartSec=1',

@@ -18,7 +18,12 @@ import {
   requireServiceManager,
   systemctl
 } from '../../../daemon/systemd/service-manager.ts'
-import { isOutdatedUnit, serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
+import {
+  isOutdatedUnit,
+  seederUnit,
+  serviceUnit,
+  type UnitFile
+} from '../../../daemon/systemd/unit-files.ts'
 import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
 import { realClock } from '../../../host/system/clock.ts'
@@ -42,6 +47,8 @@ import {
   type HomePlan
 } from '../setup/prepare-home.ts'
 import { waitForApp, waitForDaemon, type StartedUnit } from '../setup/wait-for-app.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { waitForSeeder } from '../setup/wait-for-seeder.ts'
 
 export async function run(given: CommandContext): Promise<CommandResult> {
   const { flags, out } = given
@@ -54,8 +61,10 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   const config = given.config === null ? service.config : resolve(given.config)
   const context = { ...given, home, config }
   const options = { name, home: resolveHome(context), config, program: ownProgram }
-  const unit = serviceUnit({ ...options, sockets: [], log: 'journal' })
-  const plan = await planHome(context, disk, { request, user: isNew ? userName(name) : null })
+  const isSeeder = flags.has('seed')
+  const unit = (isSeeder ? seederUnit : serviceUnit)({ ...options, sockets: [], log: 'journal' })
+  const user = isNew && !isSeeder ? userName(name) : null
+  const plan = await planHome(context, disk, { request, user })
   const data = { service: name, unit: unit.file, home: plan.home, config: plan.file }
   if (context.dryRun) {
     const lines = [`# ${plan.file}`, plan.text, `# ${join(unitFolder, unit.file)}`, unit.text]
@@ -65,6 +74,13 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   if (isNew) requireStopped(plan.home)
   const sinceMs = Date.now()
   const revert = await prepareHome(disk, plan)
+  if (isSeeder) {
+    const started = await installUnit(context, disk, unit)
+    await restart(context, started)
+    const line = `${name}: ${escapeText(await waitForSeeder(context, started))}`
+    out.result('setup', data, [line, `  log  journalctl -u ota-node@${name}`])
+    return { data }
+  }
   const started = await startService(context, disk, unit, { plan, revert })
   const first = await waitForDaemon(context, started)
   const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
@@ -100,7 +116,9 @@ interface Target {
 async function resolveTarget(context: CommandContext, disk: Disk): Promise<Target> {
   const { flags, args } = context
   const argument = args[0] ?? flags.text('network') ?? flags.text('invite')
-  const existing = await Promise.all((await installedServices()).map((one) => describe(disk, one)))
+  const isSeeder = flags.has('seed')
+  const [nodes, seeders] = [await installedServices(), await installedServices(unitFolder, 'seed')]
+  const existing = await Promise.all((isSeeder ? seeders : nodes).map((one) => describe(disk, one)))
   // The same command still works after the invite was deleted.
   const deleted = existing.filter(
     ({ invite }) => argument !== null && invite === resolve(argument) && !existsSync(invite)
@@ -117,10 +135,23 @@ async function resolveTarget(context: CommandContext, disk: Disk): Promise<Targe
       home: context.home === null ? null : resolveHome(context),
       invite: path !== null && isLastingFile(path) ? path : null,
       network: request === null ? (deleted[0]?.network ?? null) : toZ32(request.requested.network),
-      channel
+      channel,
+      isSeeder
     },
     existing
   )
+  const other = (isSeeder ? nodes : seeders).find(
+    ({ name, home }) => name === service.name || home === service.home
+  )
+  if (other !== undefined) {
+    throw new OtaError(
+      'USAGE',
+      `the service ${other.name} is ${isSeeder ? 'a node' : 'a seeder'}`,
+      {
+        hint: `${isSeeder ? 'leave out' : 'pass'} --seed, or name a new service with --service NAME`
+      }
+    )
+  }
   const isNew = !existing.some(({ name }) => name === service.name)
   if (request !== null || !isNew || existsSync(service.home)) return { request, service, isNew }
   if (argument !== null) throw new OtaError('USAGE', `there is no file ${resolve(argument)}`)
@@ -152,14 +183,27 @@ function requireStopped(home: string): void {
   })
 }
 
-/** Installs and enables the unit, and restarts it unless it can take the settings as it runs. */
+/** Installs the unit, and restarts it unless it can take the settings as it runs. */
 async function startService(
   context: CommandContext,
   disk: Disk,
   unit: UnitFile,
   change: Pick<SettingsChange, 'plan' | 'revert'>
 ): Promise<StartedUnit> {
-  const { out, signal } = context
+  const started = await installUnit(context, disk, unit)
+  const path = join(unitFolder, unit.file)
+  const isNewUnit = modifiedMs(path) > modifiedMs(join(change.plan.home, 'run', 'launch.json'))
+  const isRunning = !isNewUnit && (await isActive(unit.file))
+  if (!isRunning || !(await applySettings(context, { ...started, ...change })))
+    await restart(context, started)
+  return started
+}
+
+async function installUnit(
+  { out }: CommandContext,
+  disk: Disk,
+  unit: UnitFile
+): Promise<StartedUnit> {
   const started = { unit: unit.file.replace(/\.service$/, ''), sinceMs: Date.now() }
   const path = join(unitFolder, unit.file)
   const existing = await readUnit(disk, unitFolder, unit.file)
@@ -175,16 +219,16 @@ async function startService(
   }
   await systemctl(['daemon-reload'])
   await systemctl(['enable', unit.file])
-  const isNewUnit = modifiedMs(path) > modifiedMs(join(change.plan.home, 'run', 'launch.json'))
-  const isRunning = !isNewUnit && (await isActive(unit.file))
-  if (!isRunning || !(await applySettings(context, { ...started, ...change }))) {
-    out.progress(`starting ${started.unit}`, '')
-    await systemctl(['restart', unit.file], signal).catch(async (error: unknown) => {
-      // A failed start is reported from the journal, which has its cause.
-      if (signal.aborted || (await isActive(unit.file))) throw error
-    })
-  }
   return started
+}
+
+async function restart({ out, signal }: CommandContext, { unit }: StartedUnit): Promise<void> {
+  const file = `${unit}.service`
+  out.progress(`starting ${unit}`, '')
+  await systemctl(['restart', file], signal).catch(async (error: unknown) => {
+    // A failed start is reported from the journal, which has its cause.
+    if (signal.aborted || (await isActive(file))) throw error
+  })
 }
 
 async function summary(

@@ -93,6 +93,7 @@ over like a release, and rolled back if the app fails with it. Each network and 
     ...hidden({ network: memberFlags.network, invite: memberFlags.invite }),
     slot: memberFlags.slot,
     ...appFlags,
+    seed: toggle('run a seeder instead of the app, as the service NAME-seeder'),
     'no-wait': toggle('return once the node runs, without waiting for the app'),
     timeout: option('D', 'how long to wait for the app; default 5m without progress'),
     ...networkFlags

@@ -22,6 +22,7 @@ export interface ServiceRequest {
   readonly invite: string | null
   readonly network: string | null
   readonly channel: string | null
+  readonly isSeeder?: boolean
 }
 
 /** Returns the named service, else the one of this network and channel, else a new one. */
@@ -61,9 +62,10 @@ function findExisting(
   return existing.find((one) => one.network === network && one.channel === (channel ?? 'stable'))
 }
 
-function defaultName({ home, invite, channel }: ServiceRequest): string {
+function defaultName({ home, invite, channel, isSeeder }: ServiceRequest): string {
   if (home !== null) return serviceName(basename(home)) || 'app'
   const stem = (invite !== null && serviceName(basename(invite, extname(invite)))) || 'app'
+  if (isSeeder === true) return `${stem.slice(0, 31)}-seeder`
   return channel === null || channel === 'stable' ? stem : `${stem.slice(0, 31)}-${channel}`
 }
 

@@ -32,19 +32,27 @@ export interface StartedUnit {
 /** Resolves when the daemon answers. Otherwise prints the unit's log and throws `APP_DOWN`. */
 export async function waitForDaemon(
   context: CommandContext,
-  { unit, sinceMs }: StartedUnit
+  started: StartedUnit
 ): Promise<NodeStatus> {
   const untilMs = performance.now() + daemonStartMs
   for (;;) {
     const status = await queryStatus(resolveHome(context))
     if (status !== null) return status
-    if (performance.now() > untilMs || !(await isActive(unit))) break
+    if (performance.now() > untilMs || !(await isActive(started.unit))) break
     await sleep(pollMs, undefined, { signal: context.signal })
   }
+  throw await failedStart(context, started)
+}
+
+/** Prints the unit's log, and returns the error to throw. */
+export async function failedStart(
+  context: CommandContext,
+  { unit, sinceMs }: StartedUnit
+): Promise<OtaError> {
   const log = (await journalTail(unit, sinceMs)).map(printable)
   const lines = log.map((line) => `| ${line}`)
   context.out.result('journal', { lines: log }, lines)
-  throw new OtaError('APP_DOWN', `the service ${unit} did not start`, {
+  return new OtaError('APP_DOWN', `the service ${unit} did not start`, {
     hint: `remove the cause and run setup again; for the whole log, see: journalctl -u ${unit}`
   })
 }
