@@ -79,6 +79,14 @@ const updaterParts: Plugin = {
       external: true
     }))
     bundler.onResolve({ filter: /^\.\/session\.js$/ }, ({ path }) => ({ path, external: true }))
+    // An `import` of one of Node's modules would also load all of its lazy parts.
+    bundler.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: 'builtin' }))
+    bundler.onLoad({ filter: /^/, namespace: 'builtin' }, ({ path }) => ({
+      contents:
+        path === 'node:perf_hooks'
+          ? 'export const performance = { now: () => globalThis.performance.now() }'
+          : `module.exports = process.getBuiltinModule('${path}')`
+    }))
   }
 }
 

@@ -30,6 +30,8 @@ export interface ChannelCount extends SilentMembers {
   readonly nodes: number
   /** The keys of those that are known by name, in z-base-32. */
   readonly keys: readonly string[]
+  /** Set if they are programs that come and go. `nodes` then includes those seen lately. */
+  readonly isIntermittent?: boolean
 }
 
 /**
@@ -72,6 +74,17 @@ export async function estimateFleetSize(
     nodes: planned,
     warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}`
   }
+}
+
+/** As `countInstallations`, from what this home remembers. */
+export async function rememberedInstallations(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string
+): Promise<number | null> {
+  const { countInstallations } = await import('./audience.ts')
+  const query = { channel, nowMs: publisher.clock.wallMs() }
+  return countInstallations(await readKnownNodes(publisher), trustState, query)
 }
 
 /** The nodes that can report on a release of the channel, as far as this home knows. */

@@ -5,12 +5,14 @@ import type { Policy, Stage, Waypoint, Window } from '../core/records/authority/
 import { analysisTermsOf } from '../core/records/authority/analysis-extension.ts'
 import {
   isImmediate,
+  isIntermittent,
   isPaced,
   runsReleaseCommand
 } from '../core/records/authority/pace-extension.ts'
 import { isDataRelease } from '../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../core/records/ota-json/types.ts'
 import {
+  asIntermittent,
   compilePlan,
   presets,
   withFixes,
@@ -134,6 +136,7 @@ function planSettings(policy: Policy): object {
     bypass: { manual: (bypass & 1) !== 0, critical: (bypass & 2) !== 0 },
     ...plan,
     'widens early with traffic': isPaced(policy),
+    'for programs that are rarely online': isIntermittent(policy),
     'upgrades every node at once': isImmediate(policy),
     stages: small && members === nodes ? 'node by node' : stages.map(stageText).join(', '),
     members: small && members !== nodes ? members : [],
@@ -143,7 +146,7 @@ function planSettings(policy: Policy): object {
       holdAt: holdAt / 1_000,
       rho0: rho0 / 1_000,
       control,
-      ...(small ? {} : reporterSettings(policy.plan))
+      ...(small ? {} : reporterSettings(policy))
     },
     ...policy.halt,
     shadow: {
@@ -176,8 +179,14 @@ function analysisSettings(terms: NonNullable<ReturnType<typeof analysisTermsOf>>
 }
 
 /** Quotas follow from the other values, unless the drafter's program has changed them. */
-function reporterSettings({ stages, nodes, holdBackPpm }: Policy['plan']): object {
-  const isUsual = quotas(stages) === quotas(withQuotas(stages, nodes, holdBackPpm))
+function reporterSettings(policy: Policy): object {
+  const { stages, nodes, holdBackPpm } = policy.plan
+  const usual = {
+    ...policy,
+    plan: { ...policy.plan, stages: withQuotas(stages, nodes, holdBackPpm) }
+  }
+  const isUsual =
+    quotas(stages) === quotas((isIntermittent(policy) ? asIntermittent(usual) : usual).plan.stages)
   return {
     treated: [...new Set(stages.map(({ maxCanaries }) => maxCanaries))],
     controls: [...new Set(stages.map(({ maxBaseline }) => maxBaseline))],

@@ -11,7 +11,7 @@ import { requireRelease } from './drafts/release.ts'
 import { parseJsonText, type Json } from '../core/records/ota-json/strict-json.ts'
 import type { FindRelease } from '../core/rollout/plan/read-targeting.ts'
 import { readPolicyFile, type PolicyFile } from '../core/rollout/plan/read-policy-file.ts'
-import { compilePlan, presets } from '../core/rollout/plan/presets.ts'
+import { compilePlan, type PlanCensus, presets } from '../core/rollout/plan/presets.ts'
 import { readToml } from '../host/config/toml.ts'
 import { parseDateTime } from '../host/system/date-time.ts'
 import { zoneOffset } from '../host/config/time-zone.ts'
@@ -26,20 +26,21 @@ import { userFileBytesMax } from '../core/base/limits.ts'
 export async function readPlan(
   publisher: PublisherContext,
   arg: string | null,
-  fleet: number,
+  fleet: number | PlanCensus,
   fallback?: FindRelease
 ): Promise<PolicyFile> {
-  const nodes = Math.max(1, fleet)
+  const given = typeof fleet === 'number' ? { nodes: fleet } : fleet
+  const census = { ...given, nodes: Math.max(1, given.nodes) }
   const preset = presets.find((name) => name === arg)
   if (arg === null || preset !== undefined) {
-    const policy = compilePlan(preset ?? 'auto', { nodes })
+    const policy = compilePlan(preset ?? 'auto', census)
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
   }
   const bytes = await readPlanFile(publisher, arg)
   const nowMs = publisher.clock.wallMs()
   const file = readPolicyFile(
     planValues(bytes, arg),
-    { nodes },
+    census,
     (await createReleaseResolver(publisher)) ?? fallback,
     (text) => orNull(() => parseDateTime(text, 'it', nowMs), 'USAGE')
   )

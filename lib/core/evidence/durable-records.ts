@@ -1,5 +1,5 @@
 /** Selects the evidence that is kept on disk, so that an outcome outlives the nodes that saw it. */
-import type { Bytes } from '../base/bytes.ts'
+import { fromChars, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
 import { EVIDENCE, type Evidence } from '../records/evidence/types.ts'
@@ -8,10 +8,14 @@ import type { RolloutEvidence } from './reports/rollout-evidence.ts'
 import type { FinalVerdicts } from './reports/verdict-set.ts'
 import type { PersistedRecord } from './roles/types.ts'
 import type { TrialReport } from './change-trials.ts'
+import { isIntermittent } from '../records/authority/pace-extension.ts'
+import type { StageReport } from './reports/reporter.ts'
 
 /** For each channel: the release in service, and those to which rollbacks would return. */
 const completedKept = 4
 const releasesKept = 32
+/** Of each channel's intermittent rollouts, whose reporters may be away for days. */
+const reportedKept = 2
 const membershipPrefix = 0x75
 
 export class DurableRecords {
@@ -19,14 +23,14 @@ export class DurableRecords {
   #verdicts: readonly Bytes[] = []
   #records: readonly PersistedRecord[] = []
 
-  /** The records of roles, then final verdicts, results of trials, and the memberships that peers need to accept them. */
+  /** The records of roles, then final verdicts, results of trials, reports, and the memberships that peers need to accept them. */
   select(
     roles: readonly PersistedRecord[],
     rollouts: readonly RolloutEvidence[],
     trials: readonly Pick<TrialReport, 'key' | 'wire'>[],
     membershipOf: (key: Bytes) => Bytes | null
   ): readonly PersistedRecord[] {
-    const finals = [...recentOutcomes(rollouts), ...trials]
+    const finals = [...recentOutcomes(rollouts), ...trials, ...intermittentReports(rollouts)]
     const verdicts = finals.map(({ wire }) => wire)
     const isSame =
       verdicts.length === this.#verdicts.length &&
@@ -57,12 +61,38 @@ function recentOutcomes(rollouts: readonly RolloutEvidence[]): FinalVerdicts['ha
     })
 }
 
+function intermittentReports(
+  rollouts: readonly RolloutEvidence[]
+): readonly Pick<TrialReport, 'key' | 'wire'>[] {
+  const counts = new Map<string, number>()
+  return rollouts
+    .filter((evidence) => isIntermittent(evidence.rollout.policy) && evidence.isReported)
+    .toSorted((a, b) => compareOrder(b.rollout.known.body, a.rollout.known.body))
+    .flatMap((evidence) => {
+      const { channel } = evidence.rollout.known.body
+      const count = counts.get(channel) ?? 0
+      counts.set(channel, count + 1)
+      return count < reportedKept ? evidence.reporters() : []
+    })
+    .filter(({ arm, conflict }) => arm === 'canary' && !conflict)
+    .map(({ key, live }) => {
+      // The same array each time, so that `select` can tell that nothing has changed.
+      const wire = reportWires.get(live) ?? fromChars(live.chars)
+      reportWires.set(live, wire)
+      return { key, wire }
+    })
+}
+
+const reportWires = new WeakMap<StageReport, Bytes>()
+
 export function isVerdict(wire: Bytes): boolean {
   return wire[0] === 0x01 && wire[1] === EVIDENCE.verdict
 }
 
-function isTrial(wire: Bytes): boolean {
-  return wire[0] === 0x01 && wire[1] === EVIDENCE.trial
+/** Whether it is a member's result, which is restored like one that a peer sends. */
+function isResult(wire: Bytes): boolean {
+  const types: readonly unknown[] = [EVIDENCE.trial, EVIDENCE.enrol, EVIDENCE.outcome]
+  return wire[0] === 0x01 && types.includes(wire[1])
 }
 
 /** Sorts stored records by kind. Damaged verdicts are left out. */
@@ -72,7 +102,7 @@ export function splitRecords(
 ): {
   readonly memberships: readonly Bytes[]
   readonly verdicts: readonly Evidence[]
-  readonly trials: readonly Bytes[]
+  readonly results: readonly Bytes[]
   readonly others: readonly PersistedRecord[]
 } {
   const wires = records.map(({ wire }) => wire)
@@ -82,9 +112,9 @@ export function splitRecords(
   return {
     memberships: wires.filter((wire) => wire[0] === membershipPrefix),
     verdicts,
-    trials: wires.filter(isTrial),
+    results: wires.filter(isResult),
     others: records.filter(
-      ({ wire }) => wire[0] !== membershipPrefix && !isVerdict(wire) && !isTrial(wire)
+      ({ wire }) => wire[0] !== membershipPrefix && !isVerdict(wire) && !isResult(wire)
     )
   }
 }

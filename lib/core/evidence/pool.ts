@@ -367,12 +367,12 @@ export class Pool implements EvidencePool, PoolView {
 
   /** Loads stored or imported records. A verdict is kept even if its signer is no member. */
   restore(records: readonly PersistedRecord[], nowMs: number): void {
-    const { memberships, verdicts, trials, others } = splitRecords(
+    const { memberships, verdicts, results, others } = splitRecords(
       records,
       this.#trustState.network
     )
     this.#roles.restore(others, nowMs)
-    for (const wire of [...memberships, ...trials]) this.offer(wire, nowMs)
+    for (const wire of [...memberships, ...results]) this.offer(wire, nowMs)
     for (const verdict of verdicts) {
       const hex = toHex(verdict.signer)
       this.#store(verdict, this.#rollouts.entryFor(verdict, hex)?.readVerdict(verdict, hex))

@@ -15,8 +15,8 @@ export interface FileLock {
 
 const pollMs = 10
 
-/** Locks a file, creating it if needed. Null if it is taken, even by this process. */
-export function tryLockFile(path: string, { shared = false } = {}): FileLock | null {
+/** Locks a file. Null if it is taken, even by this process, or is missing and must not be created. */
+export function tryLockFile(path: string, { shared = false, create = true } = {}): FileLock | null {
   const addon = loadLockAddon()
   let fd: number | null = null
   const close = (): void => {
@@ -24,13 +24,14 @@ export function tryLockFile(path: string, { shared = false } = {}): FileLock | n
     fd = null
   }
   try {
-    fd = openSync(path, 'a+', 0o600)
+    fd = openSync(path, create ? 'a+' : 'r+', 0o600)
     addon.tryLock(fd, 0, 0, !shared)
     return { close }
   } catch (cause) {
     const action = fd === null ? 'open' : 'lock'
     close()
-    if (action === 'lock' && errnoOf(cause) === 'EAGAIN') return null
+    const expected = action === 'lock' ? 'EAGAIN' : create ? '' : 'ENOENT'
+    if (errnoOf(cause) === expected) return null
     throw diskError(action, path, cause)
   }
 }
@@ -41,10 +42,11 @@ export async function waitForLock(
   timeoutMs: number,
   { shared = false, message = `another process holds "${path}"` } = {}
 ): Promise<FileLock> {
-  const deadline = performance.now() + timeoutMs
-  for (;;) {
+  // The first use of `performance` loads a dozen modules, and most locks are free.
+  for (let deadline: number | null = null; ;) {
     const lock = tryLockFile(path, { shared })
     if (lock !== null) return lock
+    deadline ??= performance.now() + timeoutMs
     if (performance.now() > deadline) throw new OtaError('LOCKED', message)
     await sleep(pollMs)
   }

@@ -32,6 +32,13 @@ export interface SubscriptionIo {
   readonly random: Random
   readonly disk: Disk
   readonly log: Log
+  /** Replaces peers and downloads in a simulation. */
+  readonly network?: (replica: Pick<Components, 'authority' | 'pool' | 'identity'>) => {
+    createStore: () => ReleaseStore
+    createGossip: () => Promise<GossipNetwork>
+  }
+  /** Lets the nodes of a large simulation share what they would all have verified. */
+  readonly shared?: Pick<Components, 'authority' | 'pool'>
 }
 
 export function createIo({ log }: SubscribeOptions): SubscriptionIo {
@@ -67,9 +74,12 @@ export async function openComponents(
   const identity = await openIdentity({ disk, random, nowMs: nowMs() }, folder, enrolment)
   const memory = own(await SubscriptionStateFile.open(disk, log, folder))
   if (running !== undefined && memory.value.running === null) memory.set({ running })
-  const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
+  const authority =
+    io.shared?.authority ??
+    (await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs }))
   const channel = options.channel ?? 'stable'
-  const pool = new Pool(authority.trustState, { channel, own: identity.pair.key })
+  const pool =
+    io.shared?.pool ?? new Pool(authority.trustState, { channel, own: identity.pair.key })
   const replica = { ...io, authority, pool, identity, channel }
   const cipherOf: CipherLookup = async (core) =>
     identity.keyring.cipherOf(authority.trustState, core)
@@ -85,7 +95,8 @@ export async function openComponents(
     },
     createStore: () => new ReleaseStore(clock, random, log, storeOptions),
     createGossip: async () =>
-      createNetwork(replica, { ...(await networkSettings(io, options)), running: runs })
+      createNetwork(replica, { ...(await networkSettings(io, options)), running: runs }),
+    ...io.network?.(replica)
   }
   const { evidence, store, gossip } = await openReplica(replica, parts, own)
   const { pair } = identity

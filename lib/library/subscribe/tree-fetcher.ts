@@ -22,7 +22,7 @@ export interface TreeRequest extends Omit<FetchTreeOptions, 'into'> {
   readonly release: string
   readonly artifact: Artifact
   readonly folder: string
-  /** Replaces the folder whatever it contains. */
+  /** The folder is an absolute path that the caller owns, and is replaced whatever it contains. */
   readonly overwrite?: boolean
   /** Checks the verified tree before it replaces the folder. If it throws, the tree is discarded. */
   readonly validate?: (tree: string) => Promise<void>
@@ -45,7 +45,8 @@ export class TreeFetcher {
    */
   async fetch(components: Components, request: TreeRequest): Promise<void> {
     if (this.#images.has(request.release)) throw imageError()
-    const path = await resolveDestination(this.#disk, request.folder)
+    const { folder, overwrite = false } = request
+    const path = overwrite ? folder : await resolveDestination(this.#disk, folder)
     await this.#mutex.run(path, () => this.#install(components, request, path))
   }
 

@@ -11,6 +11,7 @@ import {
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
 import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from './state.ts'
+import type { Comparison } from '../../core/rollout/analysis/compare-runs.ts'
 
 /** Stands for the bundled version in place of a release id. */
 export const bundledKey = 'bundled'
@@ -68,4 +69,17 @@ export function applyVerdict(
     .map((count) => `regression ${startedMs} ${count}`)
     .filter((id) => !state.failures.some((failure) => failure.id === id))
     .reduce((next, id) => afterFailure(next, { id, release, cause: 'health' }, hasBundled), state)
+}
+
+/** Fails a version whose runs are certainly worse. Idempotent. */
+export function applyComparison(
+  state: UpdaterState,
+  comparison: Comparison | null,
+  hasBundled: boolean
+): UpdaterState {
+  const { current, failures } = state
+  if (comparison?.result !== 'regressed' || current === null) return state
+  const id = `regression ${current.confirmedMs}`
+  if (failures.some((failure) => failure.id === id)) return state
+  return afterFailure(state, { id, release: current.id, cause: 'health' }, hasBundled)
 }

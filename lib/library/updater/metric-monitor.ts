@@ -26,7 +26,14 @@ import { advanceCanary, bundledKey } from './canary.ts'
 import { emptySpool, spoolFile, spoolFormat, takeExitWindows } from './metric-recorder.ts'
 import { lastConfirmed, type UpdaterState } from './state.ts'
 import type { VersionStore } from './version-store.ts'
+import { DAY } from '../../core/base/units.ts'
+import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { compareRuns, type Comparison } from '../../core/rollout/analysis/compare-runs.ts'
+import { trialResult } from './trial-result.ts'
 
+/** A later rise is more likely to have another cause. */
+const comparedMs = 7 * DAY
+const notCompared: Comparison = { result: 'none', signal: null }
 const canaryFile = 'network/analysis.json'
 const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
 
@@ -36,6 +43,7 @@ export class MetricMonitor {
   readonly #readings: MetricHistory
   #canary: Canary
   #running = bundledKey
+  #state: UpdaterState | null = null
 
   private constructor(store: VersionStore, readings: MetricHistory, canary: Canary) {
     this.#store = store
@@ -82,7 +90,7 @@ export class MetricMonitor {
     const canary = advanceCanary(before, {
       state,
       windows,
-      settingsOf: (id) => settingsOf(trustState, id),
+      settingsOf: (id) => (isForPrograms(trustState, id) ? null : settingsOf(trustState, id)),
       precedent: (id) => precedentOf(pool, toHex(fromZ32(id)))
     })
     const { attempt } = canary
@@ -102,6 +110,7 @@ export class MetricMonitor {
     }
     if (canary !== before) await store.writeFile(canaryFile, fileFormat, canary)
     this.#canary = canary
+    this.#state = state
     if (attempt !== null && attempt.analysis.state !== before.attempt?.analysis.state) {
       const { release, analysis } = attempt
       store.log('updater.analysis', { release, state: analysis.state, signal: analysis.signal })
@@ -109,8 +118,19 @@ export class MetricMonitor {
     return canary
   }
 
+  /** Compares the current version with the one before, if its plan is intermittent and it is new. */
+  compare(trustState: TrustState, nowMs: number): Comparison | null {
+    const { current = null, previous = null } = this.#state ?? {}
+    if (current?.confirmedMs == null || !isForPrograms(trustState, current.id)) return null
+    const settings = settingsOf(trustState, current.id)
+    if (settings === null || nowMs > current.confirmedMs + comparedMs) return notCompared
+    const versions = { release: current.id, previous: previous?.id ?? bundledKey }
+    return compareRuns(this.#canary.history, versions, settings)
+  }
+
   /** Adds the measurements to a decision's facts. */
-  facts({ node, self, trustState, memory, nowMs }: DecideInput) {
+  facts(input: DecideInput) {
+    const { node, self, trustState, memory, nowMs } = input
     const { history, attempt } = this.#canary
     const running = this.#running
     const [newest] = admittedReleases(trustState, self.channel)
@@ -121,6 +141,9 @@ export class MetricMonitor {
       hasBaseline: (policy: Policy) =>
         isMeasurable(baselineOf(history, running), analysisSettings(policy))
     }
+    const comparison = this.compare(trustState, nowMs)
+    if (comparison !== null && this.#state !== null && !this.isObserving)
+      return { ...measured, analysis: trialResult(input, this.#state, comparison) }
     const settings = attempt && settingsOf(trustState, attempt.release)
     if (attempt === null || settings === null) return measured
     const release = fromZ32(attempt.release)
@@ -145,6 +168,11 @@ export class MetricMonitor {
       await this.#readings.cut(input.nowMs)
     }
   }
+}
+
+function isForPrograms(trustState: TrustState, release: string): boolean {
+  const known = findHeldRelease(trustState, fromZ32(release))
+  return known !== null && isIntermittent(known.body.policy)
 }
 
 function settingsOf(trustState: TrustState, release: string): AnalysisSettings | null {

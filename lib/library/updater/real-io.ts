@@ -88,7 +88,8 @@ function onInterrupt(listener: () => void): () => void {
   return stop
 }
 
-function updateDetached({ signal: _signal, log: _log, ...options }: UpdaterOptions): void {
+function updateDetached(all: UpdaterOptions): void {
+  const { signal: _signal, log: _log, intervalMs: _intervalMs, ...options } = all
   // Loaded here, because most runs start no process.
   const { spawn } = createRequire(import.meta.url)('node:child_process') as typeof childProcess
   const script = fileURLToPath(new URL('./detached-main.js', import.meta.url))

@@ -57,15 +57,25 @@ export class RunRecord {
   }
 }
 
+async function endedRuns(store: VersionStore): Promise<readonly string[]> {
+  const list = (): Promise<readonly string[]> => store.disk.list(store.path(folder))
+  const unlocked = (await list()).filter((name) => {
+    const lock = store.tryLock(store.path(folder, name), false)
+    lock?.close()
+    return lock !== null
+  })
+  // A process that ended just now has renamed its file, and was not killed.
+  const remaining = unlocked.every((name) => name.endsWith('.ok')) ? unlocked : await list()
+  return unlocked.filter((name) => remaining.includes(name))
+}
+
 /** Applies the runs that have ended to the stored state, and returns it. Call with the store locked. */
 export async function settleRuns(
   store: VersionStore,
   options: Pick<UpdaterOptions, 'bundled' | 'background'>
 ): Promise<UpdaterState> {
   const before = await store.read()
-  const names = (await store.disk.list(store.path(folder))).filter(
-    (name) => !store.isLocked(store.path(folder, name))
-  )
+  const names = await endedRuns(store)
   // The instance that began a trial decides it.
   const isTrialUnderWay = isOnTrial(before) && store.isHeld(`${before.current?.id}.trial`)
   const fail = (state: UpdaterState, draft: FailureDraft): UpdaterState => {

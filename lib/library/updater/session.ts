@@ -19,7 +19,7 @@ import { EventStream } from '../subscribe/event-stream.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
-import { applyVerdict } from './canary.ts'
+import { applyComparison, applyVerdict } from './canary.ts'
 import { MetricMonitor } from './metric-monitor.ts'
 import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
@@ -36,6 +36,7 @@ import type { CheckResult } from './types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
 import { peerAgreement } from '../../net/replica/network.ts'
+import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
 
 /** A turn can take several decisions, each of which needs a sync after the one before. */
 const syncsMax = 6
@@ -156,7 +157,13 @@ export class Session extends Resource implements OnlineSession {
       const changed = transition(stored)
       const { authority, pool } = this.#node.components
       const canary = await this.#metrics.update(changed, authority.trustState, pool)
-      const analysed = applyVerdict(changed, canary, this.#deps.options.bundled !== undefined)
+      const hasBundled = this.#deps.options.bundled !== undefined
+      const comparison = this.#metrics.compare(authority.trustState, this.#clock.wallMs())
+      const analysed = applyComparison(
+        applyVerdict(changed, canary, hasBundled),
+        comparison,
+        hasBundled
+      )
       let reconciled = await this.#reconcile(analysed)
       const state = this.#follow(analysed, reconciled)
       if (state !== analysed) reconciled = await this.#reconcile(state)
@@ -195,6 +202,14 @@ export class Session extends Resource implements OnlineSession {
     const second = node.reconcile()
     await this.#metrics.afterDecision(second)
     return second
+  }
+
+  /** A trial may already be the remedy, and a program that only asks expects newer releases. */
+  #canRestore(): boolean {
+    const current = this.#state?.current ?? null
+    return current === null
+      ? this.#deps.options.bundled !== undefined
+      : current.confirmedMs !== null
   }
 
   /** The release that a rollback would return to; null if there is none or it is unknown. */
@@ -240,7 +255,7 @@ export class Session extends Resource implements OnlineSession {
     const self: SelfFacts = {
       ...input.self,
       skipped: this.#metrics.suspended,
-      canRestore: true,
+      canRestore: this.#canRestore(),
       isInstallation: true,
       shortLived: this.#clock.steadyMs() < this.#startedMs + briefMs
     }
@@ -270,11 +285,14 @@ function isWithdrawn({ input, decision }: Reconciled, release: string): boolean 
 }
 
 /** Whether a release that was due must now wait: paused, braked, below a floor or about to halt. */
-function isBlocked({ decision }: Reconciled, release: string): boolean {
+function isBlocked({ input, decision }: Reconciled, release: string): boolean {
   const id = fromZ32(release)
   if (decision.memory.runs[toHex(id)]?.phase === 'pending-halt') return true
   if (decision.about === null || !equal(decision.about, id)) return false
   const blocking = ['floor', 'pause', 'brake', 'attestations', 'equal']
+  // Such a rollout counts its places, and cannot wait for a download to be used.
+  const policy = input.pool.rollout(toHex(id))?.policy
+  if (policy !== undefined && isIntermittent(policy)) blocking.push('place', 'gate')
   return decision.conditions.some((entry) => entry.ok === false && blocking.includes(entry.id))
 }
 

@@ -3,7 +3,9 @@ import { pathToFileURL } from 'node:url'
 import { readlink, rename, symlink, unlink } from 'node:fs/promises'
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import { sleep } from '../../core/base/sleep.ts'
+import { isLowerVersion } from '../../core/base/version-order.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
@@ -96,6 +98,7 @@ export class AppUpdater implements Updater {
       const settled = await settleRuns(store, this.#options)
       const state = afterInstaller(settled, this.#options.version)
       await store.write(settled, state)
+      this.#warnOfDowngrade(settled.bundled, state)
       if (this.#toVersion(state.staged ?? state.current) === null) return 'empty'
       // A detached process does that without making the user wait.
       const isStuck = isFailing(state) && this.#options.background !== 'detached'
@@ -107,6 +110,17 @@ export class AppUpdater implements Updater {
     if (obstacle === 'empty') await this.#installFirst()
     else await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
     await this.apply()
+  }
+
+  /** The files of the newer bundled version are gone, so only an update can bring it back. */
+  #warnOfDowngrade(
+    before: string | undefined,
+    { bundled = '', current, staged }: UpdaterState
+  ): void {
+    if (before === undefined || (current ?? staged) !== null || !isLowerVersion(bundled, before))
+      return
+    const text = `an installer has replaced version "${before}" with the older "${bundled}"`
+    this.#report(new OtaError('USAGE', text))
   }
 
   /** A trial that cannot be recorded is unsafe, so it is the last choice. */
@@ -213,8 +227,8 @@ export class AppUpdater implements Updater {
       await this.#coordinator.close()
       await this.#background
       // The detached process cleans up, and a folder that cannot be written has been reported.
-      if (this.#run.isRecorded && this.#options.background !== 'detached')
-        await this.#store.cleanUp().catch(this.#report)
+      if (this.#options.background !== 'detached')
+        await this.#store.cleanUp().catch(this.#run.isRecorded ? this.#report : noop)
     } finally {
       this.#run.close()
       this.#trialLock?.close()

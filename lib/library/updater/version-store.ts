@@ -119,18 +119,14 @@ export class VersionStore {
 
   /** Call within `locked`. */
   isHeld(name: string): boolean {
-    return this.isLocked(this.path('locks', name))
-  }
-
-  isLocked(path: string): boolean {
-    const lock = this.tryLock(path)
+    const lock = this.tryLock(this.path('locks', name))
     lock?.close()
     return lock === null
   }
 
-  /** Creates the file if needed. Null if it is locked already. */
-  tryLock(path: string): FileLock | null {
-    return tryLockFile(path)
+  /** As `tryLockFile`. */
+  tryLock(path: string, create = true): FileLock | null {
+    return tryLockFile(path, { create })
   }
 
   /** Removes the versions and partial downloads that neither the state nor a process needs. */

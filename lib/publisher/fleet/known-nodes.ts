@@ -1,6 +1,6 @@
 /** Remembers the names and slots of the nodes that this home has seen, in `nodes.json`. */
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { DAY } from '../../core/base/units.ts'
+import { DAY, MINUTE } from '../../core/base/units.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -16,6 +16,9 @@ const maxNames = 8
 const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
 export const retentionMs = 7 * DAY
+
+/** A node that is online renews its status every ten minutes. */
+const awayAfterMs = 15 * MINUTE
 
 export interface Sighting {
   readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
@@ -36,6 +39,10 @@ const nodeFormat = json.struct({
   hasInvite: json.optional(json.boolean),
   /** Whether its last status said that no other member is among its peers. */
   isAlone: json.optional(json.boolean),
+  /** Set for a program that uses the library. `awayMs`: when it was last found to be offline. */
+  program: json.optional(
+    json.struct({ firstSeenMs: json.number, awayMs: json.optional(json.number) })
+  ),
   /** The date of its earliest membership. */
   joinedMs: json.optional(json.number),
   seenMs: json.number
@@ -99,6 +106,7 @@ export function mergeNodes(
       names,
       channel,
       seenMs,
+      ...(status.report.kind === 'library' && { program: sightProgram(entry, status, nowMs) }),
       ...((isAlone === true || entry.isAlone === true) && { isAlone }),
       ...(hasInvite !== undefined && { hasInvite })
     })
@@ -144,6 +152,15 @@ export function withoutDeparted(
 /** When the node was last seen, or else when it joined. */
 export function lastSignMs({ seenMs, joinedMs = 0 }: KnownNode): number {
   return Math.max(seenMs, joinedMs)
+}
+
+function sightProgram(
+  { program }: KnownNode,
+  { ageMs }: Pick<KnownStatus, 'ageMs'>,
+  nowMs: number
+): NonNullable<KnownNode['program']> {
+  const known = program ?? { firstSeenMs: nowMs - ageMs }
+  return ageMs > awayAfterMs ? { ...known, awayMs: nowMs } : known
 }
 
 export function isSameSlot(a: KnownSlot, b: KnownSlot): boolean {

@@ -77,6 +77,14 @@ export function countedNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
   return members.length > 0 ? members : nodes
 }
 
+/** Being offline is normal for a program on a user's machine, so its last report stands. */
+export function asLastReported(node: NodeRow): NodeRow {
+  const { kind, state, lastState } = node
+  return kind === 'library' && state === 'offline' && lastState
+    ? { ...node, state: lastState }
+    : node
+}
+
 /** Members are sampled last, so they are complete in a list that also has other nodes. */
 export function sampleScale({ sample, total, nodes }: NodeList): number {
   const isSampled = sample && nodes.length > 0 && countedNodes(nodes).length === nodes.length
@@ -244,7 +252,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const isExplained =
     view.reasons.length > 0 && (rollout.isSuspended === true || state === 'failing')
   const awaited = isExplained ? '' : (held ?? describeRetry(rollout) ?? describeAwaited(rollout))
-  const causes = cause === null ? [...view.reasons, awaited] : [cause]
+  const remedies = view.reasons.flatMap((reason) => /to stop it, run: .*/.exec(reason) ?? [])
+  const causes = cause === null ? [...view.reasons, awaited] : [cause, ...remedies]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
   return `${label} ${activities[state]} and runs on ${share}${notes.join('')}${caveats}.`
 }

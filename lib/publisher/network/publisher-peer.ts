@@ -144,7 +144,7 @@ export class PublisherPeer extends Resource {
     this.#gossip = gossip
     if (this.#reader !== null) gossip.names.proveReader(this.#reader)
     this.#connected.push({ close: async () => await this.saveCensus() })
-    this.#connected.push({ close: async () => await this.#rememberNodes(gossip) })
+    this.#connected.push({ close: async () => await this.rememberNodes(gossip) })
   }
 
   readonly #ownConnected: Own = (child) => {
@@ -312,8 +312,15 @@ export class PublisherPeer extends Resource {
     return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
   }
 
-  async #rememberNodes({ status, names }: GossipNetwork): Promise<void> {
-    const memberships = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+  memberships(): readonly { readonly wire: Bytes }[] {
+    return this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+  }
+
+  /** Adds the nodes that peers have told of to those that this home remembers. */
+  async rememberNodes(gossip = this.#gossip): Promise<void> {
+    if (gossip === null) return
+    const { status, names } = gossip
+    const memberships = this.memberships()
     if (status.table.size === 0 && memberships.length === 0) return
     const { rememberNodes } = await import('../fleet/known-nodes.ts')
     const seen = { statuses: names.list(), memberships }

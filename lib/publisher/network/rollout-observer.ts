@@ -35,6 +35,7 @@ import { NodePoller } from '../fleet/node-poller.ts'
 import { combineRates } from '../fleet/node-rows.ts'
 import {
   adoption,
+  asLastReported,
   countedNodes,
   failedNodes,
   rolloutState,
@@ -50,6 +51,8 @@ import type { Comparison, NodeList, NodeRow, RolloutSummary } from '../fleet/typ
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
+import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { intermittentProgress } from '../../core/rollout/stages/intermittent-progress.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -192,10 +195,15 @@ export class RolloutObserver {
     const sinceMs = view.small
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.staged.bakeMs
+    const shown = { ...view, failures: Math.max(view.failures, failed.length) }
+    if (isIntermittent(facts.rollout.policy)) {
+      const elapsedMs = Math.max(0, nowMs - intermittentProgress(input, facts).openedMs)
+      return { facts, view: shown, elapsedMs }
+    }
     const step = [facts.hex, view.resume, view.small ? canaries.length : view.stage].join('/')
     return {
       facts,
-      view: { ...view, failures: Math.max(view.failures, failed.length) },
+      view: shown,
       elapsedMs: sinceMs ? Math.max(0, nowMs - this.steps.startOf(step, sinceMs)) : 0
     }
   }
@@ -224,7 +232,7 @@ export class RolloutObserver {
       isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
       shadows: approvals.shadows,
       canaries: this.#canaries(hex),
-      nodes: countedNodes(nodeRows),
+      nodes: countedNodes(nodeRows).map(asLastReported),
       scale: sampleScale(list)
     }
     const state = rolloutState(observed)

@@ -6,7 +6,7 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { presets, withFixes } from '../../core/rollout/plan/presets.ts'
+import { isFastPlan, presets, type PlanCensus, withFixes } from '../../core/rollout/plan/presets.ts'
 import { reportersOf } from '../../core/records/authority/reporters-extension.ts'
 import { unreportedSpreadMs } from '../../core/rollout/stages/mirror-only.ts'
 import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
@@ -18,6 +18,7 @@ import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { createDraft, draftName, type Draft } from '../drafts/request.ts'
 import {
   estimateFleetSize,
+  rememberedInstallations,
   findReporters,
   type ChannelCount,
   type FleetSize
@@ -30,12 +31,14 @@ import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack
 import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
 import { planOverrides } from '../plan-review.ts'
 import { reportSilence } from '../release/roll-call.ts'
-import { readPlan } from '../read-plan.ts'
+import { readPlan, readPlanHead } from '../read-plan.ts'
 import { resolveInHome } from '../release-argument.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
+import { isIntermittent, withLastingHold } from '../../core/records/authority/pace-extension.ts'
+import type { PolicyFile } from '../../core/rollout/plan/read-policy-file.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -87,14 +90,9 @@ export async function draftRelease(
   trustState: TrustState,
   request: DraftRequest
 ): Promise<ProposedRelease> {
-  const known = request.nodes ?? request.counted?.nodes ?? null
-  const given = known === null ? null : { nodes: known, warning: null }
-  // A plan file may name the channel, but is compiled for the size.
-  const hasPlanFile = request.plan !== null && !presets.some((name) => name === request.plan)
-  const channel = request.channel ?? (hasPlanFile ? null : 'stable')
-  const size: FleetSize = given ?? (await estimateFleetSize(publisher, trustState, channel))
+  const size = await sizeFleet(publisher, trustState, request)
   const { nodes, warning, ageMs = 0 } = size
-  const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
+  const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, size))
   const release = releaseOf(plain)
   // A rollback returns to files that the channel has carried.
   if (request.force !== true && request.rollsBack === undefined) {
@@ -113,6 +111,10 @@ export async function draftRelease(
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
   if (request.counted && request.nodes === null && policy.plan.nodes === nodes)
     reportSilence(operation, request.counted, publisher.clock.wallMs())
+  if (size.isIntermittent === true && !isIntermittent(policy) && !isFastPlan(policy))
+    operation.out.warn(
+      'the nodes are rarely online, so this plan will take far longer than it says; use --plan intermittent'
+    )
   if (!request.counted) warnOfUnreportedRollout(operation, release)
   if (ageMs >= MINUTE && policy.plan.nodes === nodes)
     operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
@@ -127,6 +129,28 @@ export async function draftRelease(
   return { ...proposed, draft, release: encrypted }
 }
 
+async function sizeFleet(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  { nodes, counted, plan, channel: named }: DraftRequest
+): Promise<FleetSize & PlanCensus> {
+  // A plan file may name the channel, but is compiled for the size.
+  const hasPlanFile = plan !== null && !presets.some((name) => name === plan)
+  const channel = named ?? (hasPlanFile ? null : 'stable')
+  const actual = channel ?? (await readPlanHead(publisher, plan)).channel ?? 'stable'
+  const remembered = counted ? null : await rememberedInstallations(publisher, trustState, actual)
+  const comesAndGoes = counted?.isIntermittent === true || remembered !== null
+  const known = nodes ?? counted?.nodes ?? remembered
+  if (known !== null) return { nodes: known, warning: null, isIntermittent: comesAndGoes }
+  return await estimateFleetSize(publisher, trustState, channel)
+}
+
+/** An open network has no halts, so a failure must hold a rollout for as long as it takes. */
+function protectOpenNetwork({ trust }: TrustState, { policy, limitsHold }: PolicyFile): Policy {
+  const isNeeded = trust?.body.membership === 'open' && limitsHold !== true
+  return isNeeded ? { ...policy, ext: withLastingHold(policy.ext) } : policy
+}
+
 /** Throws `USAGE` for a draft of another type. */
 export function releaseOf(draft: Draft): Release {
   if (draft.body.tag === 'release') return draft.body.release
@@ -139,9 +163,9 @@ async function toProposal(
   publisher: PublisherContext,
   trustState: TrustState,
   request: DraftRequest,
-  nodes: number
+  census: PlanCensus
 ): Promise<Proposal> {
-  const plan = await readPlan(publisher, request.plan, nodes)
+  const plan = await readPlan(publisher, request.plan, census)
   const channel = request.channel ?? plan.channel ?? 'stable'
   const kind =
     request.kind ??
@@ -150,7 +174,7 @@ async function toProposal(
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const isImmediate = request.isImmediate === true
   const field = plan.policy.plan.small || isImmediate ? 'supersedes' : 'fixes'
-  const policy = isImmediate ? withoutStages(plan.policy) : plan.policy
+  const policy = isImmediate ? withoutStages(plan.policy) : protectOpenNetwork(trustState, plan)
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
   const resolve = async (arg: string | null): Promise<Bytes | null> =>
@@ -166,7 +190,8 @@ async function toProposal(
   const epoch = trustState.trust?.body.epoch ?? 1
   const { storedInService } = await import('../stored-evidence.ts')
   const hasRollout = admittedReleases(trustState, channel).length > 0
-  const isForCountedNode = hasRollout && plan.policy.plan.nodes <= 1 && request.nodes === null
+  const isForCountedNode =
+    hasRollout && !isIntermittent(policy) && plan.policy.plan.nodes <= 1 && request.nodes === null
   const reporters = isForCountedNode
     ? await findReporters(publisher, trustState, channel, request.counted)
     : null

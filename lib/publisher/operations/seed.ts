@@ -27,6 +27,7 @@ import { createExportDeps } from '../network/export-deps.ts'
 
 const CHECK_MS = 2 * SECOND
 const POLL_MS = SECOND
+const REMEMBER_MS = 300 * SECOND
 
 export interface SeedSettings {
   /** Empty selects the last ten releases of each channel. */
@@ -62,9 +63,11 @@ export async function startSeeding(
     },
     async run(signal) {
       await whileFetchingMissingTrees(operation, home, async () => {
+        const remember = createNodeRecorder(session)
         for (let census = 0; !signal.aborted;) {
           if (census !== peer.census()) await peer.saveCensus()
           census = peer.census()
+          await remember().catch(inBackground)
           warnOfExpiry(operation, publisher, authority.trustState)
           await peer.reloadEvidence().catch(inBackground)
           await mirror?.update()
@@ -74,6 +77,17 @@ export async function startSeeding(
     }
   })
   return cores ?? 0
+}
+
+/** Programs that come and go may only ever meet the seeder, and the next plan is sized for them. */
+function createNodeRecorder({ publisher, peer }: PeerSession): () => Promise<void> {
+  let last = { nodes: 0, atMs: -Infinity }
+  return async () => {
+    const now = { nodes: peer.gossip?.status.table.size ?? 0, atMs: publisher.clock.steadyMs() }
+    if (now.nodes === last.nodes && now.atMs < last.atMs + REMEMBER_MS) return
+    last = now
+    await peer.rememberNodes()
+  }
 }
 
 async function serveCores(

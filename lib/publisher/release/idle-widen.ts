@@ -7,6 +7,8 @@ import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { WidenTarget } from '../drafts/control.ts'
+import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { intermittentProgress } from '../../core/rollout/stages/intermittent-progress.ts'
 
 /** Why a widen would move no node, with the command that does. Null if it may move some. */
 export function whyWidenMovesNothing(
@@ -38,6 +40,9 @@ export function whyWidenMovesNothing(
   if (canaries.some(({ live }) => live.tries > 0 || markOf(live) === 'held')) return null
   if (body.policy.plan.small)
     return `the rollout goes node by node, and nothing is known to hold it; ${finish}`
-  const isReached = canaries.some((node) => node.stage >= stage)
+  // An intermittent plan fills a stage with nodes from later ones.
+  const isReached = isIntermittent(body.policy)
+    ? intermittentProgress(fleet, facts).stage.stage >= stage
+    : canaries.some((node) => node.stage >= stage)
   return isReached ? `the rollout has already reached stage ${stage}; ${finish}` : null
 }

@@ -10,8 +10,9 @@ import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { ChannelCount } from '../fleet-size.ts'
-import { readKnownNodes } from '../fleet/known-nodes.ts'
+import { mergeNodes, readKnownNodes } from '../fleet/known-nodes.ts'
 import { callRoll } from './roll-call.ts'
+import { countInstallations } from '../audience.ts'
 
 /** A sole signer's first release has nobody to wait for. */
 const FIRST_RELEASE_MS = SECOND
@@ -81,5 +82,33 @@ export async function countChannel(
     await sleep(clock, SECOND / 2, signal)
   }
   await peer.saveCensus()
+  const installations = await countPrograms(signal, session, poller, channel)
+  if (installations !== null)
+    return { ...count, nodes: installations, counted: [], missing: [], isIntermittent: true }
   return count.nodes === 0 ? null : count
+}
+
+/** As `countInstallations`. Waits for the programs that are online to answer. */
+async function countPrograms(
+  signal: AbortSignal,
+  { publisher, authority, peer }: PeerSession,
+  poller: NodePoller,
+  channel: string
+): Promise<number | null> {
+  const { clock } = publisher
+  let list = poller.read()
+  while (
+    list.peers > 0 &&
+    !poller.isComplete &&
+    list.nodes.some(({ kind }) => kind === 'library')
+  ) {
+    signal.throwIfAborted()
+    await sleep(clock, SECOND / 2, signal)
+    list = poller.read()
+  }
+  const answered = list.nodes.filter(({ ageMs }) => ageMs <= poller.connectedForMs)
+  const sighting = { statuses: peer.gossip?.names.list() ?? [], memberships: peer.memberships() }
+  const known = mergeNodes(await readKnownNodes(publisher), sighting, list.atMs)
+  const online = list.peers > 0 && { online: new Set(answered.map(({ key }) => key)) }
+  return countInstallations(known, authority.trustState, { channel, nowMs: list.atMs, ...online })
 }

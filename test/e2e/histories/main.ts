@@ -5,6 +5,7 @@ import { describeHistory, shrink } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
 import { hashDecisions } from './decision-hash.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
+import { playUpdaters } from '../../support/histories/updaters/play.ts'
 
 const { values } = readFlags({
   options: {
@@ -14,18 +15,19 @@ const { values } = readFlags({
     hashes: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
     variables: { type: 'boolean', default: false },
+    updaters: { type: 'boolean', default: false },
     whole: { type: 'boolean', default: false }
   }
 })
 const fullRuns = 400
-/** One seed in this many also plays a history of variables. */
+/** One seed in this many also plays a history of variables, and one of updaters. */
 const variablesEvery = 10
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 async function replay(seed: number): Promise<number> {
-  if (values.variables) {
-    const { violation, trace } = await playVariables(seed)
+  if (values.variables || values.updaters) {
+    const { violation, trace } = await (values.updaters ? playUpdaters : playVariables)(seed)
     print([...trace, violation ?? 'no violation'].join('\n'))
     return violation === null ? 0 : 1
   }
@@ -45,6 +47,14 @@ async function search(from: number, runs: number): Promise<number> {
   const hashOf = values.hashes ? hashDecisions() : null
   let failed = 0
   for (let seed = from; seed < from + runs; seed++) {
+    if (values.updaters || (seed % variablesEvery === 0 && !values.hashes && !values.variables)) {
+      // Consecutive seeds, because their parity chooses the kind of network.
+      const own = values.updaters ? seed : seed / variablesEvery
+      const { violation } = await playUpdaters(own)
+      if (violation !== null) print(`--updaters --seed ${own}: ${violation}`)
+      failed += Number(violation !== null)
+      if (values.updaters) continue
+    }
     if (values.variables || (seed % variablesEvery === 0 && !values.hashes)) {
       const { violation } = await playVariables(seed)
       if (violation !== null) print(`--variables --seed ${seed}: ${violation}`)
@@ -65,7 +75,7 @@ async function search(from: number, runs: number): Promise<number> {
   print(`histories with: ${states.toSorted().join(', ')}`)
   // So many histories that never reach these would prove nothing about them.
   const missed =
-    runs < fullRuns || values.variables
+    runs < fullRuns || values.variables || values.updaters
       ? []
       : requiredStates.filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)

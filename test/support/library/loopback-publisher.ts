@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { Authority } from '../../../lib/core/authority/authority.ts'
-import { concat, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY } from '../../../lib/core/base/units.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import type { Reporter } from '../../../lib/core/evidence/reports/reporter.ts'
@@ -11,29 +11,24 @@ import { GossipNetwork } from '../../../lib/net/gossip/gossip-network.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { decodeInvite, encodeInvite } from '../../../lib/core/records/authority/membership.ts'
 import type { Artifact, Release } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
-import { encodeInviteFile } from '../../../lib/core/records/signer-exchange.ts'
 import { formatJoin } from '../../../lib/core/trust/join-string.ts'
-import { keyPairFromSeed, sign } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { packFolder, writeTree, type TreeSpec } from '../core/artifact/trees.ts'
 import {
   foundNetwork,
   headUnder,
-  idOf,
-  keyOf,
   idOfStatement,
   makeControl,
   makeRelease,
-  person,
   signControl,
   signRelease,
   wire as bytesOf,
   type TestNetwork
 } from '../core/statements.ts'
 import { testPolicy } from '../core/policy.ts'
+import { inviteText } from './invite-text.ts'
 
 const clock = realClock()
 const silent = (): void => {}
@@ -153,23 +148,7 @@ export class LoopbackPublisher {
 
   /** Returns the contents of an invite file, signed by signer 4. */
   invite(slots = 4): string {
-    const { id } = this.network
-    const seed = idOf(77)
-    const pair = keyPairFromSeed(seed)
-    const canonical = encodeInvite({
-      network: id,
-      invite: pair.key,
-      issuedMs: this.#nowMs - DAY,
-      notAfterMs: 0,
-      slots,
-      weight: 1,
-      rights: 0,
-      labels: [],
-      enrol: keyOf(4),
-      ext: []
-    })
-    const invite = decodeInvite(concat([canonical, sign(canonical, person(4))]))
-    return toZ32(encodeInviteFile({ invite, seed, join: { version: 1, trustId: id } }))
+    return inviteText(this.network.id, this.#nowMs - DAY, slots)
   }
 
   /** The latest report of each reporter. */

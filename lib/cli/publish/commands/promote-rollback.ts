@@ -1,5 +1,5 @@
 /** `promote` and `rollback`: new releases with the files of published ones. */
-import { isFastPlan } from '../../../core/rollout/plan/presets.ts'
+import { isFastPlan, type Preset } from '../../../core/rollout/plan/presets.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { OtaError } from '../../../core/base/errors.ts'
@@ -33,6 +33,8 @@ import { refuseForeignBinary } from '../../../publisher/guards/foreign-binary.ts
 import { RolloutObserver } from '../../../publisher/network/rollout-observer.ts'
 import { toHex } from '../../../core/base/bytes.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
+import { isIntermittent } from '../../../core/records/authority/pace-extension.ts'
+import type { Policy } from '../../../core/records/authority/policy.ts'
 
 export async function promote(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
@@ -102,7 +104,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       count,
       settings: {
         ...given,
-        plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
+        plan: given.plan ?? rollbackPlan(current.body.policy, count),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
         rollsBack: toZ32(ended.id),
@@ -116,6 +118,13 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       }
     })
   })
+}
+
+function rollbackPlan(current: Policy, count: ChannelCount | null): Preset {
+  if (isFastPlan(current)) return 'fast'
+  return (count === null ? isIntermittent(current) : count.isIntermittent)
+    ? 'intermittent'
+    : 'urgent'
 }
 
 /** Returns the channel's size, and what peers and this home know of failed releases. */

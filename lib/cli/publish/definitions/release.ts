@@ -47,7 +47,7 @@ const draftFlags = {
   channel: option('C', 'default stable'),
   plan: option(
     'P',
-    'auto (default), fast (for trials and staging), urgent, small, short, standard, or a policy file (JSON or TOML)'
+    'auto (default), fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy file (JSON or TOML)'
   ),
   label: option('VERSION', 'default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),
@@ -140,7 +140,7 @@ channel. It needs the usual signatures and continues like "release".`,
     description: `Publishes the files of an earlier release as a new one, which ends the current
 rollout. It needs the usual signatures and continues like "release". Files that were in service in the
 last 30 days go to half of the nodes at a time, without stages. Others, and any with --plan, go in
-stages: by default urgent, or fast if the current release used that. To roll back a state migration, use "abort".`,
+stages: by default urgent, or fast or intermittent if the current release used that. To roll back a state migration, use "abort".`,
     flags: {
       to: option('RELEASE', 'default the last good release before the current one'),
       ...republishFlags

@@ -111,7 +111,10 @@ per release and issue three per epoch.`,
     description: `Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is signed
 or sent; the same seed gives the same result.`,
     flags: {
-      plan: option('P', 'auto (default), standard, short, small, urgent, fast, or a policy file'),
+      plan: option(
+        'P',
+        'auto (default), standard, short, small, urgent, fast, intermittent, or a policy file'
+      ),
       nodes: option('N', '1 to 1000000, default 10000'),
       base: option(
         'SHARE',

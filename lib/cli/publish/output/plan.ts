@@ -1,17 +1,18 @@
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
-import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { expectedDuration } from '../../../core/rollout/plan/duration.ts'
-import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
+import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
 /** Says how a plan proceeds and how long it is expected to take. */
 export function planSentence(policy: Policy): string {
   const { withTrafficMs, withoutTrafficMs } = expectedDuration(policy)
   const [busy, idle] = [roughly(withTrafficMs), roughly(withoutTrafficMs)]
   const duration = busy === idle ? busy : `${busy} with traffic, ${idle} without`
-  return `${stepsText(policy)}; about ${duration}${waitsText(policy)}`
+  const pace = isIntermittent(policy) ? ' if each runs twice a day' : ''
+  return `${stepsText(policy)}; about ${duration}${pace}${waitsText(policy)}`
 }
 
 /** The estimate of `planSentence` for the steps that remain; null unless the rollout advances. */
@@ -30,6 +31,8 @@ export function planSummary({ plan }: Policy): string {
 
 function stepsText(policy: Policy): string {
   const { plan } = policy
+  if (isImmediate(policy) && isIntermittent(policy))
+    return `${pluralize(plan.nodes, 'node')}, each at its next check`
   if (isImmediate(policy) && plan.nodes > 1)
     return `${plan.nodes} nodes, half at a time, without stages or measurements`
   if (plan.small) return plan.members === 1 ? '1 node' : `${plan.members} nodes, one first`
@@ -54,6 +57,7 @@ function waitsText({ mode, plan, approvals, time }: Policy): string {
 }
 
 function roughly(ms: number): string {
+  if (ms > DAY) return formatDuration(Math.round(ms / HOUR) * HOUR)
   return formatDuration(
     ms < 2 * MINUTE ? Math.round(ms / SECOND) * SECOND : Math.round(ms / MINUTE) * MINUTE
   )

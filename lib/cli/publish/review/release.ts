@@ -29,7 +29,7 @@ import { downloadData, downloadLines } from '../output/pack.ts'
 import { planSentence } from '../output/plan.ts'
 import { sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
-import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
+import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
@@ -122,7 +122,7 @@ function artifactRows(out: Output, review: ReleaseReview, own: ArtifactReview): 
     (isUsual ? detail : main)('platform', name),
     detail('', `tree ${out.id(artifact.treeDigest)}, core ${out.id(tree.key)}, ${patches}`),
     ...fileRows(own, out.options.long),
-    ...appRows(own, review.release.kind),
+    ...appRows(own, review.release),
     ...downloadRows(out, review, own),
     ...(isOtherBuilt ? [warning(`${name} was not built here: its files are unverified`)] : [])
   ]
@@ -180,7 +180,7 @@ function droppedSettings(
 }
 
 /** What a release will run, according to its `ota.json` and parameters. */
-function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
+function appRows(review: ArtifactReview, { kind, policy }: Release): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
   if (otaJson === null) return []
   const { start, state, network, listen, env, requires, persist, assets = [] } = otaJson
@@ -195,7 +195,9 @@ function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] 
     (image?.settings.argv ?? start).map(escapeText).join(' ') +
     (ports === '' ? '' : `, serving ${ports}`)
   return [
-    ...(isDataRelease(otaJson) ? dataRows(otaJson) : [main('runs', command)]),
+    ...(isDataRelease(otaJson)
+      ? dataRows(otaJson, isIntermittent(policy))
+      : [main('runs', command)]),
     ...(image === null ? [] : [...imageRows(image), ...exposureRows(otaJson)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
     ...list('env', variables),
@@ -254,8 +256,11 @@ function exposureRows({ image, listen }: OtaJson): readonly Row[] {
   ]
 }
 
-function dataRows({ activate, health }: OtaJson): readonly Row[] {
-  if (activate === undefined) return [main('runs', 'nothing: this is a data release')]
+function dataRows({ activate, health }: OtaJson, isForPrograms: boolean): readonly Row[] {
+  if (activate === undefined && isForPrograms)
+    return [main('runs', 'in the programs that update themselves from it')]
+  if (activate === undefined)
+    return [main('runs', 'nothing: this is a data release, or a program that updates itself')]
   const user = activate.privileged ? "with the node's privileges, usually root" : 'as the app user'
   const flag = escapeText(allowActivateFlag(activateText(activate.run)))
   return [

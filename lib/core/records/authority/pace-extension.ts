@@ -31,6 +31,24 @@ export function withImmediate(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.immediate)
 }
 
+/** Whether the stages suit programs that are rarely online. Older nodes see a staged plan. */
+export function isIntermittent({ ext, plan }: Pick<Policy, 'ext' | 'plan'>): boolean {
+  return !plan.small && ext.some(({ tag }) => tag === policyTags.intermittent)
+}
+
+export function withIntermittent(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.intermittent)
+}
+
+/** Whether failures in an open network hold the rollout until the signers act. */
+export function hasLastingHold({ ext }: Pick<Policy, 'ext'>): boolean {
+  return ext.some(({ tag }) => tag === policyTags.lastingHold)
+}
+
+export function withLastingHold(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.lastingHold)
+}
+
 function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {
   const others = ext.filter((item) => item.tag !== tag)
   return [...others, { tag, bytes: new Uint8Array(0) }].toSorted((a, b) => a.tag - b.tag)

@@ -78,7 +78,9 @@ export const policyTags = {
   analysis: 132,
   pace: 133,
   releaseCommand: 134,
-  immediate: 135
+  immediate: 135,
+  intermittent: 136,
+  lastingHold: 137
 } as const
 
 /** The policy extensions that this version does not support. */

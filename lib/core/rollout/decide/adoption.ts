@@ -27,6 +27,8 @@ import { outcomeOf, rolloutStatus, type Outcome } from './outcome.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from './release-queue.ts'
 import type { NextWakeup } from './wakeup.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentProgress } from '../stages/intermittent-progress.ts'
 
 /** A larger fleet is not told the outcome of a staged plan by fewer nodes than this. */
 const stagedVotersMin = 16
@@ -161,6 +163,9 @@ function acceptsVerdict(
   const { input, facts } = context
   const { stagePlan } = facts.rollout
   if (verdict === 'halted' && stagePlan.small) return true
+  // The node would find the same, but the fleet's next release is about to end its run.
+  if (isIntermittent(facts.rollout.policy) && intermittentProgress(input, facts).phase === verdict)
+    return isPast || run?.phase === 'ended'
   const voters = input.pool.finalVerdicts(facts.hex)[verdict]
   // A mirror carries neither a census nor reports.
   const isMirrored = isAtMirror(input, run)

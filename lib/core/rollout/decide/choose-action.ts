@@ -19,7 +19,7 @@ import { isShadowTurn } from '../stages/shadow-phase.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
-import { evaluateConditions, listConditions } from './conditions.ts'
+import { areConditionsMet, evaluateConditions, listConditions } from './conditions.ts'
 import type { RolloutAction, ConditionId } from './decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from './release-facts.ts'
@@ -34,6 +34,7 @@ import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from './outcome.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -253,7 +254,11 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
-  if (chosen.act.tag === 'upgrade' || enrolsWithoutUpgrade(context, run, turn)) {
+  const claimsPlace =
+    isIntermittent(facts.rollout.policy) &&
+    turn.isAdmitted &&
+    areConditionsMet(chosen.results(), ['jitter', 'ready'])
+  if (chosen.act.tag === 'upgrade' || claimsPlace || enrolsWithoutUpgrade(context, run, turn)) {
     const stage = position.stage ?? run.stage
     const counted = turn.isCounted && !isCanary(run) && !isExcludedFromArms(context)
     const enrolled = counted
@@ -367,6 +372,7 @@ function isBaselineDue(context: RolloutContext, run: Run, stage: number | null):
   const { facts, wakeup } = context
   if (
     facts.rollout.stagePlan.small ||
+    isIntermittent(facts.rollout.policy) ||
     run.isCatchingUp ||
     run.staged.solo ||
     isExcludedFromArms(context)

@@ -10,6 +10,7 @@ import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
 import type { DecisionState } from './release-action.ts'
 import { hasFilesOf, type ReleaseFacts } from './release-facts.ts'
 import { rolloutStatus } from './outcome.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
 
 /**
  * The release to install, or whose unmet conditions explain the wait. If none is known to be in
@@ -85,6 +86,7 @@ function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): b
   const run = builder.getRun(hex)
   if (!pool.isOpen || run === null || run.stage === 0) return false
   if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
+  if (isIntermittent(rollout.policy) && pool.aggregate(hex).held > 0) return false
   const { policy } = rollout
   return wakeup.reached(
     run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs

@@ -17,6 +17,8 @@ import { isPacedSmall } from '../stages/modes.ts'
 import type { DecideInput } from './input.ts'
 import { cached } from './memoize.ts'
 import type { ReleaseFacts } from './release-facts.ts'
+import { isIntermittent, hasLastingHold } from '../../records/authority/pace-extension.ts'
+import { intermittentProgress } from '../stages/intermittent-progress.ts'
 
 export type Outcome = 'completed' | 'halted'
 
@@ -52,6 +54,7 @@ const sources: readonly (readonly [Source, ...Question[]])[] = [
   [abortOrSuccessor, 'status'],
   [ownRun, 'status'],
   [firstRelease, 'status'],
+  [intermittentReports, 'status', 'verdict', 'known', 'service', 'behind'],
   [haltByOneMember, 'verdict', 'known', 'service'],
   [majority, 'status', 'verdict', 'known', 'service', 'behind'],
   [remainingMembers, 'verdict', 'known', 'service'],
@@ -108,6 +111,13 @@ function ownRun(input: Knowledge, { hex, rollout }: ReleaseFacts): RolloutStatus
 function firstRelease({ node }: Knowledge, { first, id }: ReleaseFacts): Outcome | null {
   const running = node?.running ?? null
   return first && (running === null || equal(running, id)) ? 'completed' : null
+}
+
+/** The reports on an intermittent plan give the same answer whenever a machine reads them. */
+function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  if (!isIntermittent(facts.rollout.policy) || facts.invalid !== null) return null
+  const { phase } = intermittentProgress(input, facts)
+  return phase === 'completed' || phase === 'halted' ? phase : null
 }
 
 /** One member of a small paced plan can halt it anyway, even after it has completed. */
@@ -168,13 +178,17 @@ function census(input: Knowledge, facts: ReleaseFacts): Outcome | null {
 
 /**
  * Open networks have no verdicts: assume completion a week after the earliest end, unless the
- * only known results are failures.
+ * only known results are failures, or the plan lets any failure hold it.
  */
-function age({ pool, nowMs }: Knowledge, { hex, known: { body } }: ReleaseFacts): Outcome | null {
+function age({ pool, nowMs }: Knowledge, { hex, known, widenTo }: ReleaseFacts): Outcome | null {
+  const { body } = known
   if (!pool.isOpen) return null
   const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
   if (nowMs < endMs + 7 * DAY) return null
-  const { done, failed } = pool.aggregate(hex)
+  const { done, failed, held } = pool.aggregate(hex)
+  const isLasting = hasLastingHold(body.policy) || isIntermittent(body.policy)
+  const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
+  if (isLasting && hasDoubts && widenTo < body.policy.plan.stages.length) return null
   return failed === 0 || done > failed ? 'completed' : null
 }
 

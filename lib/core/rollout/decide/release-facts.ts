@@ -14,6 +14,7 @@ import {
   permission,
   refusals,
   widenedTo,
+  widensOf,
   type Permission
 } from '../../trust/queries/release-permission.ts'
 import { checkPolicy } from '../plan/validate-policy.ts'
@@ -38,6 +39,8 @@ export interface ReleaseFacts extends ReleaseAuthorization {
   readonly rollout: Rollout
   /** The stage that a quorum widened to, or 0. */
   readonly widenTo: number
+  /** The date of the last widen, or -Infinity. */
+  readonly widenedMs: number
   /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
   readonly superseded: boolean
   /** The release that this one fixes or rolls back, in hex. Its nodes go first. */
@@ -81,6 +84,7 @@ function buildFacts(
     rollout,
     // Ignore a widen beyond the signed stages.
     widenTo: widened <= rollout.stagePlan.list.length ? widened : 0,
+    widenedMs: Math.max(...widensOf(trustState, known.id).map(({ body }) => body.head.issuedMs)),
     superseded: all.some(
       ({ body }) =>
         compareOrder(body, known.body) > 0 &&

@@ -13,6 +13,9 @@ import { stallReason } from '../stages/stall.ts'
 import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentProgress } from '../stages/intermittent-progress.ts'
+import { openHoldRemedy } from '../stages/open-hold.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
@@ -33,10 +36,14 @@ export function buildRolloutView(
   const small = rollout.stagePlan.small
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = stallReason(context, run)
-  const reasons = blockingReasons(context, run)
+  const isRemedied = isIntermittent(rollout.policy) || run.phase !== 'hold'
+  const remedy = isRemedied ? [] : openHoldRemedy(context, run.stage)
+  const reasons = [...blockingReasons(context, run), ...remedy]
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
-    : aggregate.done - aggregate.failed
+    : isIntermittent(rollout.policy)
+      ? intermittentProgress(input, live).passed
+      : aggregate.done - aggregate.failed
   return {
     release: live.id,
     resume: run.resume,

@@ -1,10 +1,13 @@
 /** Estimates how long a plan takes if nothing holds it. */
-import { MINUTE } from '../../base/units.ts'
-import { isImmediate, isPaced } from '../../records/authority/pace-extension.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
+import { isImmediate, isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import { smallSteps } from './small-steps.ts'
 import { immediateTimes } from './immediate-plan.ts'
+
+/** Estimates assume that a program which is rarely online runs twice a day. */
+const betweenRunsMs = 12 * HOUR
 
 /** The duration of each stage, or of each step of a small plan with `nodes` members. */
 export function stepDurationsMs(
@@ -12,6 +15,12 @@ export function stepDurationsMs(
   { hasTraffic, nodes = policy.plan.members }: { hasTraffic: boolean; nodes?: number }
 ): readonly number[] {
   const { plan, gate } = policy
+  if (isIntermittent(policy)) {
+    return plan.stages.map(({ bakeMs, population }, i, { length }) => {
+      if (isImmediate(policy)) return i === length - 1 ? 2 * betweenRunsMs : 0
+      return (population === 1 ? 0 : bakeMs) + (i === length - 1 ? betweenRunsMs : 0)
+    })
+  }
   if (isImmediate(policy)) {
     const halfMs = immediateTimes.spreadMs + immediateTimes.provenMs
     if (plan.small) return smallSteps(policy, { isMeasured: false, nodes }).map(() => halfMs)

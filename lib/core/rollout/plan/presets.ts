@@ -1,15 +1,30 @@
 /** Compiles the named plan presets into stages and quotas for a given fleet size. */
-import { HOUR, MINUTE, PPM, SECOND } from '../../base/units.ts'
-import { withPace } from '../../records/authority/pace-extension.ts'
+import { DAY, HOUR, MINUTE, PPM, SECOND } from '../../base/units.ts'
+import {
+  isIntermittent,
+  withIntermittent,
+  withPace
+} from '../../records/authority/pace-extension.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
+import { withGateExtensions } from './gate-extensions.ts'
 
-export const presets = ['auto', 'standard', 'short', 'small', 'urgent', 'fast'] as const
+export const presets = [
+  'auto',
+  'standard',
+  'short',
+  'small',
+  'urgent',
+  'fast',
+  'intermittent'
+] as const
 export type Preset = (typeof presets)[number]
 
 export interface PlanCensus {
   /** Size of the fleet. */
   readonly nodes: number
+  /** Its nodes are programs that come and go, which changes the default plan. */
+  readonly isIntermittent?: boolean
 }
 
 /** A stage before its quotas are computed. */
@@ -47,6 +62,8 @@ export function compilePlan(preset: Preset, census: PlanCensus, options: PlanOpt
   const steps = options.hasShortSteps === true ? shortSteps(nodes) : pacedSteps(nodes)
   if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
   if (preset === 'fast') return fastPolicy(nodes)
+  if (preset === 'intermittent' || (preset === 'auto' && census.isIntermittent === true))
+    return intermittentPolicy(nodes)
   if (preset === 'auto') return autoPolicy(nodes, steps)
   if (preset === 'urgent') return urgentPolicy(nodes, steps)
   if (preset === 'short')
@@ -92,6 +109,40 @@ function urgentPolicy(nodes: number, steps: Steps): Policy {
     return smallPolicy(nodes, { ...base, gate: { ...gate, checkpointsMs } })
   }
   return shortPolicy(base, nodes, steps, { firstMs: urgentBakeMs, laterMs: urgentBakeMs })
+}
+
+/**
+ * For programs that run a few times a day. A stage costs them one run to download and one to try
+ * the release, so there are few. The first checkpoint is the only one within a bake, so that older
+ * nodes take the same report for a pass.
+ */
+function intermittentPolicy(nodes: number): Policy {
+  const { plan, gate, approvals, ext } = defaultPolicy
+  const shares = nodes < fullSampleNodes ? [10, 40, 100] : [5, 25, 100]
+  const drafts = shares.map((share, i): StageDraft => ({
+    population: 0,
+    sharePpm: (share * PPM) / 100,
+    bakeMs: i === 1 ? 18 * HOUR : DAY,
+    maxCanaries: fullSampleNodes,
+    maxBaseline: 25,
+    approve: 0
+  }))
+  const stages = withQuotas(drafts, nodes, 0)
+  const base = {
+    ...defaultPolicy,
+    plan: { ...plan, nodes, small: false, members: 0, stages, holdBackPpm: 0, jitter: 0 },
+    gate: { ...gate, checkpointsMs: [5 * MINUTE, 2 * DAY, 3 * DAY, 5 * DAY, 7 * DAY] },
+    approvals: { ...approvals, shadow: 'off' as const },
+    ext
+  }
+  const errors = { name: 'errors', kind: 'rate', margin: 100, bad: 'up', denMin: 1 } as const
+  return asIntermittent(withGateExtensions(base, { metrics: [errors], stops: [] }))
+}
+
+/** Its nodes form no baseline arm, so older nodes must not wait for one. */
+export function asIntermittent(policy: Policy): Policy {
+  const stages = policy.plan.stages.map((stage) => ({ ...stage, minBaseline: 0 }))
+  return { ...policy, plan: { ...policy.plan, stages }, ext: withIntermittent(policy.ext) }
 }
 
 /** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */
@@ -199,7 +250,8 @@ export function withFixes(policy: Policy): Policy {
   const { plan } = policy
   if (plan.small || plan.stages.some(({ population }) => population === 1)) return policy
   const stages = withQuotas(withFixStages(plan.stages), plan.nodes, plan.holdBackPpm)
-  return { ...policy, plan: { ...plan, stages } }
+  const fixing = { ...policy, plan: { ...plan, stages } }
+  return isIntermittent(policy) ? asIntermittent(fixing) : fixing
 }
 
 /** The standard plan: 5 % steps to 50 %, then 30 % of the remainder up to 97 %, then 100 %. */

@@ -13,6 +13,7 @@ import { defaultPolicy } from './defaults.ts'
 import {
   withGateExtensions,
   metricsMax,
+  metricsOf,
   type MetricSpec,
   type ExtraStop,
   stopsMax
@@ -21,7 +22,9 @@ import { readTime, type TimeParser } from './read-timing.ts'
 import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
 import { checkPolicy } from './validate-policy.ts'
 import {
+  asIntermittent,
   compilePlan,
+  type PlanCensus,
   presetFor,
   presets,
   defaultPrefetchMs,
@@ -52,6 +55,7 @@ import {
 } from './field-readers.ts'
 import { parseSelector } from './selector.ts'
 import { isMetricName } from '../gate/reading.ts'
+import { isIntermittent as hasIntermittentPlan } from '../../records/authority/pace-extension.ts'
 
 /** The policy, and the release fields that a policy file can also set. */
 export interface PolicyFile {
@@ -62,6 +66,8 @@ export interface PolicyFile {
   readonly supersedes: string | null
   readonly fixes: string | null
   readonly floor: string | null
+  /** It sets `gate.openHold`, which then also applies to failures. */
+  readonly limitsHold?: boolean
 }
 
 /**
@@ -71,7 +77,7 @@ export interface PolicyFile {
  */
 export function readPolicyFile(
   value: unknown,
-  counted: { readonly nodes: number },
+  counted: PlanCensus,
   find = rejectReleaseLookup,
   parseTime: TimeParser = () => null
 ): PolicyFile {
@@ -79,7 +85,9 @@ export function readPolicyFile(
   // With a selector, this is the number of matching nodes.
   const size = file.get('nodes', null, readCount)
   if (size === 0) rejectField('nodes', 'must be at least 1')
-  const census = { nodes: size ?? counted.nodes }
+  const gateFile = file.section('gate')
+  const isIntermittent = counted.isIntermittent === true && !usesBaseline(file, gateFile)
+  const census = { nodes: size ?? counted.nodes, isIntermittent }
   file.get('policy', 1, readFormatVersion)
   const head = {
     channel: file.get('channel', null, readChannel),
@@ -88,15 +96,10 @@ export function readPolicyFile(
     fixes: file.get('fixes', null, readOptional),
     floor: file.get('floor', null, readOptional)
   }
-  const preset = file.get(
-    'plan',
-    defaultPreset(file, census.nodes),
-    oneOf([...presets, 'custom'] as const)
-  )
-  const gateFile = file.section('gate')
+  const preset = readPreset(file, gateFile, census)
   const hasShortSteps = setsStepsOrRisk(file, gateFile)
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census, { hasShortSteps })
-  const metrics = gateFile.get('metrics', [], listOf(metricsMax, readMetric))
+  const metrics = gateFile.get('metrics', metricsOf(base) ?? [], listOf(metricsMax, readMetric))
   const analysis = readAnalysis(file.section('analysis'), metrics)
   const strata = gateFile.get('strata', [], readStrata)
   const control = gateFile.get('control', base.mode.control, oneOf(['observe', 'sham-restart']))
@@ -132,17 +135,34 @@ export function readPolicyFile(
       rejectField('extraStop', 'plan small halts at the second failure: leave it out')
   }
   const stratified = { ...plain, ext: withAnalysisTerms(withStrata(plain.ext, strata), analysis) }
-  const complete = withApprovalTerms(withGateExtensions(stratified, { metrics, stops }), approval)
+  const approved = withApprovalTerms(withGateExtensions(stratified, { metrics, stops }), approval)
+  const comesAndGoes = hasIntermittentPlan(base) || (preset === 'custom' && isIntermittent)
+  const complete = comesAndGoes ? asIntermittent(approved) : approved
   readReserved(file)
   file.end()
   checkPolicy(complete, head.kind ?? 'code')
-  return { policy: complete, ...head }
+  const limitsHold = gateFile.take('openHold') !== undefined
+  return { policy: complete, ...head, ...(limitsHold && { limitsHold }) }
+}
+
+function readPreset(file: Section, gate: Section, census: PlanCensus): Preset | 'custom' {
+  const choices = oneOf([...presets, 'custom'] as const)
+  const preset = file.get('plan', defaultPreset(file, census), choices)
+  if (preset !== 'intermittent' || !usesBaseline(file, gate)) return preset
+  const remedy = 'leave out extraStop, gate.strata and gate.control'
+  return rejectField('plan', `intermittent has no baseline nodes: ${remedy}`)
 }
 
 /** A file that sets its own timing is followed as written, unless it names plan `auto`. */
-function defaultPreset(file: Section, nodes: number): Preset {
+function defaultPreset(file: Section, { nodes, isIntermittent }: PlanCensus): Preset {
   const hasTiming = ['stages', 'bake', 'jitter', 'rate'].some((key) => file.take(key) !== undefined)
-  return hasTiming ? presetFor(nodes) : 'auto'
+  return hasTiming && isIntermittent !== true ? presetFor(nodes) : 'auto'
+}
+
+/** Whether the file has settings that only the statistical gate implements. */
+function usesBaseline(file: Section, gate: Section): boolean {
+  const values = [file.take('extraStop'), gate.take('strata'), gate.take('control')]
+  return values.some((value) => value !== undefined)
 }
 
 /** A paced preset's steps and its risk per step suit only each other, so a file gets both or none. */

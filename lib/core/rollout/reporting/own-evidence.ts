@@ -5,7 +5,7 @@ import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/evidence/types.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
@@ -435,6 +435,8 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
   const { policy, stagePlan, isImmediate } = context.facts.rollout
   if (isImmediate) return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
+  // The updater holds its result back for as long as it needs.
+  if (isIntermittent(policy)) return context.input.self.isInstallation === true
   if (!stagePlan.small || !isFirstNodeDone(context)) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
   if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
@@ -445,7 +447,7 @@ function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
 function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
   const { policy, stagePlan, isImmediate } = facts.rollout
   if (isImmediate && hasResult) return Math.max(passed, reportSeq.closing)
-  const isEarly = hasResult && isPaced(policy)
+  const isEarly = hasResult && (isPaced(policy) || isIntermittent(policy))
   if (!stagePlan.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
   if (!isEarly && passed < reportSeq.success) return 0
   return Math.max(passed, isPaced(policy) ? reportSeq.closing : reportSeq.success)

@@ -3,13 +3,17 @@ import type { RolloutContext } from './context.ts'
 import { stepSmall } from './small-plan.ts'
 import { stepStaged } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { stepIntermittent } from './intermittent-plan.ts'
 
 /** Enough steps for a node that was offline to catch up through all stages. */
 const stepsMax = 256
 
 /** Steps the run until it stops changing. */
 export function advanceRun(context: RolloutContext, run: Run): Run {
-  const step = context.facts.rollout.stagePlan.small ? stepSmall : stepStaged
+  const { policy, stagePlan } = context.facts.rollout
+  if (isIntermittent(policy)) return stepIntermittent(context, run)
+  const step = stagePlan.small ? stepSmall : stepStaged
   let current = run
   for (let i = 0; i < stepsMax; i++) {
     const next = step(context, current)

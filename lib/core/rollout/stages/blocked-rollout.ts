@@ -22,6 +22,8 @@ import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
 import { isOffline, isGone, livenessOf } from './liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentWait } from './intermittent-plan.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
 const singleFailureNodesMax = 200
@@ -48,7 +50,9 @@ export function yieldsTo(
       isLastNode(context, run, queued) ||
       isOvertaken(context, run, queued)
     )
-  const { stagePlan } = facts.rollout
+  const { stagePlan, policy } = facts.rollout
+  if (isIntermittent(policy))
+    return run.phase === 'hold' || (isActive(run) && isUntouched(context, run))
   const isFailureRare = stagePlan.small || stagePlan.nodes <= singleFailureNodesMax
   const { ok, failed } = input.pool.shadows(facts.hex)
   const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
@@ -71,6 +75,10 @@ export function yieldsTo(
   return (
     run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
   )
+}
+
+function isUntouched(context: RolloutContext, run: Run): boolean {
+  return canariesOf(context).length === 0 && isSettled(context, run.seenMs)
 }
 
 /** Whether this node has no peer to sync with, and a queued release is planned for it alone. */
@@ -151,6 +159,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
     return describe(others.filter(isHere), 'connect')
   }
 
+  if (isIntermittent(facts.rollout.policy)) return isActive(run) ? intermittentWait(context) : null
   if (!facts.rollout.stagePlan.small && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)

@@ -28,7 +28,7 @@ import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
 import type { NextWakeup } from '../decide/wakeup.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from './liveness.ts'
 import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
@@ -138,7 +138,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
-  if (rollout.stagePlan.small || rollout.isImmediate) return true
+  if (rollout.stagePlan.small || rollout.isImmediate || isIntermittent(rollout.policy)) return true
   // Where nodes come and go, the signed size says nothing about how many should have reported.
   if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
@@ -320,7 +320,7 @@ export function haltRollsBack({ input, facts }: RolloutContext, haltStage: numbe
   const { policy, stagePlan } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
-  if (!isLowered && (stagePlan.small || isPaced(policy))) return true
+  if (!isLowered && (stagePlan.small || isPaced(policy) || isIntermittent(policy))) return true
   if (stagePlan.small) {
     const canaries = input.pool.reporters(facts.hex).length
     return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)

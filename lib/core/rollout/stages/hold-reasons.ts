@@ -13,11 +13,15 @@ import { lostCanaries } from './lost-canaries.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { assignedNodes } from './stage-size.ts'
 import { channelMembers } from './channel-members.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentHold } from './intermittent-plan.ts'
+import { hasOpenHoldEnded, isHeldForSigners } from './open-hold.ts'
 
 /** Soft reasons, which block the next stage while the current one keeps filling. */
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
+  if (isIntermittent(rollout.policy)) return []
   const aggregate = input.pool.aggregate(facts.hex)
   const planned = stageAt(context, run.stage)
   const next = stageAt(context, run.stage + 1)
@@ -97,12 +101,13 @@ export function reasonsToHold(context: RolloutContext, run: Run): readonly strin
   return [
     ...(suspension === null ? [] : [suspension]),
     ...evidenceToHold(context, run),
-    ...resourceReasons(context)
+    ...(isIntermittent(context.facts.rollout.policy) ? [] : resourceReasons(context))
   ]
 }
 
 /** Reasons from reports: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
 export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
+  if (isIntermittent(context.facts.rollout.policy)) return intermittentHold(context)
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.staged.held) reasons.push('canaries fail more often than baseline nodes')
@@ -114,16 +119,11 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
   return [...reasons, ...exceededStops(context)]
 }
 
-/**
- * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
- * in total. After that each node relies on its local checks.
- */
-export function isOpenHoldOver(
-  { input, facts, wakeup }: RolloutContext,
-  { staged: { openHeldMs } }: Run
-): boolean {
-  if (!input.pool.isOpen || openHeldMs === undefined) return false
-  return wakeup.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
+/** After that, each node of an open network relies on its local checks. */
+export function isOpenHoldOver(context: RolloutContext, { stage, staged }: Run): boolean {
+  // A widen may come before a node has begun to hold.
+  const sinceMs = staged.openHeldMs ?? (isHeldForSigners(context) ? 0 : null)
+  return context.input.pool.isOpen && sinceMs !== null && hasOpenHoldEnded(context, stage, sinceMs)
 }
 
 /** Describes the policy's fixed thresholds that are exceeded. */

@@ -17,6 +17,7 @@ import {
 } from './context.ts'
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { hasOpenHoldEnded } from './open-hold.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -68,16 +69,16 @@ export function leaveShadow(
   previous: Run,
   fill: (run: Run, stage: number, nowMs: number) => Run
 ): Run {
-  const { input, facts, wakeup } = context
+  const { input, facts } = context
   const { nowMs } = input
   const run = applySuspension(context, previous)
   if (suspensionReason(context) !== null) return run
-  const { approvals, gate } = facts.rollout.policy
+  const { approvals } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
-    // With open membership, evidence only holds for a limited time and never halts.
+    // With open membership, evidence only holds and never halts.
     if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
-    if (!wakeup.reached(run.startMs + gate.openHoldMs)) return run
+    if (!hasOpenHoldEnded(context, run.stage, run.startMs)) return run
     return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
   const isWaived = facts.rollout.isImmediate && approvals.shadow !== 'require'

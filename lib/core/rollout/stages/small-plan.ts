@@ -27,6 +27,7 @@ import { withSmall, type Run } from '../decide/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { followsPace } from './modes.ts'
+import { hasOpenHoldEnded } from './open-hold.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -164,19 +165,17 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
 }
 
 /**
- * With open membership anyone can create keys, so reports or silence delay a node for at most
- * `openHold` in total. It then upgrades after its own drawn delay, using local checks.
+ * With open membership anyone can create keys, so reports or silence only delay a node. When
+ * the hold has ended, it upgrades after its own drawn delay, using local checks.
  */
-function isOpenWaitOver(
-  { input, facts, wakeup }: RolloutContext,
-  { startMs, stage }: Run
-): boolean {
+function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
+  const { input, facts, wakeup } = context
   if (!input.pool.isOpen || stage === 0) return false
   const { draw, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[checkpoint.success] ?? 0) * policy.plan.members
   const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })
   const drawnMs = Number((BigInt(turnMs) * u) >> 64n)
-  return wakeup.reached(startMs + policy.gate.openHoldMs + drawnMs)
+  return hasOpenHoldEnded(context, stage, startMs + drawnMs) && wakeup.reached(startMs + drawnMs)
 }
 
 function proceedIndependently({ input }: RolloutContext, run: Run): Run {

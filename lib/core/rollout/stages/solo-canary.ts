@@ -13,6 +13,7 @@ import { checkpointMs, type RolloutContext } from './context.ts'
 import { assignedNodes } from './stage-size.ts'
 import { isGone, livenessOf } from './liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { hasOpenHoldEnded } from './open-hold.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
@@ -52,10 +53,9 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
  * network anyone can create keys, so silent canaries delay the others for at most `openHold`.
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
-  const { input, facts, wakeup } = context
+  const { input, facts } = context
   if (!run.staged.solo) return run
-  const { openHoldMs } = facts.rollout.policy.gate
-  const isExpired = input.pool.isOpen && wakeup.reached(run.startMs + openHoldMs)
+  const isExpired = input.pool.isOpen && hasOpenHoldEnded(context, run.stage, run.startMs)
   const isWaived = facts.rollout.isImmediate && !runsReleaseCommand(facts.rollout.policy)
   const mayOpen = isExpired || isWaived || input.pool.reporters(facts.hex).some(hasBaked)
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run

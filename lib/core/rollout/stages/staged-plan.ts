@@ -43,6 +43,7 @@ import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { hasRepeatedSilence } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { hasImmediateSucceeded } from './immediate.ts'
+import { isHeldForSigners } from './open-hold.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -131,11 +132,13 @@ function stepActive(context: RolloutContext, run: Run): Run {
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
   if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
-  if (hasHaltEvidence(context, run)) return null
+  if (hasHaltEvidence(context, run) && !isHeldForSigners(context)) return null
   const firstMs = (stageAt(context, 1)?.bakeMs ?? 0) * run.staged.bakeTimes
   const baked =
     run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
-  const mayWiden = baked || facts.rollout.isImmediate || mayEndBakeEarly(context, run)
+  // A hold keeps a stage from filling, and so from ever ending its bake.
+  const mayWiden =
+    baked || isHeldForSigners(context) || facts.rollout.isImmediate || mayEndBakeEarly(context, run)
   return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null
 }
 

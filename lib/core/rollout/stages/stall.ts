@@ -31,6 +31,8 @@ import {
 import { stallBakes } from './staged-plan.ts'
 import { isCensusOver } from './liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentStall } from './intermittent-plan.ts'
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY
@@ -57,7 +59,8 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
     const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
     return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
   }
-  // Anyone can forge the reports that hold an open network, and the hold ends by itself.
+  if (isIntermittent(policy)) return intermittentStall(context)
+  // Anyone can forge the reports that hold an open network, so that is no stall.
   if (run.phase === 'hold' && context.input.pool.isOpen) return null
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)

@@ -32,6 +32,8 @@ import { cached } from '../decide/memoize.ts'
 import { includesId } from '../decide/input.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
+import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { intermittentPlace } from './intermittent-plan.ts'
 
 /** It is the node's turn when the first three fields are true. */
 export interface Turn {
@@ -68,7 +70,22 @@ export function evaluateTurn(context: RolloutContext, run: Run, position: Rollou
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
   if (facts.rollout.stagePlan.small) return smallTurn(context, run)
+  if (isIntermittent(facts.rollout.policy)) return intermittentTurn(context, run, position)
   return (facts.rollout.isImmediate ? immediateTurn : stagedTurn)(context, run, position)
+}
+
+function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+  const { isAdmitted, isConfirmed, text } = intermittentPlace(context, run, position)
+  return {
+    isAdmitted,
+    text,
+    isSoloWaitOver: true,
+    isJitterOver: isConfirmed,
+    delay: 'confirming its place with peers',
+    isCounted: true,
+    // A second attempt exposes nobody new, and may end the hold.
+    isAllowedUnderHold: run.failedTries > 0
+  }
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {

@@ -106,7 +106,7 @@ export function isWidenedToAll(trustState: TrustState, releaseId: Bytes): boolea
   return widensOf(trustState, releaseId).some(({ body }) => isImmediate(body))
 }
 
-function widensOf(trustState: TrustState, releaseId: Bytes): TrustState['controls'] {
+export function widensOf(trustState: TrustState, releaseId: Bytes): TrustState['controls'] {
   const number = resumeNumber(trustState, releaseId)
   return trustState.controls.filter(
     ({ body }) =>

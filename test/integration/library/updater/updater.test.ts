@@ -153,6 +153,9 @@ test('neither an installer nor a download goes back a version', socketTimeout, a
   await runApp(t, options)
   t.is(await runApp(t, shipping('1.0.0')), '1.0.1', 'an older installer')
   t.is(await runApp(t, shipping('1.0.3')), '1.0.3', 'a newer one, which is not published yet')
+  const events: string[] = []
+  await (await startApp(t, { ...shipping('1.0.2'), log: (event) => events.push(event) })).close()
+  t.alike(events, ['updater.error'], 'an installer that overwrites a newer one is reported')
   const second = await publishVersion(publisher, 2)
   await runApp(t, shipping('1.0.3'))
   t.is(await runApp(t, shipping('1.0.3')), '1.0.3', 'a release between the two is passed over')

@@ -1,0 +1,143 @@
+/** The state and the turns of a rollout among programs that are rarely online. */
+import { toHex } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import { byRank } from '../../evidence/draws.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { isUnderWay, type Run } from '../decide/memory.ts'
+import { isReporter } from '../reporting/own-evidence.ts'
+import {
+  isActive,
+  isInformed,
+  mayStart,
+  stageAt,
+  suspensionReason,
+  tinyNodes,
+  type RolloutContext,
+  type RolloutPosition
+} from './context.ts'
+import {
+  intermittentProgress,
+  placesOf,
+  type Canary,
+  type IntermittentProgress
+} from './intermittent-progress.ts'
+import { applySuspension } from './suspension.ts'
+
+/** An installation that has no result by then may never run again, and another takes its place. */
+const abandonedMs = 2 * DAY
+
+/** Copies the derived state into the run, which keeps only an end for good. */
+export function stepIntermittent(context: RolloutContext, before: Run): Run {
+  const { input, facts, wakeup } = context
+  if (!isUnderWay(before)) return before
+  const isWaiting = before.phase === 'waiting'
+  if (isWaiting && (suspensionReason(context) !== null || !mayStart(context, before))) return before
+  // Reports may have been lost since the last run, or be about to arrive.
+  if (!isInformed(context, before.seenMs)) return before
+  const run = isWaiting ? before : applySuspension(context, before)
+  const { phase, stage, changesMs } = intermittentProgress(input, facts)
+  for (const atMs of changesMs) wakeup.reached(atMs)
+  if (phase === run.phase && stage.stage === run.stage) return run
+  return { ...run, phase, stage: stage.stage, startMs: isWaiting ? input.nowMs : run.startMs }
+}
+
+/** Whether this node may install the release now, and the explanation for `why`. */
+export function intermittentPlace(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition
+): { readonly isAdmitted: boolean; readonly isConfirmed: boolean; readonly text: () => string } {
+  const progress = intermittentProgress(context.input, context.facts)
+  const isLive = isActive(run) && isInformed(context, run.seenMs)
+  const isAdmitted = isLive && mayInstall(context, progress, position)
+  const { stage, passed, quota } = progress
+  const waiting = `stage ${stage.stage} is open to others; ${passed} of ${quota} have passed it`
+  const isLimited = position.member !== null && stageAt(context, stage.stage + 1) !== undefined
+  const isConfirmed = isAdmitted && (!isLimited || hasClaimedPlace(context, run))
+  return { isAdmitted, isConfirmed, text: () => (isAdmitted ? "it is this node's turn" : waiting) }
+}
+
+/** Nodes that enrol at the same moment must learn of each other before they install. */
+function hasClaimedPlace(context: RolloutContext, { enrolments }: Run): boolean {
+  const { input, facts, wakeup } = context
+  const enrolMs = enrolments.find(({ arm }) => arm === 'canary')?.enrolMs
+  if (enrolMs === undefined) return false
+  const hasWaited =
+    input.self.shortLived === true || wakeup.reached(enrolMs + facts.rollout.policy.gate.settleMs)
+  return hasWaited && isInformed(context, enrolMs)
+}
+
+function mayInstall(
+  context: RolloutContext,
+  progress: IntermittentProgress,
+  position: RolloutPosition
+): boolean {
+  const { input, facts, wakeup } = context
+  const { stage, openedMs, passed, canaries } = progress
+  const own = position.stage === null ? undefined : stageAt(context, position.stage)
+  if (own === undefined) return false
+  if (facts.rollout.isImmediate) return true
+  // Staying on a broken release is no safer, so one pass is enough for all who run it.
+  if (own.population === 1) return own.step === 1 || passed > 0
+  if (stage.stage === facts.rollout.stagePlan.list.length) return true
+  // Without an invite it takes no place and sends no warning, so it follows a stage behind.
+  if (position.member === null) return own.stage < stage.stage
+
+  const ownKey = toHex(input.self.nodeKey)
+  const self = canaries.find(({ node }) => node.hex === ownKey)
+  if (self !== undefined && self.result !== 'pending') return true
+  const others = canaries.filter(
+    (other) => other !== self && stageAt(context, other.node.stage)?.population === 0
+  )
+  const ahead = others.filter((other) => self === undefined || isAhead(other, self))
+  const taken = ahead.filter(
+    ({ result, signedMs }) => result !== 'pending' || !wakeup.reached(signedMs + abandonedMs)
+  )
+  const places = placesOf(facts, stage)
+  const hasRoom = (limit: number): boolean => taken.length < limit && ahead.length < 2 * limit
+  if (self !== undefined || own.stage <= stage.stage) return hasRoom(places)
+  // The draw may have picked too few, or programs that nobody uses. Others then fill the stage.
+  const isDrawOver = places <= tinyNodes || wakeup.reached(openedMs + stage.bakeMs / 2)
+  const counts = isReporter(context, { arm: 'canary', stage: own.stage, position })
+  return isDrawOver && counts && hasRoom(Math.min(places, stage.maxCanaries / 2))
+}
+
+function isAhead(other: Canary, self: Canary): boolean {
+  if (other.result !== 'pending') return true
+  return (other.signedMs - self.signedMs || byRank(other.node, self.node)) < 0
+}
+
+/** Why the rollout is held, with the remedy; empty if it is not. */
+export function intermittentHold({ input, facts }: RolloutContext): readonly string[] {
+  const { phase, doubts, canaries, stage } = intermittentProgress(input, facts)
+  if (phase !== 'hold') return []
+  const failed = doubts.filter(({ result }) => result === 'failed').length
+  const worse = doubts.length - failed
+  const results = canaries.filter(({ result }) => result !== 'pending').length
+  const findings = [
+    ...(failed > 0 ? [`failed on ${failed}`] : []),
+    ...(worse > 0 ? [`has crashes or worse metrics on ${worse}`] : [])
+  ]
+  const isLast = stage.stage === facts.rollout.stagePlan.list.length
+  const widen = `ota-publish widen ${toShortZ32(facts.id)} ${isLast ? '--all' : `--to ${stage.stage + 1}`}`
+  const remedy = `to stop it, run: ota-publish abort ${toShortZ32(facts.id)}; to go on, run: ${widen}`
+  return [`it ${findings.join(' and ')} of the ${results} that tried it; ${remedy}`]
+}
+
+/** What the stage is waiting for, other than time. */
+export function intermittentWait({ input, facts }: RolloutContext): string | null {
+  const { phase, stage, passed, quota, doubts } = intermittentProgress(input, facts)
+  const next = facts.rollout.stagePlan.list[stage.stage]
+  if (phase === 'baking' && next?.approve === 1)
+    return `stage ${next.stage} needs a widen by the signers`
+  if (phase !== 'filling') return null
+  return passed < quota
+    ? `${passed} of the ${quota} installations that stage ${stage.stage} needs have passed`
+    : `waiting for more results, because ${doubts.length} of the first ones are bad`
+}
+
+export function intermittentStall({ input, facts, wakeup }: RolloutContext): string | null {
+  const { phase, stage, openedMs } = intermittentProgress(input, facts)
+  const isLate = wakeup.reached(openedMs + facts.rollout.policy.plan.fillWithinMs)
+  return phase === 'filling' && isLate ? `stage ${stage.stage} did not fill in time` : null
+}

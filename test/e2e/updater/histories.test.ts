@@ -1,0 +1,35 @@
+// Real updaters on a virtual clock. `npm run test:histories -- --updaters` plays more histories.
+import test from 'brittle'
+import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { Audience, measureSpread } from '../../support/histories/updaters/audience.ts'
+import { playUpdaters } from '../../support/histories/updaters/play.ts'
+
+const timeout = 10 * MINUTE
+
+test('after the last fault, every updater reaches the release', { timeout }, async (t) => {
+  for (const seed of [1, 2]) t.is((await playUpdaters(seed)).violation, null, `seed ${seed}`)
+})
+
+test('a good release spreads, and more errors stop one', { timeout }, async (t) => {
+  const audience = { seed: 1, size: 10, isOpen: false }
+  const good = await measureSpread({ ...audience, quality: 'good' })
+  t.ok(good.hours !== null, `${good.reached} of 10 within four days`)
+  const bad = await measureSpread({ ...audience, quality: 'errors' })
+  t.ok(bad.reached <= 2, `${bad.reached} of 10`)
+  t.ok(['hold', 'halted'].includes(bad.phase), bad.phase)
+})
+
+test('a failure holds an open network until the publisher widens', { timeout }, async (t) => {
+  const audience = await Audience.create({ seed: 1, size: 5, isOpen: true })
+  const { hub } = audience
+  await audience.pass(12 * HOUR)
+  const version = await audience.release('throws at start')
+  await audience.pass(3 * DAY)
+  await hub.boot()
+  t.is(hub.phaseOf(version), 'hold', 'the seeder has kept the report')
+  await audience.pass(9 * DAY)
+  t.is(audience.reached(version), 1, 'neither its age nor a time limit ends the hold')
+  await hub.widen(version, 'all')
+  await audience.pass(2 * DAY)
+  t.is(audience.reached(version), 5)
+})

@@ -1,0 +1,107 @@
+/** A user's copy of a program with one of the manual's launchers. */
+import { sleep } from '../../../../lib/core/base/sleep.ts'
+import { SECOND } from '../../../../lib/core/base/units.ts'
+import { updateOnce } from '../../../../lib/library/updater/detached.ts'
+import type { ProcessEnd } from '../../../../lib/library/updater/io.ts'
+import type { UpdaterOptions } from '../../../../lib/library/updater/types.ts'
+import { AppUpdater } from '../../../../lib/library/updater/updater.ts'
+import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
+import { MemoryDisk } from '../../core/memory-disk.ts'
+import type { Hub, Version } from './hub.ts'
+import { SimulatedProcess, type Machine } from './machine.ts'
+
+/** The three values of `background`. */
+export const launchers = ['detached', true, false] as const
+
+/** Each number is the change to the disk at which that process is killed. */
+export interface RunFaults {
+  readonly app?: number
+  readonly check?: number
+  /** The user asks for `--help`, so the app exits before `confirm`. */
+  readonly isHelp?: boolean
+}
+
+export class Installation implements Machine {
+  readonly hub: Hub
+  readonly disk = new MemoryDisk()
+  readonly random: SeededRandom
+  /** The version of every start, oldest first. */
+  readonly started: Version[] = []
+  isOnline = true
+  isFull = false
+  /** The operations that a run records in the metric `errors`. */
+  readings = 20
+  #options: UpdaterOptions
+
+  constructor(hub: Hub, seed: number, slot: number, background: (typeof launchers)[number]) {
+    this.hub = hub
+    this.random = new SeededRandom(seed)
+    const shipped = { bundled: '/simulated/app', version: '1.0.1' }
+    const enrolment = hub.invite === undefined ? {} : { invite: hub.invite, slot }
+    this.#options = {
+      network: hub.join,
+      folder: '/simulated/updates',
+      ...shipped,
+      ...enrolment,
+      background
+    }
+  }
+
+  get runs(): Version | undefined {
+    return this.started.at(-1)
+  }
+
+  /** Replaces the launcher and the version that it bundles. */
+  reinstall({ label }: Version): void {
+    this.#options = { ...this.#options, version: label }
+  }
+
+  /** One start of the program, and the detached checks that follow it. */
+  async run(faults: RunFaults = {}): Promise<void> {
+    const app = new SimulatedProcess(this)
+    app.changesLeft = faults.app ?? Infinity
+    await this.#drive(app, this.#launch(app, faults))
+    for (const options of app.detached) {
+      const check = new SimulatedProcess(this)
+      check.changesLeft = faults.check ?? Infinity
+      await this.#drive(check, updateOnce(check.io, check.store, options))
+    }
+  }
+
+  async #launch(process: SimulatedProcess, { isHelp = false }: RunFaults): Promise<void> {
+    const { background } = this.#options
+    const updater = new AppUpdater(process.io, process.store, { ...this.#options, log() {} })
+    await updater.open()
+    const version = this.hub.versions.find(({ label }) => label === updater.current.label)!
+    this.started.push(version)
+    const { quality } = version
+    const exit = (end: ProcessEnd): void => process.exit(end)
+    if (quality === 'throws at start') return exit('crash')
+    if (isHelp) return exit('ok')
+    await updater.confirm()
+    if (quality === 'throws after confirm') return exit('crash')
+    if (quality === 'exits after confirm') return exit('error')
+    if (quality === 'dies after confirm') return process.kill()
+    const rate = quality === 'errors' ? 0.5 : 0.01
+    for (let i = 0; i < this.readings; i++)
+      updater.metric('errors', this.random.next() < rate ? 1 : 0)
+    if (background === true) await sleep(process.io.clock, 3 * SECOND)
+    if (background === false) await updater.update()
+    if (background !== 'detached') await updater.close()
+    return exit('ok')
+  }
+
+  /** Advances the clock whenever the process waits for nothing else. Throws what it throws. */
+  async #drive(process: SimulatedProcess, work: Promise<void>): Promise<void> {
+    const state = { isOver: false }
+    const ended = Promise.race([work, process.killed]).finally(() => (state.isOver = true))
+    ended.catch(() => {})
+    for (;;) {
+      await new Promise(setImmediate)
+      if (state.isOver) break
+      if (!this.hub.clock.step(Infinity)) throw new Error('the updater waits for nothing')
+    }
+    process.kill()
+    await ended
+  }
+}

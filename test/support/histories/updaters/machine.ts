@@ -1,0 +1,229 @@
+/** One process of an installation: the real updater and its node, on a simulated machine. */
+import type { Authority } from '../../../../lib/core/authority/authority.ts'
+import { concat, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
+import { OtaError } from '../../../../lib/core/base/errors.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import type { Clock, Disk, Random } from '../../../../lib/core/base/ports.ts'
+import { PPM } from '../../../../lib/core/base/units.ts'
+import type { Pool } from '../../../../lib/core/evidence/pool.ts'
+import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import type { FileLock } from '../../../../lib/host/system/file-lock.ts'
+import type { SubscriptionIo } from '../../../../lib/library/subscribe/components.ts'
+import type { ProcessEnd, UpdaterIo } from '../../../../lib/library/updater/io.ts'
+import { Session } from '../../../../lib/library/updater/session.ts'
+import type { UpdaterOptions } from '../../../../lib/library/updater/types.ts'
+import { VersionStore } from '../../../../lib/library/updater/version-store.ts'
+import type { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
+import type { GossipNetwork } from '../../../../lib/net/gossip/gossip-network.ts'
+import type { MemoryDisk } from '../../core/memory-disk.ts'
+import type { Hub } from './hub.ts'
+import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
+
+const never = new Promise<never>(noop)
+const changes = new Set(['writeDurable', 'create', 'makeFolder', 'rename', 'remove', 'chmod'])
+
+/** What outlasts a process. */
+export interface Machine {
+  readonly hub: Hub
+  readonly disk: MemoryDisk
+  readonly random: Random
+  isOnline: boolean
+  isFull: boolean
+}
+
+export class SimulatedProcess {
+  readonly io: UpdaterIo
+  readonly store: VersionStore
+  /** Resolves when the process is killed. */
+  readonly killed: Promise<void>
+  /** The options of the detached checks that it has started. */
+  readonly detached: UpdaterOptions[] = []
+  isAlive = true
+  /** It is killed instead of making this many further changes to its disk. */
+  changesLeft = Infinity
+  readonly #machine: Machine
+  readonly #disk: Disk
+  #onExit: (end: ProcessEnd) => void = noop
+  #onKill: () => void = noop
+
+  constructor(machine: Machine) {
+    this.#machine = machine
+    this.killed = new Promise((resolve) => (this.#onKill = resolve))
+    const { clock: shared, authority } = machine.hub
+    const clock: Clock = {
+      wallMs: () => shared.wallMs(),
+      steadyMs: () => shared.steadyMs(),
+      after: (delayMs, fn) =>
+        delayMs === Infinity ? noop : shared.after(delayMs, () => this.isAlive && fn())
+    }
+    const disk = (this.#disk = this.#guardedDisk())
+    this.store = new SimulatedStore(disk, toZ32(authority.trustState.network))
+    const { hub, random } = machine
+    const node = {
+      clock,
+      disk,
+      random,
+      log: noop,
+      network: this.#network,
+      ...(hub.isShared && { shared: hub })
+    }
+    this.io = {
+      clock,
+      idleClock: clock,
+      atExit: this.#atExit(),
+      onExit: (_, listener) => (this.#onExit = listener),
+      onInterrupt: () => noop,
+      link: async () => {},
+      openSession: (deps) => Session.open(deps, node),
+      updateDetached: (options) => void this.detached.push(options)
+    }
+  }
+
+  exit(end: ProcessEnd): void {
+    if (this.isAlive) this.#onExit(end)
+    this.kill()
+  }
+
+  kill(): void {
+    this.isAlive = false
+    this.#onKill()
+  }
+
+  /** The calls of a dead process never return. */
+  #guardedDisk(): Disk {
+    const machine = this.#machine
+    return new Proxy(machine.disk, {
+      get: (disk, name: keyof Disk) => {
+        const method = disk[name as 'remove']
+        if (typeof method !== 'function') return method
+        return async (...args: [string]) => {
+          if (changes.has(name) && this.changesLeft-- <= 0) this.kill()
+          if (!this.isAlive) return await never
+          // A shared pool has these records already.
+          if (name === 'read' && machine.hub.isShared && args[0].endsWith('/evidence')) return null
+          if (machine.isFull && (name === 'writeDurable' || name === 'create'))
+            throw new OtaError('NO_SPACE', 'the disk is full')
+          return await method.apply(disk, args)
+        }
+      }
+    })
+  }
+
+  /** The memory disk has made a change by the time that its method returns. */
+  #atExit(): UpdaterIo['atExit'] {
+    const machine = this.#machine
+    const { disk } = machine
+    const mayWrite = (): boolean => this.isAlive && !machine.isFull
+    return {
+      rename: (from, to) => void (this.isAlive && disk.rename(from, to)),
+      write: (path, text) => mayWrite() && Boolean(disk.writeDurable(path, fromText(text))),
+      append: (path, text) => void (mayWrite() && disk.append(path, fromText(text)))
+    }
+  }
+
+  readonly #network: NonNullable<SubscriptionIo['network']> = (replica) => {
+    const machine = this.#machine
+    const isConnected = (): boolean => this.isAlive && machine.isOnline && machine.hub.isOnline
+    const store = {
+      ready: noop,
+      close: noop,
+      openFeeds: noop,
+      onBlock: () => noop,
+      drop: noop,
+      rebuild: async () => {},
+      fetchTree: async ({ treeDigest }: Artifact, { into }: { readonly into: string }) => {
+        if (!isConnected()) throw new OtaError('NO_PEERS', 'no peer has the release')
+        await this.#disk.makeFolder(into)
+        await this.#disk.create(
+          `${into}/main.mjs`,
+          fromText(machine.hub.trees.get(toHex(treeDigest))!),
+          0o444
+        )
+      }
+    }
+    const gossip = gossipWithHub(machine.hub, replica, isConnected)
+    return {
+      createStore: () => store as unknown as ReleaseStore,
+      createGossip: async () => gossip as unknown as GossipNetwork
+    }
+  }
+}
+
+/** One process at a time uses the folder, so only its own locks can be in the way. */
+class SimulatedStore extends VersionStore {
+  readonly #held = new Map<string, number>()
+
+  constructor(disk: Disk, network: string) {
+    super(disk, noop, '/simulated/updates', network)
+  }
+
+  override tryLock(path: string, create = true): FileLock | null {
+    if ((this.#held.get(path) ?? 0) > 0) return null
+    if (create && path.includes('/runs/')) this.disk.writeDurable(path, concat([])).catch(noop)
+    return this.#take(path)
+  }
+
+  override async waitForLock(name: string): Promise<FileLock> {
+    return this.#take(this.path('locks', name))
+  }
+
+  #take(path: string): FileLock {
+    const add = (count: number): unknown =>
+      this.#held.set(path, (this.#held.get(path) ?? 0) + count)
+    let isHeld = true
+    add(1)
+    return {
+      close() {
+        if (isHeld) add(-1)
+        isHeld = false
+      }
+    }
+  }
+}
+
+interface Replica {
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly identity: { readonly membership: Bytes | null }
+}
+
+/** Statements arrive when the process connects, and evidence only with a sync round. */
+function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: () => boolean) {
+  let syncedMs = -Infinity
+  const copy = (from: Pool, to: Pool): void => {
+    const held = new Set(to.sets().flatMap(({ members }) => members.map(({ id }) => toHex(id))))
+    for (const { id, wire } of from.sets().flatMap(({ members }) => members))
+      if (!held.has(toHex(id))) to.offer(wire, hub.clock.wallMs())
+  }
+  const peer = { key: Uint8Array.of(1), ready: true, verdict: 'none', trustVersion: 1 }
+  return {
+    async ready() {
+      for (let round = 0; round < 2 && isUp() && authority !== hub.authority; round++) {
+        const offered = hub.authority.list(authority.trustState.trust?.body.version)
+        for (const id of authority.wants(offered))
+          await authority.intake(hub.authority.read(id)!, 'peer')
+      }
+      if (identity.membership !== null) pool.offer(identity.membership, hub.clock.wallMs())
+    },
+    startSyncRound() {
+      if (!isUp()) return
+      if (pool !== hub.pool) {
+        copy(hub.pool, pool)
+        copy(pool, hub.pool)
+      }
+      syncedMs = hub.clock.steadyMs()
+    },
+    publish: (wire: Bytes) => pool.offer(wire, hub.clock.wallMs()),
+    settled: (sinceMs: number) => syncedMs > -Infinity && syncedMs >= sinceMs,
+    peers: () => (isUp() ? [{ ...peer, digest: authorityDigest(hub.authority.trustState) }] : []),
+    coverage: () => PPM,
+    clockSkewMs: () => null,
+    onChange: () => noop,
+    onStream: () => noop,
+    search: noop,
+    close: noop,
+    names: { report: noop },
+    status: { refresh: noop }
+  }
+}
