@@ -110,7 +110,9 @@ export class Session extends Resource implements OnlineSession {
       if (!(await syncWithPeers(this.#clock, components, signal))) break
       this.#isSynced = true
       result = await this.#decide()
-      if (progress() === before) break
+      // The next sync also shows that a new status has arrived.
+      const hasNewStatus = await components.gossip.status.flush()
+      if (progress() === before && !hasNewStatus) break
     }
     return await this.#share(result)
   }

@@ -108,6 +108,13 @@ export class StatusGossip {
     this.#reporter?.refresh()
   }
 
+  /** Sends this node's status without delay, for a program that is about to exit. True if it is new. */
+  async flush(): Promise<boolean> {
+    const isChanged = (await this.#reporter?.report()) ?? false
+    this.#sendOutboxes()
+    return isChanged
+  }
+
   /** Asks every reachable node for its current status, and for its changes in the next minute. */
   poll(): void {
     this.#relayPoll(this.#context.random.fill(alloc(8)), null)
@@ -205,12 +212,14 @@ export class StatusGossip {
 
   #enqueue(peer: Peer, id: string): void {
     this.#links.get(peer)?.outbox.add(id)
-    this.#timers.once('flush', flushDelayMs, () => {
-      for (const [receiver, { outbox }] of this.#links) {
-        this.#send(receiver, [...outbox])
-        outbox.clear()
-      }
-    })
+    this.#timers.once('flush', flushDelayMs, () => this.#sendOutboxes())
+  }
+
+  #sendOutboxes(): void {
+    for (const [receiver, { outbox }] of this.#links) {
+      this.#send(receiver, [...outbox])
+      outbox.clear()
+    }
   }
 
   #send(peer: Peer, ids: readonly string[]): void {

@@ -61,7 +61,7 @@ export class StatusReporter {
     this.#timers.once('read', delayMs, () => {
       this.#readMs = clock.steadyMs()
       this.#timers.once('heartbeat', heartbeatMs, () => this.renew())
-      this.#report().catch((error: unknown) => {
+      this.report().catch((error: unknown) => {
         if (!this.#isClosed) log('status-failed', { error: errorMessage(error) })
       })
     })
@@ -106,17 +106,19 @@ export class StatusReporter {
     this.#timers.close()
   }
 
-  async #report(): Promise<void> {
+  /** Publishes the status now if it has changed or is due. Returns whether it had changed. */
+  async report(): Promise<boolean> {
     const { clock, network } = this.#context
     const { pair, read } = this.#source
     const body = encodeStatusReport(await read())
     const isChanged = this.#body === null || !equal(body, this.#body)
-    if (this.#isClosed || !(isChanged || this.#isDue)) return
+    if (this.#isClosed || !(isChanged || this.#isDue)) return false
     this.#isDue = false
     this.#body = body
     this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
     const signed = { key: pair.key, seq: this.#seq, body }
     const signature = sign(statusSigningInput(network, signed), pair)
     this.#publish({ ...signed, signature, ageMs: 0 }, isChanged)
+    return isChanged
   }
 }

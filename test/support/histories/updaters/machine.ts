@@ -224,6 +224,6 @@ function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: (
     search: noop,
     close: noop,
     names: { report: noop },
-    status: { refresh: noop }
+    status: { refresh: noop, flush: async () => false }
   }
 }
