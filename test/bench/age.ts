@@ -5,7 +5,8 @@
  *
  * At scale 1 the old network has 10,000 releases, 50,000 departed servers and 5,000 revoked ones.
  * Networks are created once and kept in `build/age`; delete it after a change to what homes store.
- * `--old-bin` adds a server of another version. `--untimed` only checks that a small old network
+ * `--old-bin` adds a server of another version, whose cost is then part of the CI job and the
+ * rollback. `--untimed` only checks that a small old network
  * works. Needs Linux and root.
  */
 import { existsSync } from 'node:fs'

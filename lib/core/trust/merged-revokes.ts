@@ -98,7 +98,8 @@ function lists(list: Bytes, entry: Bytes): boolean {
 }
 
 function has(list: Bytes, entry: Bytes): boolean {
-  return equal(entryAt(list, indexOf(list, entry)), entry)
+  const index = indexOf(list, entry)
+  return index * entryBytes < list.byteLength && compareAt(list, index, entry) === 0
 }
 
 /** The first index whose entry is not below `entry`. */
@@ -106,10 +107,19 @@ function indexOf(list: Bytes, entry: Bytes): number {
   let [low, high] = [0, list.byteLength / entryBytes]
   while (low < high) {
     const middle = (low + high) >> 1
-    if (compare(entryAt(list, middle), entry) < 0) low = middle + 1
+    if (compareAt(list, middle, entry) < 0) low = middle + 1
     else high = middle
   }
   return low
+}
+
+/** Allocates nothing, since every known node and invite is looked up. */
+function compareAt(list: Bytes, index: number, entry: Bytes): number {
+  for (let offset = 0; offset < entryBytes; offset++) {
+    const difference = (list[index * entryBytes + offset] ?? 0) - (entry[offset] ?? 0)
+    if (difference !== 0) return difference
+  }
+  return 0
 }
 
 function entryAt(list: Bytes, index: number): Bytes {

@@ -131,9 +131,10 @@ export async function listIssuedInvites(
 ): Promise<readonly Pick<Invite, 'invite' | 'slots'>[]> {
   const bytes = await publisher.disk.read(invitesPath(publisher))
   const lines = bytes === null ? [] : toText(bytes).split('\n')
+  const own = toZ32(network)
   return lines.flatMap((line) => {
     const [, id, invite = '', slots] = /^(\w{52}) (\w{52}) (\d+)$/.exec(line) ?? []
-    return id === toZ32(network) ? [{ invite: fromZ32(invite), slots: Number(slots) }] : []
+    return id === own ? [{ invite: fromZ32(invite), slots: Number(slots) }] : []
   })
 }
 
