@@ -36,6 +36,11 @@ function signerKeysOf({ trust }: TrustState): ReadonlySet<string> {
   return keys
 }
 
+function membershipRulesOf(trustState: TrustState): string {
+  const { trust } = trustState
+  return trust === null ? '' : `${toHex(trust.id)} ${revokesVersion(trustState)}`
+}
+
 /** The view of the authority that gossip needs. It computes the digest once per trust state. */
 export function createAuthoritySource(authority: GossipAuthority) {
   let cachedState: TrustState | null = null
@@ -79,12 +84,7 @@ export function createAuthoritySource(authority: GossipAuthority) {
       return result?.tag === 'member' ? result.certificate.node : null
     },
     /** Changes whenever a membership may have ended. Empty until there is a trust. */
-    membershipRules(): string {
-      const { trustState } = authority
-      return trustState.trust === null
-        ? ''
-        : `${toHex(trustState.trust.id)} ${revokesVersion(trustState)}`
-    },
+    membershipRules: () => membershipRulesOf(authority.trustState),
     /** What a peer needs to learn that its access has ended: the current trust and its revoke. */
     grounds(membership: Bytes | null, peerTrust: number): readonly AuthId[] {
       const { trustState } = authority

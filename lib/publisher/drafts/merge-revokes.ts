@@ -17,7 +17,7 @@ import { currentTrust, statementHead } from './control.ts'
 import { createDraft, type Draft } from './request.ts'
 
 /** Older nodes cannot read a merged revoke, so a network does without one for as long as is cheap. */
-export const firstMergeAt = 300
+const firstMergeAt = 300
 const mergeEvery = 32
 
 export interface MergeOptions {

@@ -138,9 +138,10 @@ async function releaseFromCi(lab: Lab, figures: Figures): Promise<void> {
 
 /** The memory that the launcher, the daemon and the app do not share with other processes. */
 function memoryOf({ pid }: Server): number {
-  const own = (member: number): number =>
-    Number(/RssAnon:\s*(\d+)/.exec(readIfPresent(`/proc/${member}/status`))?.[1] ?? 0) * KIB
-  return familyOf(pid).reduce((sum, member) => sum + own(member), 0)
+  const kibs = familyOf(pid).map((member) =>
+    Number(/RssAnon:\s*(\d+)/.exec(readIfPresent(`/proc/${member}/status`))?.[1] ?? 0)
+  )
+  return kibs.reduce((sum, kib) => sum + kib * KIB, 0)
 }
 
 export function countStatements(lab: Lab, home: string): number {

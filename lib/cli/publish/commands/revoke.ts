@@ -75,11 +75,7 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const { label } = keyInfo
   const merged = draftMergedRevokes(trustState, keyInfo.key, { nowMs, inService, planned })
   const drafts = merged.length > 0 && planned.length > singlesMax ? merged : [...planned, ...merged]
-  if (merged.length > 0 && !trustState.revokes.some(({ body }) => isMerged(body))) {
-    out.warn(
-      `revocations are merged from now on; Upswell older than ${mergedRevokesSince} can then miss some: upgrade all nodes, seeders and publishers`
-    )
-  }
+  if (merged.length > 0) warnOfFirstMerge(context, trustState)
   const names = listFirst(
     targets.map((item) => formatTarget(context, item)),
     64
@@ -159,6 +155,13 @@ async function findDeparted(
   throw new OtaError(
     'NOTHING_TO_DO',
     `this home knows of no machine with an invite of its own that has been gone for ${formatDuration(absentMs)}`
+  )
+}
+
+function warnOfFirstMerge({ out }: CommandContext, { revokes }: TrustState): void {
+  if (revokes.some(({ body }) => isMerged(body))) return
+  out.warn(
+    `revocations are merged from now on; Upswell older than ${mergedRevokesSince} can then miss some: upgrade all nodes, seeders and publishers`
   )
 }
 

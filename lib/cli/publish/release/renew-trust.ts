@@ -18,6 +18,8 @@ import { openKey, type Passphrases } from '../open-key.ts'
 /** An unattended command must go on. */
 const answerWaitMs = MINUTE
 
+const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
+
 /** Offers the renewal if this home can sign it alone. A failure is only a warning. */
 export async function offerRenewal(
   context: CommandContext,
@@ -37,7 +39,6 @@ export async function offerRenewal(
   )
   const { need } = countSigners(trust, 'root', { signers: [] })
   if (roots.length < need || !(await knowsNewestTrust(session))) return
-  const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
   const until = day(draft.body.trust.expiresMs)
   const result = await attempt(async () => {
     const question = `trust ${trust.version} is valid until ${day(trust.expiresMs)}; renew it until ${until}?`

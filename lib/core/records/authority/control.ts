@@ -5,13 +5,14 @@ import {
   encodeAndDecode,
   type Fail,
   type Infer,
+  decodeWhole,
   encodeWhole
 } from '../codec/codec.ts'
 import { ext, list, type Ext } from '../codec/collections.ts'
 import { id, key, note, oneOf, u32, uint, name } from '../codec/primitives.ts'
 import { floor, head } from './common-fields.ts'
 import { memoize } from '../../base/memoize.ts'
-import { readPolicyExtension } from './approval-extensions.ts'
+import { orNull } from '../../base/errors.ts'
 
 /** Pause, resume, abort or widen of one release, signed by a quorum of role `release`. */
 export type Control = Infer<typeof fields>
@@ -64,7 +65,9 @@ export function retirementExtension(value: Retirement): Ext {
   return { tag: retirementTag, bytes: encodeWhole(retirement, value, 'retirement') }
 }
 
-export const retirementOf = memoize(({ action, ext }: Control): Retirement | null => {
-  const found = action === 'pause' ? readPolicyExtension(ext, retirementTag, retirement) : 'none'
-  return typeof found === 'string' ? null : found
+/** Null for any other control, and if the extension is malformed. */
+export const retirementOf = memoize((value: Control): Retirement | null => {
+  const found = value.ext.find(({ tag }) => tag === retirementTag)
+  if (value.action !== 'pause' || found === undefined) return null
+  return orNull(() => decodeWhole(retirement, found.bytes, { what: 'retirement', bytesMax: 1_024 }))
 })

@@ -1,6 +1,6 @@
 // What a node holds and passes on must not grow with the history, nor lose what a new node needs.
 import test from 'brittle'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { offeredIds } from '../../../../lib/core/authority/statement-exchange.ts'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { permanentStatementsMax, releasesOfferedMin } from '../../../../lib/core/base/limits.ts'
@@ -75,7 +75,8 @@ test('merging loses no revocation, adds none, and does not depend on the order',
       isRight(stateOf([rotation], state), [5])
     )
   })
-  t.execution(() => fc.assert(property, { seed, numRuns: 100 }))
+  const { failed, counterexample } = fc.check(property, { seed, numRuns: 100 })
+  t.absent(failed, JSON.stringify(counterexample))
 })
 
 test('a key that has used up its revokes can merge them, and they leave room for releases', (t) => {
@@ -127,6 +128,8 @@ test('a new node is offered the recent releases and those it may need, and gets 
   t.is(offered(chain(60, () => false)).length, 60, 'all, if none is known to have served')
 })
 
+const channels = (state: TrustState) => state.releases.map(({ body }) => body.channel)
+
 test('a retired channel makes room, and its releases end in any order of arrival', (t) => {
   const release = (channel: string, seq = 1, head = build.headUnder(1, network.id)): Statement =>
     build.signRelease(network.id, build.makeRelease(network.id, { channel, seq, head }))
@@ -134,7 +137,6 @@ test('a retired channel makes room, and its releases end in any order of arrival
   const ext = [retirementExtension({ channel: 'pr-0', epoch: 1, seq: 5, nextDraw: 0 })]
   const pause = build.makeControl(network.id, build.idOfStatement(eight[0]!), { ext })
   const retirement = build.signControl(network.id, pause)
-  const channels = (state: TrustState) => state.releases.map(({ body }) => body.channel)
   const late = stateOf([...eight, retirement, release('search')])
   t.alike(channels(late), [...channels(stateOf(eight)).slice(1), 'search'])
   t.is(digestOf(stateOf([retirement, release('search'), ...eight])), digestOf(late))
