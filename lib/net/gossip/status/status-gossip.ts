@@ -75,6 +75,7 @@ export class StatusGossip {
   readonly #verifyLimit: TokenBucket
   #lastPoll: { readonly id: Bytes; readonly untilMs: number } | null = null
   #reporter: StatusReporter | null = null
+  #ownId: string | null = null
 
   constructor(context: GossipContext, routing = publicRouting) {
     const { clock, network, pool } = context
@@ -95,7 +96,8 @@ export class StatusGossip {
       if (!isChanged) return
       for (const peer of this.#sample(fanout)) this.#enqueue(peer, id)
     })
-    const earlier = this.table.get(this.table.idOf(source.pair.key))
+    this.#ownId = this.table.idOf(source.pair.key)
+    const earlier = this.table.get(this.#ownId)
     if (earlier !== null) this.#reporter.observe(earlier)
   }
 
@@ -111,6 +113,8 @@ export class StatusGossip {
   /** Sends this node's status without delay, for a program that is about to exit. True if it is new. */
   async flush(): Promise<boolean> {
     const isChanged = (await this.#reporter?.report()) ?? false
+    // Most of its peers may be about to exit too, so a sample could miss the one that stays.
+    if (this.#ownId !== null) for (const { outbox } of this.#links.values()) outbox.add(this.#ownId)
     this.#sendOutboxes()
     return isChanged
   }
