@@ -63,7 +63,7 @@ test('a threshold that two disjoint groups can meet needs --allow-split (S95)', 
   const split = await signers.run('a', ...init, '--release', '1', '--json')
   t.is(split.exit, 2)
   t.is(split.lines.at(-1)?.code, 'SPLIT_QUORUM')
-  t.is(hintOf(split), 'use at least 2, or pass --allow-split')
+  t.is(hintOf(split), 'use at least 2, or pass --allow-split to let each key sign alone')
   const allowed = await signers.run('a', ...init, '--release', '1', '--allow-split')
   t.is(allowed.exit, 0)
   const strict = await signers.run('a', ...init)
