@@ -253,10 +253,11 @@ export class TreeDownloader {
     costMax: number
   ): Promise<boolean> {
     const { open, log, failures } = this.#deps
+    // The first call also records what was stored before any route ran.
+    const stored = await this.#storedBytes(items)
     // What peers served before a cheaper route appeared is no fault of the release.
     if (failures.invalidRoutes.size === 0) return true
     const { artifact } = this.#request
-    const stored = await this.#storedBytes(items)
     const bytesLeft = Math.min(costMax, await remainingBytes(open, artifact, route))
     const limit = this.#budget(items)
     if (bytesLeft === 0 || stored + bytesLeft <= limit) return true
