@@ -1,3 +1,4 @@
+/** The names of the options of `subscribe`, so that an unknown one gets a warning. */
 import type { SubscribeOptions } from './subscribe-types.ts'
 
 const names: Readonly<Record<keyof SubscribeOptions, null>> = {

@@ -1,3 +1,4 @@
+/** The updater's I/O on a real machine, including the start of a detached check. */
 import type * as childProcess from 'node:child_process'
 import { createRequire } from 'node:module'
 import { appendFileSync, renameSync, statSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+/** Asks one node to restart its app, and follows the result. */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'

@@ -1,3 +1,4 @@
+/** Decides which signers may ask nodes for logs or a restart. */
 import type { RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { RemoteRequest } from '../../records/frames/remote.ts'

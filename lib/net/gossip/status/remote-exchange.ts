@@ -1,3 +1,4 @@
+/** Relays signers' requests for logs and restarts. See spec/node-status.md. */
 import { toHex } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { HOUR, KIB, MIB, SECOND } from '../../../core/base/units.ts'
