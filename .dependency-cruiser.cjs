@@ -3,7 +3,10 @@
 /** Lowest first. A layer imports only from those on earlier lines. */
 const layers = [['core'], ['net', 'host'], ['daemon', 'publisher', 'library'], ['cli']]
 
-/** The same rule for the modules inside a layer. The files at a layer's top may import them all. */
+/**
+ * The same rule for the modules inside a layer. A module is a folder or a listed file. The other
+ * files at a layer's top may import every module.
+ */
 const modules = {
   core: [
     ['base'],
@@ -36,6 +39,19 @@ const modules = {
     ['measure', 'host-faults', 'repair'],
     ['runners']
   ],
+  publisher: [
+    ['context.js'],
+    ['open-context.js', 'trust-store.js'],
+    ['home', 'keys', 'signer', 'sim'],
+    ['pack'],
+    ['drafts', 'suggest'],
+    ['evidence', 'image', 'members', 'private'],
+    ['network', 'patches', 'variables'],
+    ['fleet', 'remote', 'review'],
+    ['guards', 'release'],
+    ['operations'],
+    ['api', 'dashboard']
+  ],
   library: [['subscribe', 'app'], ['updater']],
   cli: [['shared'], ['node', 'publish']]
 }
@@ -49,7 +65,8 @@ const packageOwners = {
   'net/gossip': ['hyperswarm', 'hyperdht', 'protomux', '@hyperswarm/secret-stream']
 }
 
-const inModules = (...names) => `^dist/lib/(${names.join('|')})/`
+const prefixOf = (name) => (name.endsWith('.js') ? name : `${name}/`)
+const inModules = (...names) => `^dist/lib/(${names.map(prefixOf).join('|')})`
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
 
 /** Within `scope`, each module may import only from itself and from lower layers. */
@@ -77,11 +94,6 @@ module.exports = {
         forbid(`listed-in-${parent}`, unlisted, {})
       ]
     }),
-    forbid(
-      'dashboard-is-on-top',
-      { path: inModules('publisher'), pathNot: inModules('publisher/dashboard') },
-      { path: inModules('publisher/dashboard') }
-    ),
     forbid(
       'deploy-knows-no-runner',
       { path: inModules('host/deploy'), pathNot: inModules('host/deploy/runners') },

@@ -1,18 +1,12 @@
-/** Opens a publisher home's statements and resolves drafts and trusts in them. */
+/** Opens a publisher home's statements, and stores the network that it has joined. */
 import { equal, fromText, toText, type Bytes } from '../core/base/bytes.ts'
-import { OtaError, orNull } from '../core/base/errors.ts'
+import { OtaError } from '../core/base/errors.ts'
 import { Authority } from '../core/authority/authority.ts'
 import { noop } from '../core/base/noop.ts'
-import { decodeStatement, encodeStatement } from '../core/records/authority/statement.ts'
-import type { Trust } from '../core/records/authority/trust.ts'
+import { encodeStatement } from '../core/records/authority/statement.ts'
 import type { PublisherContext } from './context.ts'
-import { draftFromStatement, readRequest, type Draft } from './drafts/request.ts'
-import { listTrustDrafts, readTrustDraft } from './sign.ts'
-import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../core/trust/join-string.ts'
-import { findByIdPrefix } from '../core/trust/find-by-id-prefix.ts'
 import { toZ32 } from '../core/trust/z32.ts'
-import { DelegatingError } from '../core/base/delegating-error.ts'
 
 /** A home that has joined a network, with its statements. */
 export interface PublisherHome {
@@ -99,102 +93,4 @@ export async function reloadStatements(
     }
   }
   await Promise.all(changed.map((bytes) => authority.intake(bytes, 'home')))
-}
-
-/** Loads a draft from a request file or by the id of a stored statement. */
-export async function readDraft(
-  publisher: PublisherContext,
-  arg: string,
-  trustState: TrustState | null
-): Promise<Draft> {
-  const looksLikeFile = arg === '-' || /[./\\]/.test(arg)
-  if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
-    return await readRequest(publisher.disk, arg)
-  }
-  if (trustState === null) {
-    throw new DelegatingError(
-      'USAGE',
-      `there is no file ${arg}, and this home has joined no network`,
-      {
-        hint: requestHint(arg),
-        forOthers: ['show']
-      }
-    )
-  }
-  return draftFromStatement(findStatement(trustState, arg))
-}
-
-function requestHint(id: string): string {
-  return `ask a home that has the statement for its request: ota-publish show ${id} -o ${id}.req`
-}
-
-function findStatement(trustState: TrustState, arg: string) {
-  const all = [...trustState.held.values()].map(({ parsed }) => parsed.known)
-  const ids = all.map(({ id }) => id)
-  const wanted = orNull(() => findByIdPrefix(arg, ids, 'statement'), 'USAGE')
-  const found = all.find(({ id }) => id === wanted)
-  if (found !== undefined) return found.statement
-  throw new DelegatingError('USAGE', `"${arg}" is neither a file nor the id of a known statement`, {
-    hint: `see: ota-publish log; or ${requestHint(arg)}`,
-    forOthers: ['show']
-  })
-}
-
-/**
- * Returns the newest accepted trust. Without one, falls back to a locally signed trust (referenced
- * by or preceding the draft), which may not be in force.
- */
-export async function effectiveTrust(
-  publisher: PublisherContext,
-  draft: Draft,
-  trustState: TrustState | null
-): Promise<Trust | null> {
-  // A trust that is committed already may still be signed, by the keys that it replaced too.
-  const place = trustState?.trusts.findIndex(({ id }) => equal(id, draft.id)) ?? -1
-  const deciding = trustState?.trusts[place - 1] ?? trustState?.trust
-  if (deciding) return deciding.body
-  const { body } = draft
-  if (body.tag !== 'trust') return await referencedTrust(publisher, draft, trustState)
-  const signed = (await listTrustDrafts(publisher)).map((bytes) =>
-    draftFromStatement(decodeStatement(bytes))
-  )
-  const below = signed
-    .filter(({ network }) => equal(network, draft.network))
-    .flatMap((candidate) => (candidate.body.tag === 'trust' ? [candidate.body.trust] : []))
-    .filter(({ version }) => version < body.trust.version)
-  return below.toSorted((a, b) => b.version - a.version)[0] ?? null
-}
-
-/** Returns the trust the draft references, used to validate draws; null if unknown. */
-export async function referencedTrust(
-  publisher: PublisherContext,
-  draft: Draft,
-  trustState: TrustState | null
-): Promise<Trust | null> {
-  const trustId = referencedTrustId(draft)
-  if (trustId === null) return null
-  const known = trustState?.trusts.find(({ id }) => equal(id, trustId))
-  if (known !== undefined) return known.body
-  const bytes = await readTrustDraft(publisher, trustId)
-  if (bytes === null) return null
-  const { body } = draftFromStatement(decodeStatement(bytes))
-  return body.tag === 'trust' ? body.trust : null
-}
-
-function referencedTrustId({ body }: Draft): Bytes | null {
-  switch (body.tag) {
-    case 'release':
-      return body.release.head.trustId
-    case 'control':
-      return body.control.head.trustId
-    case 'era':
-      return body.era.head.trustId
-    case 'revoke':
-      return body.revoke.head.trustId
-    case 'variables':
-      return body.variables.head.trustId
-    case 'trust':
-    default:
-      return null
-  }
 }

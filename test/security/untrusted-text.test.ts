@@ -58,7 +58,7 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/host/launcher/http/simple-message.ts',
     'lib/publisher/suggest/detect.ts',
     'lib/publisher/image/input.ts',
-    'lib/publisher/image/tree-paths.ts',
+    'lib/publisher/pack/image-tree-paths.ts',
     'lib/core/artifact/path-rules.ts',
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',

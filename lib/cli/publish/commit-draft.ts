@@ -10,7 +10,7 @@ import { draftFromStatement, draftName, type Draft } from '../../publisher/draft
 import { requireAuthority } from '../../publisher/trust-store.ts'
 import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { wroteMessage, writeRequest } from './io.ts'
-import { tally } from '../../publisher/tally.ts'
+import { tally } from '../../publisher/drafts/tally.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 import type { CommandContext, CommandResult } from '../shared/program.ts'
 import { pluralize } from '../../core/base/format-text.ts'

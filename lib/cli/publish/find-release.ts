@@ -9,7 +9,7 @@ import {
   labelledReleases,
   resolveInHome,
   resolveReleaseArgument
-} from '../../publisher/release-argument.ts'
+} from '../../publisher/home/release-argument.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { releaseName } from '../../publisher/release/select.ts'

@@ -1,5 +1,5 @@
 /** Opens the home of a command, and syncs it with peers if that is asked for or due. */
-import { isUnsynced, recoverRestoredHome } from '../../publisher/restored-home.ts'
+import { isUnsynced, recoverRestoredHome } from '../../publisher/home/restored-home.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { requireAuthority, type PublisherHome } from '../../publisher/trust-store.ts'
 import { createPublisherContext } from './io.ts'

@@ -1,7 +1,7 @@
 import type { Pool } from '../../core/evidence/pool.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { withPeer } from '../../publisher/network/peer-session.ts'
-import { loadStoredEvidence } from '../../publisher/stored-evidence.ts'
+import { loadStoredEvidence } from '../../publisher/home/stored-evidence.ts'
 import { waitForInitialSync, syncUntilStable } from '../../publisher/network/evidence-sync.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
 import { online } from './network-options.ts'

@@ -1,8 +1,7 @@
 /** What the methods of `upswell/publish` work on. `ota-publish` fills it from its flags. */
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import type { SessionOptions } from '../network/peer-session.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
-import type { Operation } from '../operation.ts'
 import { requireAuthority } from '../trust-store.ts'
 
 export interface Home {

@@ -12,21 +12,15 @@ import { assert } from '../../core/base/assert.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
-import type { Operation } from '../operation.ts'
 import { withSession } from '../network/peer-session.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
 import { likelyBlocking } from '../release/queue.ts'
 import { releaseName } from '../release/select.ts'
-import { baseTreeFinder } from '../release/published-trees.ts'
-import {
-  checkFileKind,
-  draftFromStatement,
-  draftName,
-  encodeDraftRequest,
-  type Draft
-} from '../drafts/request.ts'
-import { decodePackFile, encodePackFile } from '../pack.ts'
+import { baseTreeFinder } from '../operations/published-trees.ts'
+import { checkFileKind } from '../keys/file-kinds.ts'
+import { draftFromStatement, draftName, encodeDraftRequest, type Draft } from '../drafts/request.ts'
+import { decodePackFile, encodePackFile } from '../pack/pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
 import {
   finishPack,
@@ -42,10 +36,10 @@ import { publishCommit, verifySigned } from '../operations/commit.ts'
 import { publishReleaseCommit } from '../operations/commit-release.ts'
 import { findBlockedRollout, type KeyOpener } from '../operations/settle-clash.ts'
 import { readJoin } from '../trust-store.ts'
-import { fetchReplaced, withChannel } from '../release/channel-defaults.ts'
+import { fetchReplaced, withChannel } from '../operations/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
-import { selectSigningKeys } from '../sign.ts'
+import { selectSigningKeys } from '../drafts/sign.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { stageImage } from '../image/input.ts'
 import { openExternalKey, unlockKey, wipeKey, type SigningKey } from '../keys/key-store.ts'

@@ -7,7 +7,7 @@ import { PeerSession } from '../network/peer-session.ts'
 import { refuseRunningSeeder } from '../network/seeder-record.ts'
 import { startSeeding } from '../operations/seed.ts'
 import { describeOpenClashes } from '../release/clash-result.ts'
-import { resolveAllInHome } from '../release-argument.ts'
+import { resolveAllInHome } from '../home/release-argument.ts'
 import { sessionOptions, type Home } from './home.ts'
 import type { Seeder, SeedOptions } from './types.ts'
 

@@ -19,7 +19,7 @@ import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
-import { keepChanges } from '../variables/kept-changes.ts'
+import { keepChanges } from './kept-variables.ts'
 import { nextDrawNumber } from './release.ts'
 
 export interface NewRoleMember {

@@ -9,7 +9,7 @@ import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { describeReason, type VersionRates } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
-import { shownName } from './known-nodes.ts'
+import { shownName } from '../members/known-nodes.ts'
 import type { Comparison, NodeRow, Rates } from './types.ts'
 
 export interface NodeRowInput {

@@ -11,7 +11,7 @@ import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PeerSession } from '../network/peer-session.ts'
-import type { Operation } from '../operation.ts'
+import type { Operation } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { NodePoller } from './node-poller.ts'
 

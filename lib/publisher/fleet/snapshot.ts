@@ -9,7 +9,7 @@ import { compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { signerLabels } from '../drafts/control.ts'
-import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
+import type { ChannelStatus, RolloutObserver } from './rollout-observer.ts'
 import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
 import { trustFacts, type TrustFacts } from '../../core/problems/facts.ts'
 

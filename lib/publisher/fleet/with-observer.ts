@@ -1,12 +1,11 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
-import { tryHomeLock } from '../home-locks.ts'
+import type { PublisherContext, OperationOptions } from '../context.ts'
+import { tryHomeLock } from '../home/home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
-import { RolloutObserver } from '../network/rollout-observer.ts'
+import { RolloutObserver } from './rollout-observer.ts'
 import { withPeer, type PeerSession } from '../network/peer-session.ts'
-import type { OperationOptions } from '../operation.ts'
 import type { PublisherHome } from '../trust-store.ts'
 
 /** By default, allowed once for finding a peer and once more for the sync. */

@@ -5,10 +5,9 @@ import { refusals } from '../../core/trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import type { Proposal } from '../drafts/release.ts'
-import type { Operation } from '../operation.ts'
-import { cachedOtaJson } from '../pack.ts'
+import { cachedOtaJson } from '../pack/pack.ts'
 
 /** The newest release of a channel that was not aborted. */
 export function currentRelease(trustState: TrustState, channel: string): KnownRelease | null {

@@ -1,32 +1,19 @@
-/** Remembers the releases that this home saw fail, since peers forget them or may be offline. */
-import { equal, fromText, toText } from '../../core/base/bytes.ts'
+/** Tells from the nodes' reports which releases have failed, and records them in the home. */
+import { equal, fromText } from '../../core/base/bytes.ts'
 import * as json from '../../core/records/json-format.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
-import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
-import { orNull } from '../../core/base/errors.ts'
-import { heldReleases } from '../../core/trust/state/derive-state.ts'
-
-const format = json.struct({
-  /** `failed`: on every node that tried it. */
-  result: json.oneOf('halted', 'failed'),
-  /** The rollout's resume number. A later `resume` voids the record. */
-  resume: json.count,
-  seenMs: json.count
-})
-export type ReleaseFailure = json.Infer<typeof format>
+import type { ChannelStatus, RolloutObserver } from '../fleet/rollout-observer.ts'
+import { failureFormat, failuresFolder, readFailure, resumeOf } from '../home/failure-records.ts'
 
 /** How many of a channel's newest releases are checked. Nodes no longer report on older ones. */
 const recentReleases = 3
 const failingStates: ReadonlySet<string> = new Set(['unhealthy', 'down'])
 const tryingStates: ReadonlySet<string> = new Set(['upgrading', 'trial', 'rolling-back'])
-
-const folderOf = ({ paths }: PublisherContext): string => `${paths.home}/failures`
 
 /** `works` if a node runs the release, `failed` if it failed on every node that tried it. */
 export function resultOnNodes(
@@ -61,15 +48,15 @@ export async function recordFailures(
   const { disk, clock } = publisher
   for (const status of rows) {
     for (const release of admittedReleases(trustState, status.channel).slice(0, recentReleases)) {
-      const path = `${folderOf(publisher)}/${toZ32(release.id)}.json`
+      const path = `${failuresFolder(publisher)}/${toZ32(release.id)}.json`
       const outcome = observer.outcomeOf(release)
       const result = outcome === 'halted' ? outcome : resultOnNodes(release, status)
       const stored = (await readFailure(publisher, trustState, release))?.result
       if (result === 'halted' || (result === 'failed' && stored === undefined)) {
         if (stored === result) continue
         const failure = { result, resume: resumeOf(trustState, release), seenMs: clock.wallMs() }
-        await disk.makeFolder(folderOf(publisher), 0o700)
-        await disk.writeDurable(path, fromText(json.stringify(format, failure)))
+        await disk.makeFolder(failuresFolder(publisher), 0o700)
+        await disk.writeDurable(path, fromText(json.stringify(failureFormat, failure)))
       } else if (
         result === 'works' &&
         (stored === 'failed' || (stored && outcome === 'completed'))
@@ -78,36 +65,4 @@ export async function recordFailures(
       }
     }
   }
-}
-
-/** Removes the records of releases that the home no longer holds. */
-export async function forgetOldFailures(
-  publisher: PublisherContext,
-  trustState: TrustState
-): Promise<void> {
-  const held = new Set(heldReleases(trustState).map(({ id }) => `${toZ32(id)}.json`))
-  for (const name of await publisher.disk.list(folderOf(publisher))) {
-    if (name.endsWith('.json') && !held.has(name))
-      await publisher.disk.remove(`${folderOf(publisher)}/${name}`)
-  }
-}
-
-export async function readFailure(
-  publisher: PublisherContext,
-  trustState: TrustState,
-  release: KnownRelease
-): Promise<ReleaseFailure | null> {
-  const name = `${toZ32(release.id)}.json`
-  const bytes = await publisher.disk.read(`${folderOf(publisher)}/${name}`)
-  if (bytes === null) return null
-  const resume = resumeOf(trustState, release)
-  const failure = orNull(() => json.parse(format, toText(bytes), name))
-  // A damaged record still shows that the release failed.
-  if (failure === null) return { result: 'failed', resume, seenMs: release.body.head.issuedMs }
-  return failure.resume < resume ? null : failure
-}
-
-function resumeOf(trustState: TrustState, { id, body }: KnownRelease): number {
-  const facts = channelReleases(trustState, body.channel).find((other) => equal(other.id, id))
-  return facts?.rollout.resume ?? 0
 }

@@ -18,8 +18,8 @@ import type { OtaJson, Argv } from '../../core/records/ota-json/types.ts'
 import { KIB } from '../../core/base/units.ts'
 import { hookCommands } from '../../core/records/ota-json/hook-commands.ts'
 import type { PublisherContext } from '../context.ts'
-import { cachedManifest, checkIfImage, packedFolder, type PackFile } from '../pack.ts'
-import { thisPlatform } from '../platform.ts'
+import { cachedManifest, checkIfImage, packedFolder, type PackFile } from '../pack/pack.ts'
+import { thisPlatform } from '../pack/platform.ts'
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 

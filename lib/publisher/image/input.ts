@@ -6,12 +6,11 @@ import { type Bytes } from '../../core/base/bytes.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import type { PublisherContext } from '../context.ts'
-import type { Operation } from '../operation.ts'
-import type { SuggestedOtaJson } from '../release/suggest-ota-json.ts'
-import { withWorkFolder } from '../work-folder.ts'
-import { paramsFile } from '../pack.ts'
-import { rememberStaged } from '../pack-work.ts'
+import type { PublisherContext, Operation } from '../context.ts'
+import type { SuggestedOtaJson } from '../suggest/suggest-ota-json.ts'
+import { withWorkFolder } from '../home/work-folder.ts'
+import { paramsFile } from '../pack/pack.ts'
+import { rememberStaged } from '../pack/pack-work.ts'
 import { readingImage, showPath, withMessage } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
 import { pullImage } from './pull.ts'
@@ -201,7 +200,7 @@ async function offerOtaJson(
   local: LocalImage | null
 ): Promise<FoundOtaJson> {
   const path = join(local === null ? process.cwd() : dirname(local.path), 'ota.json')
-  const { suggestForImage } = await import('../suggest/image.ts')
+  const { suggestForImage } = await import('./suggest.ts')
   await offer?.(suggestForImage(image, local === null ? '' : basename(local.path)), path)
   const found = await findOtaJson(local)
   if (found !== null) return found

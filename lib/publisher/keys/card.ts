@@ -10,7 +10,7 @@ import {
 import { isKey, verify } from '../../core/trust/keys.ts'
 import type { PublisherContext } from '../context.ts'
 import type { KeyInfo } from './key-codec.ts'
-import { readFileOfKind } from '../drafts/request.ts'
+import { readFileOfKind } from './file-kinds.ts'
 
 export async function createCard(
   info: Omit<KeyInfo, 'isExternal'>,

@@ -14,7 +14,7 @@ import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import type { PublisherContext } from '../context.ts'
 import { feedPairs } from '../keys/key-store.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'
-import { openEvidenceStore } from '../stored-evidence.ts'
+import { openEvidenceStore } from '../home/stored-evidence.ts'
 import type { EvidenceStore } from '../../net/replica/evidence-store.ts'
 import type { Identity } from '../../net/replica/identity.ts'
 import { openPeerCache } from '../../net/replica/peer-cache.ts'
@@ -24,8 +24,8 @@ import { trackAuthority, type Own, connectReplica } from '../../net/replica/repl
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { wipe } from '../../core/trust/secretbox.ts'
-import { writeCensus } from '../fleet-size.ts'
-import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
+import { writeCensus } from '../members/fleet-size.ts'
+import { isUnsynced, markSynced, recoverRestoredHome } from '../home/restored-home.ts'
 import { temporaryPorts, type HomeEndpoint } from './home-address.ts'
 import { assert } from '../../core/base/assert.ts'
 import { publisherCiphers } from '../private/core-keys.ts'
@@ -322,7 +322,7 @@ export class PublisherPeer extends Resource {
     const { status, names } = gossip
     const memberships = this.memberships()
     if (status.table.size === 0 && memberships.length === 0) return
-    const { rememberNodes } = await import('../fleet/known-nodes.ts')
+    const { rememberNodes } = await import('../members/known-nodes.ts')
     const seen = { statuses: names.list(), memberships }
     await rememberNodes(this.#publisher, seen, this.#authority.trustState)
   }

@@ -2,7 +2,7 @@
 import * as json from '../../core/records/json-format.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import type { PublisherContext } from '../context.ts'
-import { tryHomeLock } from '../home-locks.ts'
+import { tryHomeLock } from '../home/home-locks.ts'
 import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 const format = json.struct({

@@ -2,10 +2,9 @@
 import { toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, OperationOptions } from '../context.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import type { OperationOptions } from '../operation.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import {
   isTreeAvailable,
@@ -16,7 +15,7 @@ import {
   buildTree,
   countCoreCopies
 } from './release-cores.ts'
-import { treesKey } from '../release/select.ts'
+import { treesKey } from '../../core/records/authority/release.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
 

@@ -4,7 +4,7 @@ import { equal, isZero, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import {
   checkNoOrphans,
   countUnlistedAnswers,
@@ -19,8 +19,7 @@ import type { PublisherNetworkOptions, PublisherPeer } from '../network/publishe
 import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
 import { withPeer } from '../network/peer-session.ts'
-import type { Operation } from '../operation.ts'
-import { requireQuorum, tally, type Tally } from '../tally.ts'
+import { requireQuorum, tally, type Tally } from '../drafts/tally.ts'
 import { loadTrusts } from './sign.ts'
 import { openAuthorityFor, requireAuthority, writeJoin } from '../trust-store.ts'
 import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
@@ -31,8 +30,8 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { prepareCommit } from '../network/sync.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
 import { refuseStaleKey } from '../private/usable-record.ts'
-import { lapsingChanges } from '../variables/kept-changes.ts'
-import { limitWarnings } from '../limit-warnings.ts'
+import { lapsingChanges } from '../drafts/kept-variables.ts'
+import { limitWarnings } from '../drafts/limit-warnings.ts'
 import { requireRoomForChannel } from '../drafts/retire.ts'
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */

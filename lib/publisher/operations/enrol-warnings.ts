@@ -8,7 +8,7 @@ import { isInviteOf } from '../../core/trust/revocations.ts'
 import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { lapsingMergedRevokes, lapsingRevokes } from '../drafts/revoke.ts'
-import type { Operation } from '../operation.ts'
+import type { Operation } from '../context.ts'
 import { nameInvites, replaceInviteSteps } from '../private/record-warnings.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 

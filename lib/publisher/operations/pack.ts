@@ -9,11 +9,10 @@ import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import { showHidden } from '../../core/base/user-text.ts'
 import type { Manifest } from '../../core/artifact/manifest.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import type { PublisherContext } from '../context.ts'
-import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
+import type { PublisherContext, Operation } from '../context.ts'
+import { packIncluded, saveExcludePatterns } from '../pack/exclusions.ts'
 import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
-import type { Operation } from '../operation.ts'
-import { cachedOtaJson, cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
+import { cachedOtaJson, cachePack, readOtaJson, type PackFile, type Packed } from '../pack/pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
   defaultPatchBases,
@@ -27,12 +26,12 @@ import {
   type PatchCoreRequest,
   type PatchCoreResult
 } from '../patches/build-core.ts'
-import { thisPlatform } from '../platform.ts'
-import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
-import { findSecrets, type SuspectedSecret } from '../secrets.ts'
-import { resolveAllInHome } from '../release-argument.ts'
+import { thisPlatform } from '../pack/platform.ts'
+import { checkLineEndings, defaultPlatformWarning } from '../pack/portability.ts'
+import { findSecrets, type SuspectedSecret } from '../pack/secrets.ts'
+import { resolveAllInHome } from '../home/release-argument.ts'
 import { openAuthority, requireAuthority } from '../trust-store.ts'
-import { workCache } from '../pack-work.ts'
+import { workCache } from '../pack/pack-work.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */

@@ -13,7 +13,7 @@ import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { createDraft, draftName, type Draft } from '../drafts/request.ts'
 import {
@@ -22,19 +22,18 @@ import {
   findReporters,
   type ChannelCount,
   type FleetSize
-} from '../fleet-size.ts'
+} from '../members/fleet-size.ts'
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { signedNumbers } from '../keys/signing-journal.ts'
-import type { Operation } from '../operation.ts'
-import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
-import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
-import { planOverrides } from '../plan-review.ts'
+import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack/pack.ts'
+import { checkParamsOnly, changesOnlyParams } from '../review/params-review.ts'
+import { planOverrides } from '../review/plan-review.ts'
 import { reportSilence } from '../release/roll-call.ts'
-import { readPlan, readPlanHead } from '../read-plan.ts'
-import { resolveInHome } from '../release-argument.ts'
-import { warnOfExpiry } from '../trust-expiry.ts'
-import { matchingArtifact, previousRelease } from '../previous-release.ts'
+import { readPlan, readPlanHead } from '../drafts/read-plan.ts'
+import { resolveInHome } from '../home/release-argument.ts'
+import { warnOfExpiry } from '../home/trust-expiry.ts'
+import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
 import { isIntermittent, withLastingHold } from '../../core/records/authority/pace-extension.ts'
@@ -188,7 +187,7 @@ async function toProposal(
   }
   const { network } = trustState
   const epoch = trustState.trust?.body.epoch ?? 1
-  const { storedInService } = await import('../stored-evidence.ts')
+  const { storedInService } = await import('../home/stored-evidence.ts')
   const hasRollout = admittedReleases(trustState, channel).length > 0
   const isForCountedNode =
     hasRollout && !isIntermittent(policy) && plan.policy.plan.nodes <= 1 && request.nodes === null

@@ -20,9 +20,9 @@ import {
   servedReleases,
   tryBuildTree
 } from '../network/release-cores.ts'
-import type { Operation, OperationOptions } from '../operation.ts'
-import { warnOfExpiry } from '../trust-expiry.ts'
-import { packedFolder } from '../pack.ts'
+import type { Operation, OperationOptions } from '../context.ts'
+import { warnOfExpiry } from '../home/trust-expiry.ts'
+import { packedFolder } from '../pack/pack.ts'
 import { createExportDeps } from '../network/export-deps.ts'
 
 const CHECK_MS = 2 * SECOND

@@ -3,7 +3,7 @@ import type { Artifact } from '../../core/records/authority/release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { PublisherContext } from '../context.ts'
-import { cachedPatchIndex } from './cache.ts'
+import { cachedPatchIndex } from '../home/patch-cache.ts'
 import { cachedCipher } from '../private/cipher-cache.ts'
 
 /** Download size of an update from an earlier tree. */

@@ -13,10 +13,9 @@ import { cover } from '../../core/trust/private/key-tree.ts'
 import { isInviteOf, keptInvitesOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import type { PublisherContext } from '../context.ts'
+import type { PublisherContext, Operation } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
 import { listIssuedInvites } from '../drafts/invite.ts'
-import type { Operation } from '../operation.ts'
 import { isPrivateNetwork } from './usable-record.ts'
 
 type Out = Pick<Operation, 'out'>

@@ -9,7 +9,7 @@ import {
   inServiceTag
 } from '../../core/records/authority/in-service-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
-import type { Release } from '../../core/records/authority/release.ts'
+import { type Release, treesKey } from '../../core/records/authority/release.ts'
 import { outcomesToName } from '../../core/rollout/decide/in-service.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { withQuotas } from '../../core/rollout/plan/presets.ts'
@@ -27,7 +27,7 @@ import { nextNumbers, type SignedNumbers } from '../drafts/release.ts'
 import type { ObservedRollout } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import { countFollowers } from './queue.ts'
-import { rolledBackBy, treesKey } from './select.ts'
+import { rolledBackBy } from './select.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
 
 /** Time to hear of further releases with the number, and of the one that nodes have begun. */

@@ -8,7 +8,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
-import type { ChannelStatus } from '../network/rollout-observer.ts'
+import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import { followersOf } from '../../core/rollout/stages/liveness.ts'
 import { type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
 

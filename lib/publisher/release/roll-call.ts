@@ -10,11 +10,11 @@ import {
   silenceTimes,
   type ChannelMember,
   type SilentMembers
-} from '../channel-size.ts'
-import { readKnownNodes, type KnownNode } from '../fleet/known-nodes.ts'
+} from '../members/channel-size.ts'
+import { readKnownNodes, type KnownNode } from '../members/known-nodes.ts'
 import type { NodeList, NodeRow } from '../fleet/types.ts'
 import type { PeerSession } from '../network/peer-session.ts'
-import type { Operation } from '../operation.ts'
+import type { Operation } from '../context.ts'
 
 const namedMax = 10
 

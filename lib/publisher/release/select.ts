@@ -1,11 +1,10 @@
 /** Chooses the published release that `promote` or `rollback` issues again. */
-import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { resolveReleaseArgument } from '../release-argument.ts'
+import { resolveReleaseArgument } from '../home/release-argument.ts'
 import { narrowToCurrent } from '../../core/rollout/decide/shared-label.ts'
 import type { NarrowReleases } from '../../core/trust/queries/resolve-release.ts'
-import type { Artifact } from '../../core/records/authority/release.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -21,6 +20,7 @@ import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import { followersOf } from '../../core/rollout/stages/liveness.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
 import { DAY } from '../../core/base/units.ts'
+import { treesKey } from '../../core/records/authority/release.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
@@ -63,14 +63,6 @@ export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseH
       return outcomeOf('known', fleet, facts) === null && followersOf(fleet, facts).length > 0
     }
   }
-}
-
-/** Equal for two lists of artifacts exactly if they install the same files. */
-export function treesKey(artifacts: readonly Artifact[]): string {
-  return artifacts
-    .map(({ treeDigest }) => toHex(treeDigest))
-    .toSorted()
-    .join()
 }
 
 export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): string {

@@ -1,5 +1,5 @@
 /** Finds the output of the usual front-end builds. */
-import { isHashedBundle } from '../asset-rollout.ts'
+import { isHashedBundle } from '../pack/asset-rollout.ts'
 import { filterAsync, type AppFolder } from './app-folder.ts'
 import type { Guess } from './guess.ts'
 

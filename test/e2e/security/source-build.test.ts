@@ -15,7 +15,7 @@ import type { Artifact, Source } from '../../../lib/core/records/authority/relea
 import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
 import { selectArtifact } from '../../../lib/core/rollout/decide/select-artifact.ts'
 import { hash } from '../../../lib/core/trust/hash.ts'
-import { requireJail, packSource } from '../../../lib/publisher/source-core.ts'
+import { requireJail, packSource } from '../../../lib/publisher/pack/source-core.ts'
 import {
   InProcessSigners,
   useFastKeyDerivation,

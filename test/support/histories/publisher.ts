@@ -4,7 +4,7 @@ import { noop } from '../../../lib/core/base/noop.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
 import type { PublisherContext } from '../../../lib/publisher/context.ts'
 import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
-import { RolloutObserver } from '../../../lib/publisher/network/rollout-observer.ts'
+import { RolloutObserver } from '../../../lib/publisher/fleet/rollout-observer.ts'
 import {
   rolloutVerdict,
   repeatVerdict,

@@ -15,7 +15,7 @@ import { beaconEveryMs, runBeacon } from '../../../publisher/network/beacon-loop
 import { waitForInitialSync } from '../../../publisher/network/evidence-sync.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
-import { tryHomeLock } from '../../../publisher/home-locks.ts'
+import { tryHomeLock } from '../../../publisher/home/home-locks.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { openHome } from '../home.ts'
 

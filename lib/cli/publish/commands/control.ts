@@ -26,7 +26,7 @@ import { decide } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
 import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
-import { readKnownNodes, retentionMs } from '../../../publisher/fleet/known-nodes.ts'
+import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
 import { retirementSince } from '../../../core/records/authority/control.ts'
 
 /** Maximum number of stages in a plan. */

@@ -18,7 +18,7 @@ import {
   type SigningKey
 } from '../../../publisher/keys/key-store.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { signDraft } from '../../../publisher/sign.ts'
+import { signDraft } from '../../../publisher/drafts/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
 import { name as nameCodec } from '../../../core/records/codec/primitives.ts'

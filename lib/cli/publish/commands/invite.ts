@@ -32,7 +32,7 @@ import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { decodeInviteFile } from '../../../core/records/signer-exchange.ts'
 import { openHome } from '../home.ts'
-import { checkChannel } from '../../../publisher/release/channel-defaults.ts'
+import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */

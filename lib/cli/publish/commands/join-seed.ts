@@ -13,7 +13,7 @@ import {
 } from '../../../publisher/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
-import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
+import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { syncHome } from '../../../publisher/network/sync.ts'
 import { openSeeder, uploadBytesPerSecondMin } from '../../../publisher/api/seeder.ts'
 import { syncIfConfigured, openHome } from '../home.ts'

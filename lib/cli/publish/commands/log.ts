@@ -21,7 +21,7 @@ import { retirementOf } from '../../../core/records/authority/control.ts'
 /** Loads the evidence, which no other offline command needs. */
 async function storedEvidence(home: PublisherHome): Promise<readonly EvidenceView[]> {
   const { publisher, authority } = home
-  const { loadStoredEvidence } = await import('../../../publisher/stored-evidence.ts')
+  const { loadStoredEvidence } = await import('../../../publisher/home/stored-evidence.ts')
   const pool = await loadStoredEvidence(publisher, authority)
   return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
 }

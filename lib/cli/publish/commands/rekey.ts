@@ -30,7 +30,7 @@ import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { openHome } from '../home.ts'
-import { readFileOfKind } from '../../../publisher/drafts/request.ts'
+import { readFileOfKind } from '../../../publisher/keys/file-kinds.ts'
 
 const DELIVERY_MS = 10 * SECOND
 

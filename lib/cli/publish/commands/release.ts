@@ -16,12 +16,12 @@ import {
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
+import { readFileOfKind } from '../../../publisher/keys/file-kinds.ts'
 import {
   draftFromStatement,
   draftName,
   readAnswers,
   readRequest,
-  readFileOfKind,
   type Draft
 } from '../../../publisher/drafts/request.ts'
 import { warnOfOlderNodes } from '../../../publisher/fleet/node-versions.ts'
@@ -41,9 +41,9 @@ import {
   findPending,
   withEntries,
   type PendingRelease
-} from '../../../publisher/release/pending.ts'
-import { sameAppFilter } from '../../../publisher/release/channel-defaults.ts'
-import { baseTreeFinder } from '../../../publisher/release/published-trees.ts'
+} from '../../../publisher/operations/pending.ts'
+import { sameAppFilter } from '../../../publisher/operations/channel-defaults.ts'
+import { baseTreeFinder } from '../../../publisher/operations/published-trees.ts'
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { decodeAnswer } from '../../../core/records/signer-exchange.ts'

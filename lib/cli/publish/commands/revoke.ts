@@ -1,7 +1,7 @@
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { draftRevoke, type RevokeTarget } from '../../../publisher/drafts/revoke.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { signDraft } from '../../../publisher/sign.ts'
+import { signDraft } from '../../../publisher/drafts/sign.ts'
 import { escapeText, listFirst } from '../../../core/base/format-text.ts'
 import {
   nodeLabel,
@@ -10,7 +10,7 @@ import {
   liveSlots,
   slotsToRevoke,
   type NodeSlots
-} from '../../../publisher/fleet/find-node.ts'
+} from '../../../publisher/members/find-node.ts'
 import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { isOtaError, OtaError, attempt } from '../../../core/base/errors.ts'
 import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
@@ -18,10 +18,14 @@ import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/rec
 import { listedInvites } from '../../../core/trust/private/current-group.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
-import { storedInService } from '../../../publisher/stored-evidence.ts'
+import { storedInService } from '../../../publisher/home/stored-evidence.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../../publisher/drafts/invite.ts'
-import { lastSignMs, readKnownNodes, type KnownNode } from '../../../publisher/fleet/known-nodes.ts'
+import {
+  lastSignMs,
+  readKnownNodes,
+  type KnownNode
+} from '../../../publisher/members/known-nodes.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import type { SlotClaim } from '../../../core/records/authority/revoked-claims.ts'

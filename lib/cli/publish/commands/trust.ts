@@ -13,7 +13,7 @@ import {
   replaceSigner,
   type Rotation
 } from '../../../publisher/drafts/trust-rotation.ts'
-import { knownInvites } from '../../../publisher/known-invites.ts'
+import { knownInvites } from '../../../publisher/members/known-invites.ts'
 import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 import { readCard } from '../../../publisher/keys/card.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
@@ -22,7 +22,7 @@ import { formatJoin } from '../../../core/trust/join-string.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
-import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
+import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { openHome } from '../home.ts'

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
+import type { ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
 
 /** Keeps a log from repeating a rollout's status when only countdowns, counters or the awaited nodes have changed. */
 export class ChangeFilter {

@@ -1,12 +1,12 @@
 /** Formats pack results, download sizes, and warnings of large files and secrets. */
 import { PPM, formatSize } from '../../../core/base/units.ts'
 import type { Artifact } from '../../../core/records/authority/release.ts'
-import type { Lint } from '../../../publisher/size-lint.ts'
+import type { Lint } from '../../../publisher/pack/size-lint.ts'
 import type { Download, Downloads } from '../../../publisher/patches/download-sizes.ts'
 import type { PatchCoreResult } from '../../../publisher/patches/build-core.ts'
 import type { MissingTree } from '../../../publisher/patches/base-trees.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
-import type { SuspectedSecret } from '../../../publisher/secrets.ts'
+import type { SuspectedSecret } from '../../../publisher/pack/secrets.ts'
 import type { Output, OutputValue } from '../../shared/output.ts'
 
 const shownMax = 20

@@ -1,5 +1,5 @@
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { weakestQuorum, type Tally } from '../../../publisher/tally.ts'
+import { weakestQuorum, type Tally } from '../../../publisher/drafts/tally.ts'
 
 /** Signature counts for `--json`. */
 export function tallyData(draft: Draft, count: Tally) {

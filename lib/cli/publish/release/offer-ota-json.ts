@@ -8,7 +8,7 @@ import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   suggestOtaJson,
   type SuggestedOtaJson
-} from '../../../publisher/release/suggest-ota-json.ts'
+} from '../../../publisher/suggest/suggest-ota-json.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { askLine } from '../../shared/prompt.ts'
 import { writeOutputFile } from '../io.ts'

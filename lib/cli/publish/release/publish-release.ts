@@ -24,7 +24,7 @@ import {
   findBlockedRollout,
   knowledgeOf
 } from '../../../publisher/operations/settle-clash.ts'
-import { RolloutObserver } from '../../../publisher/network/rollout-observer.ts'
+import { RolloutObserver } from '../../../publisher/fleet/rollout-observer.ts'
 import { findClash, type Clash } from '../../../publisher/release/clash.ts'
 import { describeClash } from '../../../publisher/release/clash-result.ts'
 import {
@@ -32,7 +32,7 @@ import {
   warnOfHiddenClients,
   withChannel,
   type ChannelSettings
-} from '../../../publisher/release/channel-defaults.ts'
+} from '../../../publisher/operations/channel-defaults.ts'
 import {
   findPending,
   findReusable,
@@ -41,15 +41,18 @@ import {
   savePending,
   withEntries,
   type PendingRelease
-} from '../../../publisher/release/pending.ts'
+} from '../../../publisher/operations/pending.ts'
 import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
-import { restoreCores } from '../../../publisher/release/published-trees.ts'
-import { releaseName, treesKey } from '../../../publisher/release/select.ts'
+import { restoreCores } from '../../../publisher/operations/published-trees.ts'
+import { releaseName } from '../../../publisher/release/select.ts'
 import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
-import { labelledReleases, resolveReleaseArgument } from '../../../publisher/release-argument.ts'
+import {
+  labelledReleases,
+  resolveReleaseArgument
+} from '../../../publisher/home/release-argument.ts'
 import { reloadStatements, requireAuthority } from '../../../publisher/trust-store.ts'
-import type { Artifact } from '../../../core/records/authority/release.ts'
+import { type Artifact, treesKey } from '../../../core/records/authority/release.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
@@ -60,7 +63,7 @@ import { refuseTakenNumber } from '../../../publisher/drafts/taken-number.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { loadTrusts, signWithKey } from '../../../publisher/operations/sign.ts'
-import { neededSigners, tally, type Tally } from '../../../publisher/tally.ts'
+import { neededSigners, tally, type Tally } from '../../../publisher/drafts/tally.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
@@ -73,8 +76,8 @@ import { readSeedCount } from '../signing-helpers.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
-import type { ChannelCount } from '../../../publisher/fleet-size.ts'
-import type { OwnBuild } from '../../../publisher/review.ts'
+import type { ChannelCount } from '../../../publisher/members/fleet-size.ts'
+import type { OwnBuild } from '../../../publisher/review/review.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
 import {
@@ -83,7 +86,7 @@ import {
   type FollowedRelease,
   type ReleaseOrigin
 } from './follow-release.ts'
-import { candidateKeys } from '../../../publisher/sign.ts'
+import { candidateKeys } from '../../../publisher/drafts/sign.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import { offerRenewal } from './renew-trust.ts'

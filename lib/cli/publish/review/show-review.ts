@@ -10,11 +10,11 @@ import {
   type OwnBuild,
   type ReleaseReview,
   type ArtifactReview
-} from '../../../publisher/review.ts'
+} from '../../../publisher/review/review.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
-import { thisPlatform } from '../../../publisher/platform.ts'
-import type { SuspectedSecret } from '../../../publisher/secrets.ts'
+import { thisPlatform } from '../../../publisher/pack/platform.ts'
+import type { SuspectedSecret } from '../../../publisher/pack/secrets.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import {
   type Control,
@@ -30,7 +30,7 @@ import {
   revokedClaimsTag
 } from '../../../core/records/authority/revoked-claims.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
-import type { FileLine } from '../../../publisher/diff.ts'
+import type { FileLine } from '../../../publisher/pack/diff.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'

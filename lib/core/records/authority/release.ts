@@ -5,6 +5,7 @@ import { ext, list, opt } from '../codec/collections.ts'
 import { id, key, name, note, oneOf, text, u32, uint, within } from '../codec/primitives.ts'
 import { floor, head } from './common-fields.ts'
 import { policy } from './policy.ts'
+import { toHex } from '../../base/bytes.ts'
 
 /** A static hypercore: its key commits to its content. `bytes` are stored bytes. */
 export type CoreRef = Infer<typeof core>
@@ -84,3 +85,11 @@ export const [encodeSource, decodeSource] = encodeAndDecode('source', source, re
 
 /** Both also throw `POLICY_INVALID` for a value inside the policy. */
 export const [encodeRelease, decodeRelease] = encodeAndDecode('release', release, releaseBytesMax)
+
+/** Equal for two lists of artifacts exactly if they install the same files. */
+export function treesKey(artifacts: readonly Artifact[]): string {
+  return artifacts
+    .map(({ treeDigest }) => toHex(treeDigest))
+    .toSorted()
+    .join()
+}

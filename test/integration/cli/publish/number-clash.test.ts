@@ -10,7 +10,7 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { PublisherPeer } from '../../../../lib/publisher/network/publisher-peer.ts'
-import { resolveReleaseArgument } from '../../../../lib/publisher/release-argument.ts'
+import { resolveReleaseArgument } from '../../../../lib/publisher/home/release-argument.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import {
   errorOf,

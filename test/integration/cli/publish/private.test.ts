@@ -29,7 +29,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import { runSeeder } from '../../../../lib/daemon/run-seeder.ts'
 import { FileCache } from '../../../../lib/host/system/file-cache.ts'
-import { decodePackFile } from '../../../../lib/publisher/pack.ts'
+import { decodePackFile } from '../../../../lib/publisher/pack/pack.ts'
 
 useFastKeyDerivation()
 const slow = { timeout: 240_000 }

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { createPublisher } from '../../../../lib/publisher/api/index.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
-import { treesKey } from '../../../../lib/publisher/release/select.ts'
+import { treesKey } from '../../../../lib/core/records/authority/release.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import {

@@ -11,7 +11,7 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { readInvite } from '../../../../lib/publisher/drafts/invite.ts'
 import { draftRenewal } from '../../../../lib/publisher/drafts/trust-renewal.ts'
-import { withoutDeparted } from '../../../../lib/publisher/fleet/known-nodes.ts'
+import { withoutDeparted } from '../../../../lib/publisher/members/known-nodes.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import {

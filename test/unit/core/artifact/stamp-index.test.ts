@@ -14,7 +14,7 @@ import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { blockingDisk } from '../../../../lib/host/system/blocking-disk.ts'
 import { hasReliableChangeTimes } from '../../../../lib/host/system/file-stamp.ts'
-import { findSecrets } from '../../../../lib/publisher/secrets.ts'
+import { findSecrets } from '../../../../lib/publisher/pack/secrets.ts'
 import { disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 import {
   CollidingFiles,

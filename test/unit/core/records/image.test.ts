@@ -1,7 +1,7 @@
 /** `image.json`, and the parts of `ota.json` that describe an image. */
 import test from 'brittle'
 import { fromChars, fromText, toText } from '../../../../lib/core/base/bytes.ts'
-import { newestField } from '../../../../lib/publisher/older-nodes.ts'
+import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 import {
   checkImageFiles,
   decodeImageMetadata,

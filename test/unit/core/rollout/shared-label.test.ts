@@ -4,7 +4,7 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { narrowToCurrent } from '../../../../lib/core/rollout/decide/shared-label.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
-import { standingReleases } from '../../../../lib/publisher/earlier-releases.ts'
+import { standingReleases } from '../../../../lib/publisher/review/earlier-releases.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { makeArtifact } from '../../../support/core/statements.ts'
 

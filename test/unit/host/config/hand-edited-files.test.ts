@@ -6,7 +6,7 @@ import { fromText, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { parseDateTime } from '../../../../lib/host/system/date-time.ts'
 import { formatConfigError, validateConfig } from '../../../../lib/host/config/read-config.ts'
-import { planValues } from '../../../../lib/publisher/read-plan.ts'
+import { planValues } from '../../../../lib/publisher/drafts/read-plan.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 
 const asUtf16 = (text: string): Bytes => new Uint8Array(Buffer.from(`\ufeff${text}`, 'utf16le'))

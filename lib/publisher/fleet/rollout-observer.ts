@@ -1,0 +1,466 @@
+import { alloc, equal, toHex } from '../../core/base/bytes.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Freshness
+} from '../../core/evidence/roles/types.ts'
+import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
+import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
+import { listProblems } from '../../core/problems/list-problems.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import { isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
+import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
+import { decide } from '../../core/rollout/decide/decide.ts'
+import type { Decision, RolloutView } from '../../core/rollout/decide/decision.ts'
+import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/decide/memory.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
+import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { evictOldest } from '../../net/gossip/collections.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { releaseInService } from '../../core/rollout/decide/in-service.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { newRun } from '../../core/rollout/stages/context.ts'
+import type { PublisherContext } from '../context.ts'
+import { readKnownNodes } from '../members/known-nodes.ts'
+import { NodePoller } from './node-poller.ts'
+import { combineRates } from './node-rows.ts'
+import {
+  adoption,
+  asLastReported,
+  countedNodes,
+  failedNodes,
+  rolloutState,
+  sampleScale,
+  summarizeRollout,
+  troubleWith,
+  type ObservedRollout,
+  type RolloutState
+} from './rollout-state.ts'
+import { StepTimes } from './step-times.ts'
+import { stageProgress } from './stage-progress.ts'
+import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
+import { thisPlatform } from '../pack/platform.ts'
+import type { PublisherPeer } from '../network/publisher-peer.ts'
+import { type FleetKnowledge, outcomeOf } from '../../core/rollout/decide/outcome.ts'
+import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { intermittentProgress } from '../../core/rollout/stages/intermittent-progress.ts'
+
+/** The highest rate of anti-entropy rounds that peers answer. */
+const syncIntervalMs = 10 * SECOND
+const measuredReleasesMax = 16
+
+interface EvaluatedRollout {
+  readonly facts: ReleaseFacts
+  readonly view: RolloutView
+  readonly elapsedMs: number
+}
+
+/** Beacon freshness and any statements beacons report that are missing locally. */
+export interface BeaconStatus {
+  readonly freshness: Freshness
+  readonly claim: WithholdingClaim | null
+}
+
+export interface ChannelStatus {
+  readonly channel: string
+  /** The release of the rollout, or the newest one. */
+  readonly release: KnownRelease
+  /** The channel's releases, newest first. */
+  readonly releases: readonly KnownRelease[]
+  readonly view: RolloutView
+  readonly state: RolloutState
+  /** For how long this observer has seen the release in that state. */
+  readonly stateAgeMs: number
+  /** The verdict in a sentence. Escape it for a terminal. */
+  readonly summary: string
+  readonly progress: RolloutSummary
+  readonly nodeRows: readonly NodeRow[]
+  /** What the channel's problems are computed from. */
+  readonly facts: ChannelFacts
+  /** The channel's nodes, and those of them on this release. */
+  readonly nodes: number
+  readonly running: number
+  readonly halted: boolean
+  readonly completed: boolean
+  /** True if a quorum aborted the release. */
+  readonly aborted: boolean
+  readonly brakes: Brakes
+  /** Attestations per platform. */
+  readonly attested: readonly Attestations[]
+  readonly attestNeed: number
+  /** Shadow results, operator votes and the external endorsement. */
+  readonly approvals: ApprovalsView
+}
+
+/** Evaluates rollouts as a non-member, keeping decision state in memory between polls. */
+export class RolloutObserver {
+  readonly #publisher: PublisherContext
+  readonly #authority: Authority
+  readonly #peer: PublisherPeer
+  readonly #decisions = new Map<string, Decision>()
+  readonly #states = new Map<string, { readonly state: string; readonly sinceMs: number }>()
+  /** By channel, the release in service and the steady time at which it was seen to enter it. */
+  readonly #inService = new Map<
+    string,
+    { readonly release: string | undefined; readonly sinceMs: number }
+  >()
+  /** By release and node, the last row with rates. */
+  readonly #measured = new Map<string, Map<string, NodeRow>>()
+  #syncedMs = -Infinity
+  readonly nodes: NodePoller
+  readonly steps: StepTimes
+
+  constructor(publisher: PublisherContext, authority: Authority, peer: PublisherPeer) {
+    this.#publisher = publisher
+    this.#authority = authority
+    this.#peer = peer
+    this.nodes = new NodePoller(publisher.clock, authority, peer)
+    this.steps = new StepTimes(publisher)
+  }
+
+  /** Reads what this home remembers of steps and nodes. Repeat it to take in new revocations. */
+  async load(): Promise<void> {
+    await this.steps.load()
+    this.nodes.remember(await readKnownNodes(this.#publisher))
+  }
+
+  freshness(): BeaconStatus {
+    const nowMs = this.#publisher.clock.wallMs()
+    const { pool } = this.#peer
+    return { freshness: pool.freshness(nowMs), claim: pool.claim(nowMs) }
+  }
+
+  poll(list: NodeList = this.nodes.read()): readonly ChannelStatus[] {
+    const { releases } = this.#authority.trustState
+    const channels = [...new Set(releases.map(({ body }) => body.channel))]
+    const rows = channels.flatMap((channel) => this.#pollChannel(channel, list) ?? [])
+    const steadyMs = this.#publisher.clock.steadyMs()
+    const isOpen = rows.some(({ release }) => this.outcomeOf(release) === null)
+    if (isOpen && list.peers > 0 && steadyMs >= this.#syncedMs + syncIntervalMs) {
+      this.#syncedMs = steadyMs
+      this.#peer.gossip?.startSyncRound()
+    }
+    return rows
+  }
+
+  /** How a release's rollout ended, as of the last poll. */
+  outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
+    if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
+    const hex = toHex(id)
+    const { trustState } = this.#authority
+    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
+    const facts = channelReleases(trustState, body.channel).find((other) => other.hex === hex)
+    const outcome = facts === undefined ? null : outcomeOf('verdict', fleet, facts)
+    if (outcome !== null) return outcome
+    const decision = this.#decisions.get(body.channel)
+    if (decision?.halted.some((other) => equal(other, id))) return 'halted'
+    if (decision?.completed.some((other) => equal(other, id))) return 'completed'
+    // The votes on older releases may have been dropped.
+    const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)
+    return isFollowed && isVotedDown(fleet, hex, body.policy) ? 'rejected' : null
+  }
+
+  isFirst({ id, body }: KnownRelease): boolean {
+    return channelReleases(this.#authority.trustState, body.channel).some(
+      (facts) => facts.first && equal(facts.id, id)
+    )
+  }
+
+  /** Evaluates the channel's open rollout, or else its newest release. */
+  #evaluate(channel: string, nowMs: number): EvaluatedRollout | null {
+    const { pool } = this.#peer
+    const releases = channelReleases(this.#authority.trustState, channel)
+    const before = this.#decisions.get(channel)?.memory ?? emptyMemory
+    const input = this.#input(channel, followFleet(before, releases, pool, nowMs), nowMs)
+    const decision = decide(input)
+    this.#decisions.set(channel, decision)
+    const { view, memory } = decision
+    const viewed = releases.find(({ id }) => view.release !== null && equal(id, view.release))
+    const facts = viewed && this.outcomeOf(viewed.known) === null ? viewed : releases.at(-1)
+    if (facts === undefined) return null
+    if (facts !== viewed) {
+      return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0 }
+    }
+    const canaries = pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+    const failed = canaries.filter((node) => node.live.result === 'fail' || isRetrying(node))
+    const sinceMs = view.small
+      ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
+      : memory.runs[facts.hex]?.staged.bakeMs
+    const shown = { ...view, failures: Math.max(view.failures, failed.length) }
+    if (isIntermittent(facts.rollout.policy)) {
+      const elapsedMs = Math.max(0, nowMs - intermittentProgress(input, facts).openedMs)
+      return { facts, view: shown, elapsedMs }
+    }
+    const step = [facts.hex, view.resume, view.small ? canaries.length : view.stage].join('/')
+    return {
+      facts,
+      view: shown,
+      elapsedMs: sinceMs ? Math.max(0, nowMs - this.steps.startOf(step, sinceMs)) : 0
+    }
+  }
+
+  #pollChannel(channel: string, list: NodeList): ChannelStatus | null {
+    const { atMs: nowMs } = list
+    const evaluated = this.#evaluate(channel, nowMs)
+    if (evaluated === null) return null
+    const { trustState } = this.#authority
+    const { pool } = this.#peer
+    const { facts, view } = evaluated
+    const { id, hex, known: release } = facts
+    const { artifacts, policy, label } = release.body
+    const approvals = approvalsView({ pool, trustState, nowMs }, id)
+    const nodeRows = list.nodes.filter((node) => (node.channel ?? channel) === channel)
+    const observed: ObservedRollout = {
+      release: toZ32(id),
+      label: label || toShortZ32(id),
+      isFirst: facts.first,
+      peers: list.peers,
+      rivals: conflictingReleases(trustState, release).map(
+        (other) => other.body.label || toShortZ32(other.id)
+      ),
+      outcome: this.outcomeOf(release),
+      view,
+      isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
+      shadows: approvals.shadows,
+      canaries: this.#canaries(hex),
+      nodes: countedNodes(nodeRows).map(asLastReported),
+      scale: sampleScale(list)
+    }
+    const state = rolloutState(observed)
+    const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
+    const channelFacts = this.#channelFacts(observed, facts, inService?.release)
+    const problems = listProblems({ channels: [channelFacts] })
+    const progress = {
+      ...describeProgress({ ...observed, problems }, evaluated, state, this.#ratesOf(observed)),
+      inService
+    }
+    return {
+      channel,
+      release,
+      releases: admittedReleases(trustState, channel),
+      view,
+      state,
+      stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
+      summary: progress.summary,
+      progress,
+      nodeRows,
+      facts: channelFacts,
+      nodes: progress.nodes,
+      running: progress.running,
+      halted: state === 'halted' || state === 'aborted',
+      completed: state === 'completed',
+      aborted: state === 'aborted',
+      brakes: pool.brakes(hex, nowMs),
+      attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
+      attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
+      approvals
+    }
+  }
+
+  #channelFacts(
+    { release, outcome, nodes }: ObservedRollout,
+    { hex, first, known, rollout }: ReleaseFacts,
+    inService: string | undefined
+  ): ChannelFacts {
+    const { channel } = known.body
+    const nowMs = this.#publisher.clock.steadyMs()
+    const last = this.#inService.get(channel)
+    const sinceMs =
+      last === undefined ? -Infinity : last.release === inService ? last.sinceMs : nowMs
+    this.#inService.set(channel, { release: inService, sinceMs })
+    const { connectedForMs } = this.nodes
+    const retrying = this.#peer.pool.reporters(hex).filter(isRetrying)
+    return {
+      channel,
+      releases: admittedReleases(this.#authority.trustState, channel).map(releaseFacts),
+      rollout: {
+        release,
+        outcome: outcome ?? (first ? 'completed' : null),
+        isImmediate: rollout.isImmediate,
+        retrying: new Set(retrying.map(({ key }) => toZ32(key)))
+      },
+      inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },
+      // Until nodes have had the time to answer, a report of any age is shown as their state.
+      nodes: nodes.filter(
+        ({ state, ageMs }) => state !== 'offline' && state !== 'unknown' && ageMs <= connectedForMs
+      )
+    }
+  }
+
+  /** Nodes stop reporting a comparison when they retry, restart or hear of a newer release. */
+  #ratesOf({ nodes, release }: ObservedRollout): Comparison | null {
+    const known = this.#measured.get(release) ?? new Map<string, NodeRow>()
+    for (const node of nodes) if (node.rates?.release === release) known.set(node.key, node)
+    this.#measured.set(release, known)
+    evictOldest(this.#measured, measuredReleasesMax)
+    return combineRates([...known.values()], release)
+  }
+
+  #canaries(hex: string): ObservedRollout['canaries'] {
+    if (!this.#peer.isSettled(0)) return undefined
+    const canaries = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'canary')
+    const withdrawn = canaries.filter(isWithdrawn).map(({ key }) => toZ32(key))
+    return { count: canaries.length - withdrawn.length, withdrawn: new Set(withdrawn) }
+  }
+
+  #stateAgeMs(channel: string, state: string): number {
+    const nowMs = this.#publisher.clock.steadyMs()
+    const last = this.#states.get(channel)
+    if (last?.state === state) return nowMs - last.sinceMs
+    this.#states.set(channel, { state, sinceMs: nowMs })
+    return 0
+  }
+
+  #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {
+    const { gossip, pool } = this.#peer
+    return {
+      nowMs,
+      trustState: this.#authority.trustState,
+      pool,
+      self: {
+        nodeKey: alloc(32),
+        member: false,
+        platform: thisPlatform(),
+        channel,
+        tier: 1,
+        level: 'notify',
+        hold: true,
+        pinned: null,
+        skipped: [],
+        applied: []
+      },
+      node: {
+        running: null,
+        previous: null,
+        quarantine: [],
+        staged: null,
+        busy: null,
+        upgrade: null
+      },
+      network: {
+        peers: gossip?.peers().length ?? 0,
+        nameOf: (key) => gossip?.names.nameOf(key) ?? this.nodes.rememberedName(toZ32(key)),
+        holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
+        settledSince: () => this.#peer.isSettled(0),
+        coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,
+        clockSkewMs: gossip?.clockSkewMs() ?? null,
+        trustSettled: true
+      },
+      memory
+    }
+  }
+}
+
+function describeProgress(
+  observed: ObservedRollout,
+  { facts, view, elapsedMs }: EvaluatedRollout,
+  state: RolloutState,
+  rates: Comparison | null
+): RolloutSummary {
+  const { release, label } = observed
+  const { nodes, running } = adoption(observed)
+  const { rollout, first, known } = facts
+  const isUnmeasured =
+    (view.unmeasured ?? 0) > 0 ||
+    observed.nodes.some(
+      (node) => node.release === release && node.reason?.code === analysisCodes.unmeasured
+    )
+  const hasTraffic = isUnmeasured ? false : view.good > 0 || null
+  const { troubled, rolledBack } = troubleWith(observed)
+  // Nobody can say when a rollout goes on that waits for the second attempt of a canary.
+  const isWaiting = rolledBack.length > 0 && (view.small || view.good === 0)
+  return {
+    channel: known.body.channel,
+    release,
+    label,
+    state,
+    summary: summarizeRollout(observed, state),
+    ...(first
+      ? { stages: [], leftMs: null }
+      : stageProgress({
+          rollout,
+          view,
+          state: isWaiting && state !== 'completed' ? 'failing' : state,
+          nodes,
+          elapsedMs,
+          hasTraffic
+        })),
+    nodes,
+    running,
+    failures: Math.max(view.failures, failedNodes(observed).length),
+    troubled,
+    rates
+  }
+}
+
+/** Organisations that must attest before a node installs; 0 without the role. */
+function attestNeeded({ trust }: TrustState): number {
+  return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
+}
+
+/**
+ * The release in service by the fleet's verdicts. If no node runs that one, as before the first
+ * verdict or after a rollback by hand, it is the earlier release that most nodes run.
+ */
+function findInService(
+  fleet: FleetKnowledge,
+  current: ReleaseFacts,
+  observed: ObservedRollout,
+  state: RolloutState
+): NonNullable<RolloutSummary['inService']> | null {
+  const { channel } = current.known.body
+  const describe = ({ id, known }: ReleaseFacts) => ({
+    release: toZ32(id),
+    label: known.body.label || toShortZ32(id),
+    running: adoption({ ...observed, release: toZ32(id) }).running
+  })
+  const decided = state === 'completed' ? current : releaseInService(fleet, channel)
+  if (decided !== null && describe(decided).running > 0) return describe(decided)
+  const others = channelReleases(fleet.trustState, channel).filter(({ hex }) => hex !== current.hex)
+  const used = others.filter(({ id }) =>
+    observed.nodes.some(({ release }) => release === toZ32(id))
+  )
+  const [commonest] = used.map(describe).toSorted((a, b) => b.running - a.running)
+  return commonest ?? (decided === null || decided.first ? null : describe(decided))
+}
+
+/**
+ * Moves an observer to the release and stage that the fleet has reached. Its own timers start when
+ * it joins, and without a run `decide` gives no figures for a rollout that has ended.
+ */
+function followFleet(
+  memory: RolloutMemory,
+  releases: readonly ReleaseFacts[],
+  pool: PoolView,
+  nowMs: number
+): RolloutMemory {
+  const index = releases.findLastIndex(
+    ({ hex, first }) => !first && (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0)
+  )
+  const started = releases[index]
+  if (started === undefined) return memory
+  const { resume } = started.rollout
+  const runs = { ...memory.runs }
+  const known = runs[started.hex]
+  // Later releases seemed live only because this one's evidence had not arrived.
+  if (known === undefined) for (const { hex } of releases.slice(index)) delete runs[hex]
+  const run: Run = known?.resume === resume ? known : newRun(resume, nowMs)
+  const verdict = pool.verdicts(started.hex)
+  // Reports prove that the first stage has opened.
+  const stage = Math.max(1, run.stage, 'stage' in verdict ? verdict.stage : 0)
+  if (verdict.tag === 'halted' || verdict.tag === 'completed') {
+    runs[started.hex] = { ...run, phase: verdict.tag, stage }
+  } else if (stage > run.stage) {
+    runs[started.hex] = { ...newRun(resume, nowMs), phase: 'filling', stage }
+  } else runs[started.hex] = run
+  return { ...memory, runs }
+}

@@ -1,0 +1,54 @@
+/**
+ * File locks by which the commands of one home share its store and ports. To ask the holder of
+ * NAME to give it up, a command locks NAME.wanted.
+ */
+import { OtaError } from '../../core/base/errors.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { type FileLock, tryLockFile } from '../../host/system/file-lock.ts'
+
+const WAIT_MS = 30 * SECOND
+const RETRY_MS = 100
+
+/** Returns null if another command holds the lock. */
+export async function tryHomeLock(
+  { disk, paths }: PublisherContext,
+  name: string
+): Promise<FileLock | null> {
+  const folder = `${paths.home}/locks`
+  if ((await disk.stat(folder)) === null) await disk.makeFolder(folder, 0o700)
+  return tryLockFile(`${folder}/${name}`)
+}
+
+/** Whether another command is waiting for the lock. */
+export async function isLockWanted(publisher: PublisherContext, name: string): Promise<boolean> {
+  const lock = await tryHomeLock(publisher, `${name}.wanted`)
+  lock?.close()
+  return lock === null
+}
+
+/** Asks the holder to give up the lock, and waits for it. Throws `LOCKED` if it does not. */
+export async function requestHomeLock(
+  publisher: PublisherContext,
+  name: string,
+  signal: AbortSignal
+): Promise<FileLock> {
+  const { clock } = publisher
+  const endMs = clock.steadyMs() + WAIT_MS
+  let request: FileLock | null = null
+  try {
+    do {
+      signal.throwIfAborted()
+      const lock = await tryHomeLock(publisher, name)
+      if (lock !== null) return lock
+      request ??= await tryHomeLock(publisher, `${name}.wanted`)
+      await sleep(clock, RETRY_MS, signal)
+    } while (clock.steadyMs() < endMs)
+  } finally {
+    request?.close()
+  }
+  throw new OtaError('LOCKED', `another ota-publish command of this home holds the ${name} lock`, {
+    hint: 'wait for it to finish, or stop it'
+  })
+}

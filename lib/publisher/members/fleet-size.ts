@@ -1,0 +1,133 @@
+import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import {
+  judgeSilence,
+  rememberedMembers,
+  silenceTimes,
+  type SilentMembers
+} from './channel-size.ts'
+import { HOUR } from '../../core/base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { readKnownNodes } from './known-nodes.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+
+/** An older census produces a warning. */
+const FRESH_MS = 3 * HOUR
+
+/** The fleet size to plan for; 0 if there is no fleet yet. */
+export interface FleetSize {
+  readonly nodes: number
+  /** A warning if the size is not from a recent census. */
+  readonly warning: string | null
+  /** The age of a recent census. */
+  readonly ageMs?: number
+}
+
+/** The nodes of a channel, as counted with peers. */
+export interface ChannelCount extends SilentMembers {
+  readonly nodes: number
+  /** The keys of those that are known by name, in z-base-32. */
+  readonly keys: readonly string[]
+  /** Set if they are programs that come and go. `nodes` then includes those seen lately. */
+  readonly isIntermittent?: boolean
+}
+
+/**
+ * Returns the channel's part of the last census, or else the size in its newest release's plan.
+ * Underestimating is unsafe: a one-node plan has no canaries. A null channel means the whole fleet.
+ */
+export async function estimateFleetSize(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string | null
+): Promise<FleetSize> {
+  const { disk, clock, paths } = publisher
+  const releases = trustState.releases.filter(
+    ({ body }) => body.channel === (channel ?? body.channel)
+  )
+  const bytes = await disk.read(`${paths.home}/census`)
+  const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
+  const ageMs = clock.wallMs() - Number(match?.[2] ?? 0)
+  const remedy = 'pass --nodes, or count them: ota-publish watch --once'
+  const nodes =
+    match && (await channelShare(publisher, Number(match[1]), Number(match[2]), channel))
+  // The census lacks the nodes that no peer has heard for some hours.
+  const alone =
+    channel === null
+      ? 0
+      : (await silentMembers(publisher, trustState, channel)).counted.filter(
+          ({ isAlone }) => isAlone
+        ).length
+  if (alone > Math.max(1, nodes ?? 0)) return { nodes: alone, warning: null }
+  if (nodes !== null && nodes > 0) {
+    if (ageMs <= FRESH_MS) return { nodes, warning: null, ageMs }
+    const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
+    return { nodes, warning: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
+  }
+  const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
+  if (newest === undefined) return { nodes: 0, warning: null }
+  const planned = newest.body.policy.plan.nodes
+  const size = `${pluralize(planned, 'node')}, like the last one`
+  return {
+    nodes: planned,
+    warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}`
+  }
+}
+
+/** As `countInstallations`, from what this home remembers. */
+export async function rememberedInstallations(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string
+): Promise<number | null> {
+  const { countInstallations } = await import('./audience.ts')
+  const query = { channel, nowMs: publisher.clock.wallMs() }
+  return countInstallations(await readKnownNodes(publisher), trustState, query)
+}
+
+/** The nodes that can report on a release of the channel, as far as this home knows. */
+export async function findReporters(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string,
+  count: ChannelCount | null = null
+): Promise<readonly Bytes[]> {
+  // An open network has no verdicts.
+  if (trustState.trust?.body.membership === 'open') return []
+  if (count !== null) return count.keys.map(fromZ32)
+  const { counted, missing } = await silentMembers(publisher, trustState, channel)
+  return [...counted, ...missing].map(({ key }) => fromZ32(key))
+}
+
+async function silentMembers(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  channel: string
+): Promise<SilentMembers> {
+  const known = rememberedMembers(await readKnownNodes(publisher), trustState, channel)
+  return judgeSilence([], known, silenceTimes(trustState, channel, publisher.clock.wallMs()))
+}
+
+/** The census covers all channels. The nodes that were seen at its time tell how it divides. */
+async function channelShare(
+  publisher: PublisherContext,
+  total: number,
+  countedMs: number,
+  channel: string | null
+): Promise<number> {
+  const seen = (await readKnownNodes(publisher)).filter(
+    ({ slots, seenMs }) => slots.length > 0 && seenMs >= countedMs - FRESH_MS
+  )
+  const own = seen.filter((node) => channel === null || (node.channel ?? channel) === channel)
+  return seen.length === 0 ? total : Math.ceil((total * own.length) / seen.length)
+}
+
+/** Saves the count for `propose`, which runs offline. */
+export async function writeCensus(
+  { disk, clock, paths }: PublisherContext,
+  nodes: number
+): Promise<void> {
+  await disk.writeDurable(`${paths.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
+}

@@ -1,0 +1,85 @@
+/** Finds the earlier releases that the review of a new one refers to. */
+import { equal } from '../../core/base/bytes.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import type { Release } from '../../core/records/authority/release.ts'
+import { wasInService } from '../../core/rollout/decide/in-service.ts'
+import { outcomeOf, type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
+import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
+import { followersOf } from '../../core/rollout/stages/liveness.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { PublisherContext } from '../context.ts'
+import { previousRelease } from '../pack/previous-release.ts'
+import { loadStoredEvidence } from '../home/stored-evidence.ts'
+import { isLowerVersion } from '../../core/base/version-order.ts'
+
+export interface EarlierReleases {
+  /** The newest one, whatever became of it. */
+  readonly previous: KnownRelease | null
+  /** The one to compare with: the release in service, or else the previous one. */
+  readonly last: KnownRelease | null
+  /** One with a higher version that nodes run or are about to. Null for a rollback. */
+  readonly higher: KnownRelease | null
+}
+
+/** `pool` defaults to the evidence that the home has stored. */
+export async function findEarlierReleases(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  release: Release,
+  pool?: PoolView
+): Promise<EarlierReleases> {
+  const previous = await previousRelease(publisher, trustState, release)
+  if (previous === null) return { previous, last: null, higher: null }
+  const evidence = pool ?? (await loadStoredEvidence(publisher, { trustState }))
+  const fleet = { trustState, pool: evidence, nowMs: publisher.clock.wallMs() }
+  const [last = previous, ...coming] = standingReleases(fleet, release.channel, release)
+  // Whoever ends a rollout by name knows its version.
+  const ended = release.fixes ?? release.supersedes
+  const higher = [last, ...coming].findLast(
+    ({ id, body }) => isLowerVersion(release.label, body.label) && !(ended && equal(ended, id))
+  )
+  const isRollback = ended !== null && hasCarried(trustState, release)
+  return { previous, last, higher: isRollback ? null : (higher ?? null) }
+}
+
+/**
+ * The release in service, followed by those that are rolling out or queued. Without evidence, the
+ * newest release that nothing has ended is taken to be in service.
+ */
+export function standingReleases(
+  fleet: FleetKnowledge,
+  channel: string,
+  before?: Release
+): readonly KnownRelease[] {
+  const earlier = channelReleases(fleet.trustState, channel).filter(
+    ({ known }) => before === undefined || compareOrder(known.body, before) < 0
+  )
+  const kept = earlier.filter(({ aborted }) => !aborted)
+  const isReplaced = ({ id }: ReleaseFacts): boolean =>
+    kept.some(({ known: { body } }) =>
+      [body.supersedes, body.fixes].some((one) => one && equal(one, id))
+    )
+  const served = kept.findLastIndex((facts) => wasInService(fleet, facts))
+  const standing = kept.filter(
+    (facts, index) =>
+      index === served ||
+      (index > served && !isReplaced(facts) && outcomeOf('known', fleet, facts) !== 'halted')
+  )
+  const live = standing.findIndex(
+    (facts, index) => index > 0 && followersOf(fleet, facts).length > 0
+  )
+  return standing.slice(live < 0 ? -1 : live - 1).map(({ known }) => known)
+}
+
+/** Whether an earlier release of the channel had these files. */
+function hasCarried(trustState: TrustState, release: Release): boolean {
+  return channelReleases(trustState, release.channel).some(
+    ({ known: { body } }) =>
+      compareOrder(body, release) < 0 &&
+      release.artifacts.every(({ treeDigest }) =>
+        body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
+      )
+  )
+}

@@ -1,0 +1,296 @@
+/** Collects the facts a signer reviews before signing a release. */
+import type { Manifest } from '../../core/artifact/manifest.ts'
+import { viewInput } from '../../core/artifact/input-view.ts'
+import type { Pack } from '../../core/artifact/pack.ts'
+import { equal } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import type { Policy } from '../../core/records/authority/policy.ts'
+import type { Artifact, Release } from '../../core/records/authority/release.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { stateIncompatibilities } from '../../core/records/ota-json/state-compatibility.ts'
+import { hookCommands } from '../../core/records/ota-json/hook-commands.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import type { Recipe } from '../../core/records/build-recipe.ts'
+import { imageMetadataFile } from '../../core/records/image/metadata.ts'
+import { defaultPolicy } from '../../core/rollout/plan/defaults.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { assetWarnings } from '../pack/asset-rollout.ts'
+import { compareManifests, diffDocuments, type Difference, type FileChanges } from '../pack/diff.ts'
+import type { PublisherContext } from '../context.ts'
+import type { ImageReview } from './image-review.ts'
+import { saveExcludePatterns } from '../pack/exclusions.ts'
+import type { EarlierReleases } from './earlier-releases.ts'
+import { matchingArtifact } from '../pack/previous-release.ts'
+import {
+  cachePack,
+  packedFolder,
+  cachedManifest,
+  cachedOtaJson,
+  matchBuild,
+  readOtaJson,
+  readParams,
+  cachedFile
+} from '../pack/pack.ts'
+import { reviewParams, type ParamsReview } from './params-review.ts'
+import { cachedRecipe } from '../home/source-cache.ts'
+import { readDownloadSizes, type Downloads } from '../patches/download-sizes.ts'
+import { findSecrets, type SuspectedSecret } from '../pack/secrets.ts'
+import { artifactsFor } from '../../core/records/authority/platforms.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import { expandPolicy } from './plan-review.ts'
+
+/** Locally available information about one artifact. */
+export interface ArtifactReview {
+  readonly artifact: Artifact
+  /** Name of the signer's matching build, or null. */
+  readonly ownBuild: string | null
+  /** Null if the files are available from neither `--build` nor an earlier pack. */
+  readonly files: FileChanges | null
+  /** Suspected secrets in the whole tree. Null when `files` is null. */
+  readonly secrets: readonly SuspectedSecret[] | null
+  /** True if the previous release's files for this platform are unavailable. */
+  readonly isUncompared: boolean
+  /** Null when `files` is null. */
+  readonly otaJson: OtaJson | null
+  /** Null unless it is an image and its files are available. */
+  readonly image: ImageReview | null
+  /** Changes to `ota.json`, if both versions are available. */
+  readonly changes: readonly Difference[]
+  readonly isComparedOtaJson: boolean
+  /** Null where the app takes no parameters, or `otaJson` is null. */
+  readonly params: ParamsReview | null
+  /** State incompatibilities that prevent an upgrade from the previous release. */
+  readonly stateFaults: readonly string[]
+  /** Why visitors may lose scripts while two versions serve. */
+  readonly assetWarnings: readonly string[]
+  /** Download sizes; null unless patches were made locally. */
+  readonly downloads: Downloads | null
+}
+
+export interface ReleaseReview extends EarlierReleases {
+  /** Set by a caller that has asked the nodes for their versions. */
+  readonly areNodesNewEnough?: boolean
+  readonly release: Release
+  /** Null if there is no source or its recipe is not cached. */
+  readonly recipe: Recipe | null
+  readonly artifacts: readonly ArtifactReview[]
+  /** Every value of the policy that differs from the last release, or from the defaults. */
+  readonly policy: readonly Difference[]
+  /** Number of organisations that must attest; null if the trust is unknown. */
+  readonly attest: number | null
+  /** True without draw signers: the drafter could vary the body to choose the rollout order. */
+  readonly isSteerable: boolean
+  /** Whether the trust lists a draw signer. */
+  readonly canDraw: boolean
+  /** Labels of the named draw signers; `?` if the local trust does not list one. */
+  readonly drawSigners: readonly string[]
+}
+
+/** The signer's own build. A null `platform` selects the local platform, or the only one. */
+export interface OwnBuild {
+  /** Absolute path. */
+  readonly folder: string
+  /** The path as given on the command line. */
+  readonly name: string
+  readonly platform: string | null
+  /** Patterns of `--exclude`. */
+  readonly exclude?: readonly string[]
+}
+
+export interface ReviewOptions {
+  readonly trustState: TrustState | null
+  /** Null if the trust is unknown. */
+  readonly trust: Trust | null
+  /** The fleet's evidence, if peers have supplied it. */
+  readonly pool?: PoolView | undefined
+  readonly builds: readonly OwnBuild[]
+  /** The local platform, such as `linux-x64`. */
+  readonly localPlatform: string
+  /** Cache build metadata for comparison with the next release. */
+  readonly remember: boolean
+}
+
+/**
+ * Reviews the release decoded from the bytes to be signed. Throws `BUILD_MISMATCH` if a build has a
+ * different digest or core key, and `USAGE` if the release lacks its platform.
+ */
+export async function reviewRelease(
+  publisher: PublisherContext,
+  release: Release,
+  options: ReviewOptions
+): Promise<ReleaseReview> {
+  const { trustState, trust } = options
+  const earlier =
+    trustState === null
+      ? { previous: null, last: null, higher: null }
+      : await (
+          await import('./earlier-releases.ts')
+        ).findEarlierReleases(publisher, trustState, release, options.pool)
+  const { last } = earlier
+  const builds = new Map<Artifact, OwnBuild>()
+  for (const build of options.builds) {
+    const artifact = artifactFor(release, build, options.localPlatform)
+    if (builds.has(artifact)) {
+      throw new OtaError('USAGE', `--build is given twice for ${artifact.platform}`)
+    }
+    builds.set(artifact, build)
+  }
+  const isEncrypted = isPrivate(release)
+  const artifacts: ArtifactReview[] = []
+  for (const artifact of release.artifacts) {
+    const build = builds.get(artifact) ?? null
+    artifacts.push(
+      await reviewArtifact(publisher, artifact, { ...options, last, build, isEncrypted })
+    )
+  }
+  return {
+    ...earlier,
+    release,
+    recipe: release.source === null ? null : await cachedRecipe(publisher, release.source),
+    artifacts,
+    policy: diffDocuments(
+      expandPolicy(last?.body.policy ?? baselinePolicy(release.policy)),
+      expandPolicy(release.policy)
+    ),
+    attest: trust === null ? null : attestsNeeded(release, trust),
+    isSteerable: release.drawSigners.length === 0,
+    canDraw: trust !== null && roleMembers(trust, 'draw').length > 0,
+    drawSigners: drawSignersOf(release, trust)
+  }
+}
+
+/** Lists the hook commands that nodes will run. */
+export function listHooks(otaJson: OtaJson): readonly string[] {
+  return hookCommands(otaJson).map(({ name, run }) => `${name}: ${run.join(' ')}`)
+}
+
+/** Selects the artifact for a build: the given platform, the local one, or the only one. */
+function artifactFor(release: Release, { platform }: OwnBuild, localPlatform: string): Artifact {
+  const wanted = platform ?? localPlatform
+  const [match] = artifactsFor(release.artifacts, wanted)
+  const [only] = release.artifacts
+  if (match !== undefined) return match
+  if (only !== undefined && release.artifacts.length === 1 && platform === null) return only
+  const platforms = release.artifacts.map((artifact) => artifact.platform).join(', ')
+  throw new OtaError('USAGE', `the release has no build for ${wanted}`, {
+    hint: `it has ${platforms}: select the one you built, as in --build ${only?.platform ?? 'P'}=DIR`
+  })
+}
+
+/** The stricter of trust and policy. A node may require more. */
+function attestsNeeded({ policy }: Release, trust: Trust): number {
+  const build = trust.roles.find(({ role }) => role === ROLE.build)
+  return Math.max(build?.threshold ?? 0, policy.approvals.attest)
+}
+
+function drawSignersOf({ drawSigners }: Release, trust: Trust | null): readonly string[] {
+  const listed = trust === null ? [] : roleMembers(trust, 'draw')
+  return drawSigners.map((key) => {
+    const member = listed.find((drawSigner) => equal(drawSigner.key, key))
+    return member?.label ?? '?'
+  })
+}
+
+interface ArtifactReviewOptions extends ReviewOptions {
+  readonly last: KnownRelease | null
+  readonly build: OwnBuild | null
+  readonly isEncrypted: boolean
+}
+
+async function reviewArtifact(
+  publisher: PublisherContext,
+  artifact: Artifact,
+  { last, build, remember, trustState, isEncrypted }: ArtifactReviewOptions
+): Promise<ArtifactReview> {
+  const pack = build && (await packBuild(publisher, build, artifact, { remember, isEncrypted }))
+  const now = await readTree(
+    publisher,
+    artifact,
+    build && pack && { ...build, manifest: pack.manifest }
+  )
+  const { manifest, otaJson } = now
+  const before = matchingArtifact(last, artifact)
+  const previous = before && (await readTree(publisher, before, null))
+  const [old, oldJson] = [previous?.manifest ?? null, previous?.otaJson ?? null]
+  // Without the old manifest, every file appears to be new.
+  const isUncompared = manifest !== null && before !== null && old === null
+  const image =
+    now.image && (await import('./image-review.ts')).reviewImage(previous?.image ?? null, now.image)
+  const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
+  const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
+  return {
+    artifact,
+    image,
+    secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
+    ownBuild: build?.name ?? null,
+    files,
+    isUncompared,
+    otaJson,
+    changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
+    isComparedOtaJson: otaJson !== null && oldJson !== null,
+    params: now.params && reviewParams(previous?.params ?? null, now.params),
+    stateFaults:
+      otaJson === null || oldJson === null
+        ? []
+        : stateIncompatibilities(
+            { schema: oldJson.state.schema, rules: oldJson.state },
+            otaJson.state
+          ),
+    assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
+    downloads: await readDownloadSizes(publisher, artifact, trustState)
+  }
+}
+
+/** What is known here of a tree's files. The signer's `own` build may not be cached. */
+async function readTree(
+  publisher: PublisherContext,
+  { treeDigest }: Artifact,
+  own: { readonly folder: string; readonly manifest: Manifest } | null
+) {
+  const manifest = own?.manifest ?? (await cachedManifest(publisher, treeDigest))
+  const otaJson = await (own
+    ? readOtaJson(publisher, own.folder)
+    : cachedOtaJson(publisher, treeDigest))
+  const bytes = await (own
+    ? readParams(publisher, own.folder)
+    : cachedFile(publisher, treeDigest, 'params'))
+  const known = { manifest, otaJson, params: otaJson && { otaJson, bytes }, image: null }
+  if (manifest === null || otaJson?.image === undefined) return known
+  const metadata = await (own
+    ? publisher.disk.read(`${own.folder}/${imageMetadataFile}`)
+    : cachedFile(publisher, treeDigest, 'image'))
+  return { ...known, image: metadata && { manifest, otaJson, metadata } }
+}
+
+async function packBuild(
+  publisher: PublisherContext,
+  build: OwnBuild,
+  artifact: Artifact,
+  { remember, isEncrypted }: Pick<ArtifactReviewOptions, 'remember' | 'isEncrypted'>
+): Promise<Pack> {
+  const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
+  const signed = { ...artifact, tree: isEncrypted ? null : artifact.tree }
+  const pack = await matchBuild({ ...publisher, disk }, build, signed, { dryRun: !remember })
+  if (remember) {
+    await cachePack(publisher, { artifact, folder: build.folder }, pack)
+    await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)
+  }
+  return pack
+}
+
+/** The default policy with this policy's plan, which is displayed separately. */
+function baselinePolicy(policy: Policy): Policy {
+  const { riskPerStagePpm } = policy.gate
+  const { requires } = policy.targeting
+  const targeting = { ...defaultPolicy.targeting, requires }
+  return {
+    ...defaultPolicy,
+    plan: policy.plan,
+    gate: { ...defaultPolicy.gate, riskPerStagePpm },
+    targeting
+  }
+}

@@ -1,0 +1,114 @@
+/** Suggests an `ota.json` for the files of an app. */
+import { basename } from 'node:path'
+import type { Disk } from '../../core/base/ports.ts'
+import { AppFolder } from './app-folder.ts'
+import { withAssets } from './assets.ts'
+import { detectApp } from './detect.ts'
+import { defaultPort, guessOf, type Guess } from './guess.ts'
+import { completeGuess, type Ask } from './questions.ts'
+
+export interface SuggestedOtaJson {
+  readonly text: string
+  /** False if `start` is only an example, because no program was recognised. */
+  readonly isComplete: boolean
+  /** The suggestion is a data release, without `start`. */
+  readonly isData: boolean
+  /** What the user must check or do. */
+  readonly notes: readonly string[]
+}
+
+export interface SuggestOptions {
+  /** The archive or file from which the folder was made. */
+  readonly file?: { readonly name: string; readonly isExecutable: boolean } | null
+  /** Without it, the notes say what is unknown. */
+  readonly ask?: Ask | null
+}
+
+const stateClasses = {
+  unknown: 'none',
+  none: 'none',
+  state: 'append-only',
+  folder: 'external',
+  remote: 'external'
+} as const
+
+export async function suggestOtaJson(
+  disk: Disk,
+  path: string,
+  { file = null, ask = null }: SuggestOptions = {}
+): Promise<SuggestedOtaJson> {
+  const folder = new AppFolder(disk, path)
+  const name = appName((await folder.packageJson()).name, file?.name ?? null, path)
+  const found = await detectApp(folder, file?.isExecutable === false ? file.name : null)
+  if (found === 'data') {
+    return { text: formatOtaJson({ ota: 1, name }), isComplete: true, isData: true, notes: [] }
+  }
+  const completed =
+    found === null ? guessOf(['./PROGRAM']) : ask === null ? found : await completeGuess(found, ask)
+  const guess = await withAssets(folder, completed)
+  const text = formatOtaJson({ ota: 1, name, ...programFields(guess) })
+  return { text, isComplete: found !== null, isData: false, notes: notesOf(guess) }
+}
+
+export function appName(declared: string | null, fileName: string | null, path: string): string {
+  // The name must outlast the version and the platform of this build.
+  const stem = fileName?.replace(/(?:[-_](?:v?\d|linux).*|(?:\.tar)?\.\w+)$/i, '')
+  const name = (declared ?? stem ?? basename(path))
+    .toLowerCase()
+    .replace(/^@.*\//, '')
+    .replaceAll(/[^a-z0-9.-]+/g, '-')
+    .replace(/^[.-]+/, '')
+    .slice(0, 32)
+  return name || 'app'
+}
+
+function programFields({ start, release, env, port, data, persist, assets }: Guess): object {
+  const number = 'number' in port ? (port.number ?? defaultPort) : null
+  // Two versions must not write to one folder at the same time.
+  const kind = data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
+  // Behind the byte proxy, the app would take remote clients for local ones.
+  const host = port.tag === 'proxied' && !port.isHttp ? '127.0.0.1' : '0.0.0.0'
+  return {
+    start,
+    ...(release && { release: { run: release } }),
+    ...(Object.keys(env).length > 0 && { env }),
+    ...(number !== null && { listen: [{ name: 'http', default: `${host}:${number}` }] }),
+    ...(port.tag === 'proxied' && {
+      handover: { class: kind, proxy: port.isHttp ? 'hold' : 'bytes' }
+    }),
+    ...(assets && { assets }),
+    ...(persist && { persist }),
+    state: { class: stateClasses[data] }
+  }
+}
+
+function notesOf({ port, data, notes }: Guess): readonly string[] {
+  const portNote =
+    'Which port does it listen on? Add "listen", or nodes only check that it stays up.'
+  const dataNote =
+    'Does it have a data folder? The release folder is read-only: list it under "persist".'
+  const localNote =
+    'Only the node itself can reach this port. Require a password before you change that to 0.0.0.0, or choose the proxy "hold" if the app speaks plain HTTP.'
+  const httpNote = 'The proxy "hold" is for plain HTTP. For any other protocol, choose "bytes".'
+  return [
+    ...notes,
+    ...(port.tag === 'proxied' && !port.isHttp ? [localNote] : []),
+    ...(port.tag === 'proxied' && port.isHttp && port.isAssumed === true ? [httpNote] : []),
+    ...(port.tag === 'unknown' ? [portNote] : []),
+    ...(data === 'unknown' ? [dataNote] : [])
+  ]
+}
+
+/** Strict JSON with one field per line, and one variable per line if there are several. */
+export function formatOtaJson(fields: object): string {
+  const lines = Object.entries(fields).map(([key, value]: [string, unknown]) => {
+    const isLong = key === 'env' && Object.keys(Object(value)).length > 1
+    const text = isLong
+      ? JSON.stringify(value, null, 2).replaceAll('\n', '\n  ')
+      : JSON.stringify(value, null, 1)
+          .replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '')
+          .replaceAll(/\n */g, ' ')
+    return `  "${key}": ${text}`
+  })
+  return `{\n${lines.join(',\n')}\n}\n`
+}

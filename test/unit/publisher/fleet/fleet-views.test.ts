@@ -1,0 +1,222 @@
+import test from 'brittle'
+import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
+import { countLine, nodeTable } from '../../../../lib/cli/publish/output/nodes.ts'
+import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
+import { planSentence, timeLeftText } from '../../../../lib/cli/publish/output/plan.ts'
+import { openMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
+import { buildNodeRows, combineRates } from '../../../../lib/publisher/fleet/node-rows.ts'
+import {
+  countedNodes,
+  rolloutState,
+  summarizeRollout,
+  type ObservedRollout
+} from '../../../../lib/publisher/fleet/rollout-state.ts'
+import { planStages } from '../../../../lib/core/evidence/stage-plan.ts'
+import { stageProgress } from '../../../../lib/publisher/fleet/stage-progress.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { emptyView } from '../../../../lib/core/rollout/decide/rollout-view.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+
+useFastKeyDerivation()
+
+const id = (byte: number) => alloc(32).fill(byte)
+
+function describe(fields: Partial<ObservedRollout>): string {
+  const rollout: ObservedRollout = {
+    release: 'two',
+    label: 'v2',
+    isFirst: false,
+    peers: 1,
+    outcome: null,
+    shadows: null,
+    scale: 1,
+    view: { ...emptyView, phase: 'filling', small: true },
+    nodes: [makeRow('a')],
+    ...fields
+  }
+  return summarizeRollout(rollout, rolloutState(rollout))
+}
+
+const first = (...nodes: ObservedRollout['nodes']) =>
+  describe({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
+
+test('a first release is complete only when nodes run it', (t) => {
+  const done = makeRow('a', { release: 'two', state: 'running' })
+  t.is(first(), 'v2 is published, but no node has reported yet.')
+  t.is(first(makeRow('a', { state: 'failed' })), 'v2 failed on a.')
+  t.is(first(done, makeRow('b')), 'v2 is being installed and runs on 1 of 2 nodes.')
+  t.is(first({ ...done, state: 'offline' }), 'The state of v2 is unknown: no node answered.')
+  t.is(first(done, makeRow('b', { member: false })), 'v2 is complete and runs on 1 of 1 node.')
+})
+
+test('the verdict gives the cause of a halt or a stall', (t) => {
+  t.ok(describe({ nodes: [makeRow('a', { state: 'offline' })] }).includes('no node answered'))
+  t.ok(describe({ outcome: 'halted' }).includes('its reports have not been received'))
+  t.is(
+    describe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } }),
+    'v2 was halted (2 failed shadow runs).'
+  )
+  t.ok(
+    describe({ nodes: [makeRow('a', { rollout: { release: 'two', phase: 'stalled' } })] }).includes(
+      'has stalled'
+    )
+  )
+  t.ok(describe({ nodes: [makeRow('a', { member: false })] }).includes('nodes need an invite'))
+  t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
+})
+
+const reason = (code: string, text: string) => ({ code, text, exitCode: null, signal: null })
+const isStalled = (fields: Partial<ObservedRollout>) => describe(fields).includes('has stalled')
+
+test('a rollout has stalled if the nodes that it needs cannot run the release', (t) => {
+  const faulty = makeRow('a', { state: 'failed', reason: reason('QUARANTINED', 'host fault: x') })
+  const old = makeRow('b', { state: 'waiting', reason: reason('requirements', 'too old') })
+  const done = makeRow('c', { release: 'two', state: 'running' })
+  const staged = { ...emptyView, phase: 'shadow' } as const
+  t.ok(isStalled({ nodes: [faulty, old], view: staged }))
+  t.is(first(old), 'v2 has stalled and runs on 0 of 1 node; it cannot run on b: too old.')
+  t.ok(isStalled({ nodes: [old, done] }), 'a small plan needs every node')
+  const canaries = { count: 1, withdrawn: new Set([old.key]) }
+  t.absent(isStalled({ nodes: [old, done], canaries }), 'except those that withdrew')
+  t.absent(isStalled({ nodes: [old, done], view: staged }))
+  t.absent(isStalled({ nodes: [faulty, makeRow('d', { state: 'downloading' })] }))
+  t.absent(isStalled({ nodes: [{ ...faulty, reason: reason('CRASH_LOOP', 'x') }] }), 'it retries')
+  const repaired = makeRow('d', { state: 'trial', rollout: { release: 'two', phase: 'filling' } })
+  t.absent(isStalled({ nodes: [faulty, repaired], view: { ...emptyView, phase: 'stalled' } }))
+})
+
+test('a rollout that is failing or blocked is not said to be rolling out', (t) => {
+  const crashed = makeRow('a', { state: 'failed', reason: reason('CRASH_LOOP', 'it exited') })
+  const held = makeRow('b', { state: 'held', reason: reason('hold', 'held by its operator') })
+  const done = makeRow('c', { release: 'two', state: 'running' })
+  const view = { ...emptyView, phase: 'filling', small: true } as const
+  t.ok(describe({ nodes: [crashed, makeRow('d')] }).startsWith('v2 is failing'))
+  t.ok(describe({ nodes: [crashed, done], view: { ...view, good: 1 } }).includes('rolling out'))
+  t.ok(describe({ isSuspended: true }).startsWith('v2 is on hold'))
+  t.is(
+    describe({ nodes: [held] }),
+    'v2 is on hold and runs on 0 of 1 node; it waits for b: held by its operator.'
+  )
+  t.ok(describe({ nodes: [held, done], view: { ...view, canaries: 1 } }).includes('rolling out'))
+})
+
+test('before any node has measured traffic, the time left is what the review said', (t) => {
+  for (const nodes of [1, 3, 10, 200]) {
+    const { policy } = readPolicyFile({ plan: 'auto' }, { nodes })
+    const rollout = { policy, stagePlan: planStages(policy) }
+    const view = { stage: 1, good: 0 }
+    const input = {
+      rollout,
+      nodes,
+      view,
+      state: 'filling',
+      elapsedMs: 0,
+      hasTraffic: null
+    } as const
+    const left = timeLeftText({ ...makeFleet('filling').rollouts[0]!, ...stageProgress(input) })
+    t.ok(planSentence(policy).endsWith(left!.replace(' left', '')), left!)
+    t.is(stageProgress({ ...input, elapsedMs: 86_400_000 }).leftMs, null, 'unless it is overdue')
+  }
+})
+
+test('status says what is in service, what is rolling out and what is queued', (t) => {
+  const fleet = makeFleet('baking')
+  const inService = { release: 'one', label: '1.0.0', running: 1 }
+  const rollouts = [{ ...fleet.rollouts[0]!, inService, summary: 'It runs; waiting for web.' }]
+  const releases = [{ ...fleet.releases[0]!, release: 'three', label: '3.0.0', state: 'queued' }]
+  t.alike(statusLines({ ...fleet, rollouts, releases }), [
+    'in service  1.0.0  one  on 1 of 1 node',
+    'rollout     2.0.0  two  observing, stage 1 of 2, about 15 min left',
+    '            It runs',
+    '            waiting for web',
+    'queued      3.0.0  three',
+    'nodes       1 node: 1 waiting'
+  ])
+})
+
+test('a release that every node installed out of turn is complete', (t) => {
+  const nodes = [makeRow('a', { release: 'two', state: 'running' })]
+  const canaries = { count: 0, withdrawn: new Set<string>() }
+  t.is(describe({ nodes, canaries }), 'v2 is complete and runs on 1 of 1 node.')
+  t.ok(describe({ nodes }).includes('is rolling out'), 'its reports may be on their way')
+})
+
+test('time left counts down through the stages, and is absent during a hold', (t) => {
+  for (const [plan, nodes] of [
+    ['small', 12],
+    ['standard', 5_000]
+  ] as const) {
+    const { policy } = readPolicyFile({ plan }, { nodes })
+    const rollout = { policy, stagePlan: planStages(policy) }
+    const input = {
+      rollout,
+      nodes,
+      state: 'baking',
+      elapsedMs: 0,
+      hasTraffic: false,
+      view: { stage: 1, good: 0 }
+    } as const
+    const start = stageProgress(input)
+    const later = stageProgress({ ...input, elapsedMs: 1_000, view: { stage: 2, good: 1 } })
+    t.alike(
+      later.stages.slice(0, 3).map(({ state }) => state),
+      ['done', 'current', 'pending']
+    )
+    t.is(later.leftMs, start.leftMs! - start.stages[0]!.durationMs - 1_000)
+    t.is(start.stages.at(-1)?.reach, plan === 'small' ? '12 nodes' : '97.0 %')
+    t.is(stageProgress({ ...input, state: 'hold' }).leftMs, null)
+  }
+})
+
+test('rows show reasons, rates, silent nodes and nodes without status', (t) => {
+  const old = { requests: 100, errors: 0, p50Us: 1_000, p95Us: 4_000 }
+  const failed = makeReport({
+    name: 'a\u202e',
+    state: 'failed',
+    labels: [{ name: 'tier', value: 'leaf' }],
+    reason: { code: 'CRASH_LOOP', text: 'it exited', exitCode: 3, signal: null },
+    rates: { release: id(9), old, new: { ...old, errors: 25 } }
+  })
+  const census = { running: '', about: '', heldBack: false, eraBits: 0, signedMs: 0 }
+  const rows = buildNodeRows({
+    statuses: [
+      { key: id(1), ageMs: 2_000, report: failed },
+      { key: id(2), ageMs: 120_000, report: makeReport({ name: 'b' }) }
+    ],
+    census: [id(1), id(3)].map((key) => ({ ...census, key, hex: toHex(key) })),
+    releases: [],
+    pool: { memberOf: () => ({ ...openMember, labels: { tier: 'critical' } }) },
+    nowMs: 600_000,
+    ageMaxMs: 30_000
+  })
+  const [, a = '', b = '', c = ''] = nodeTable(rows, false)
+  t.ok(a.startsWith('a\\u{202e}') && a.includes('tier=critical'), a)
+  t.ok(a.includes('it exited (CRASH_LOOP, exit status 3); errors 0.0 % → 25.0 %'))
+  t.ok(/offline +2 min ago +last reported: running/.test(b), b)
+  t.ok(/unknown +10 min ago +no status received/.test(c), c)
+  t.is(combineRates([...rows, ...rows], toZ32(id(9)))?.new.errors, 50)
+  t.is(
+    countLine({ ...makeFleet('baking', rows), sample: true, total: 5_000 }, rows),
+    'a random sample of 3 of about 5000 nodes: 1 failed, 1 offline, 1 unknown'
+  )
+})
+
+test('without peers the views say unknown', { timeout: 120_000 }, async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  signers.writeBuild('build', '1.0.0')
+  await signers.propose('a', 'r1')
+  await signers.must('a', 'commit', 'file:r1.req', ...(await signers.sign('r1', 'a')), '--alone')
+  const run = (command: string) =>
+    signers.run('a', ...`${command} --bootstrap none --host 127.0.0.1 --timeout 300ms`.split(' '))
+  const { exit, stdout } = await run('watch --once')
+  t.is(exit, 0)
+  t.ok(stdout.includes('"1.0.0"  unknown\n') && stdout.includes('no peer answered'), stdout)
+  t.is((await run('nodes --json')).lines.at(-1)?.code, 'NO_PEERS')
+  for (const flag of ['--state fialed', '--label rack']) t.is((await run(`nodes ${flag}`)).exit, 2)
+  for (const flag of ['--listen 70000', '--webhook hooks', '--allow-host fleet.test:80']) {
+    t.is((await run(`dashboard ${flag}`)).exit, 2, flag)
+  }
+})

@@ -1,0 +1,62 @@
+/** What `--wait` says about nodes before it exits 0. */
+import test from 'brittle'
+import { fromText } from '../../../../lib/core/base/bytes.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
+import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { realClock } from '../../../../lib/host/system/clock.ts'
+import { confirmSuccess } from '../../../../lib/publisher/release/confirm-success.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
+
+type Arguments = Parameters<typeof confirmSuccess>
+
+test('a success names nodes by their newest report, and those that peers forgot', async (t) => {
+  const keepAlive = setInterval(noop, 1_000)
+  t.teardown(() => clearInterval(keepAlive))
+  const fleet = new SimulatedFleet({ nodes: 3 })
+  fleet.release(1, compilePlan('fast', { nodes: 3 }))
+  const release = fleet.trustState.releases[0]!
+  const known = [
+    { name: 'forgotten', channel: 'stable', ageMs: HOUR },
+    { name: 'staging', channel: 'beta', ageMs: HOUR },
+    { name: 'retired', channel: 'stable', ageMs: 30 * DAY }
+  ].map(({ name, channel, ageMs }, index) => {
+    const seenMs = fleet.nowMs - ageMs
+    const key = toZ32(fleet.nodes[index]!.key)
+    return { key, names: [{ name, seenMs }], slots: [], channel, seenMs }
+  })
+  let reads = 0
+  const read = () => {
+    const answer = ++reads < 3 ? { state: 'running', ageMs: HOUR } : { state: 'down', ageMs: 0 }
+    const held = Array.from({ length: 11 }, (_, i) => makeRow(`held${i}`, { ageMs: 0 }))
+    const nodes = [makeRow('web', { release: toZ32(release.id), ...answer }), ...held]
+    return { nodes, sample: false, atMs: fleet.nowMs }
+  }
+  const observer = {
+    nodes: { read, isComplete: true },
+    outcomeOf: () => 'completed',
+    poll: ({ nodes }: ReturnType<typeof read>) => [
+      { channel: 'stable', release, state: 'completed', nodeRows: nodes }
+    ]
+  }
+  const disk = { read: () => Promise.resolve(fromText(JSON.stringify({ v: 1, nodes: known }))) }
+  const publisher = { clock: { ...realClock(), steadyMs: () => 0 }, disk, paths: { home: 'home' } }
+  const warnings: string[] = []
+  const out = { warn: (text: string) => warnings.push(text) }
+  const { code, lacking } = await confirmSuccess(
+    { out, signal: new AbortController().signal } as unknown as Arguments[0],
+    { publisher, observer, peer: { gossip: null, pool: fleet.pool } } as unknown as Arguments[1],
+    release,
+    { result: 'completed', code: null, message: '', summary: '', lacking: [] }
+  )
+  const names = lacking.map(({ name }) => name)
+  t.is(code, null)
+  t.alike(
+    names.filter((name) => !name.startsWith('held')),
+    ['web', 'forgotten']
+  )
+  t.is(names.length, 13)
+  for (const name of names) t.ok(warnings.join().includes(name), name)
+})

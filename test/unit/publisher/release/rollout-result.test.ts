@@ -1,0 +1,91 @@
+/** What `release --wait` returns for each state of a rollout. */
+import test from 'brittle'
+import { MINUTE } from '../../../../lib/core/base/units.ts'
+import { rolloutVerdict } from '../../../../lib/publisher/release/rollout-result.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+
+type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
+
+const fleet = new SimulatedFleet({ nodes: 0 })
+const publish = (seq: number, file: object = {}) => {
+  const id = fleet.release(seq, readPolicyFile(file, { nodes: 1 }).policy)
+  return findHeldRelease(fleet.trustState, id)!
+}
+const [older, release, notice] = [publish(1), publish(2), publish(3, { level: 'notify' })]
+const approvals = { shadows: null, votes: null, endorsement: null }
+const stalled: Status = {
+  release,
+  state: 'stalled',
+  stateAgeMs: MINUTE,
+  summary: 'it cannot run on \u001Ba',
+  nodeRows: [],
+  approvals,
+  attested: [],
+  attestNeed: 0
+}
+const verdict = (fields: Partial<Status>) =>
+  rolloutVerdict(release, { ...stalled, ...fields }, null)
+
+test('a stall is returned with its reason once it has lasted', (t) => {
+  t.is(verdict({ stateAgeMs: 1_000 }), null)
+  const { result, code, message = '', summary } = verdict({}) ?? {}
+  t.alike([result, code, summary], ['stalled', 'STALLED', stalled.summary])
+  t.ok(message.startsWith('it cannot run on ') && !message.includes('\u001B'), message)
+})
+
+test('a failed approval has its own code', (t) => {
+  const endorsement = { given: false, text: '' }
+  t.is(verdict({ approvals: { ...approvals, endorsement } })?.code, 'NOT_ENDORSED')
+  const attested = [{ builders: [], organisations: [], conflicts: [] }]
+  t.is(verdict({ attested, attestNeed: 1 })?.code, 'ATTEST_QUORUM_NOT_MET')
+  t.is(verdict({ state: 'rejected' })?.code, 'VOTE_NOT_MET')
+})
+
+test("another release's state is no verdict, and neither is a lack of peers", (t) => {
+  t.is(verdict({ release: older }), null, 'it is queued')
+  t.is(verdict({ release: notice })?.result, 'replaced')
+  t.is(verdict({ release: notice, state: 'unknown' }), null)
+})
+
+test('a release that ended before its number was shared keeps its result', (t) => {
+  const status = { ...stalled, release: { ...release, id: older.id } }
+  t.is(rolloutVerdict(release, status, null), null)
+  t.is(rolloutVerdict(release, status, 'completed')?.result, 'completed')
+  t.is(rolloutVerdict(release, status, 'halted')?.result, 'halted')
+})
+
+test('a notify-only release succeeds once a node knows of it', (t) => {
+  const status = { ...stalled, release: notice, state: 'filling' } as const
+  t.is(rolloutVerdict(notice, status, null), null)
+  const nodeRows = [makeRow('a', { target: toZ32(notice.id) })]
+  const { result, code } = rolloutVerdict(notice, { ...status, nodeRows }, null) ?? {}
+  t.alike([result, code], ['announced', null])
+})
+
+test('a completed rollout names every node that does not serve the release', (t) => {
+  const on = ({ id }: typeof release) => ({ release: toZ32(id), state: 'running' })
+  const reason = { code: 'START_FAILED', text: 'it exited', exitCode: 1, signal: null }
+  const nodeRows = [
+    makeRow('guest', { ...on(older), member: false }),
+    makeRow('served', on(release)),
+    makeRow('ahead', on(notice)),
+    makeRow('left', { ...on(release), state: 'offline', lastState: 'running' }),
+    makeRow('offline', { ...on(older), state: 'offline' }),
+    makeRow('held', { ...on(older), state: 'held' }),
+    makeRow('down', { ...on(release), state: 'down' }),
+    makeRow('was down', { ...on(release), state: 'offline', lastState: 'down' }),
+    makeRow('new', { release: null, version: null, state: 'failed', reason })
+  ]
+  const releases = [notice, release, older]
+  const { code, lacking = [] } = verdict({ state: 'completed', nodeRows, releases }) ?? {}
+  t.is(code, null)
+  t.alike(
+    lacking.map(({ name }) => name),
+    ['offline', 'held', 'down', 'was down', 'new', 'guest']
+  )
+  t.is(lacking[4]?.detail, 'failed, no release: it exited (START_FAILED, exit status 1)')
+})
