@@ -16,6 +16,18 @@ const modules = {
     ['rollout', 'cutover', 'authority', 'artifact', 'variables'],
     ['problems']
   ],
+  'core/rollout': [
+    ['plan'],
+    ['analysis', 'eras', 'gate'],
+    ['state'],
+    ['approval'],
+    ['outcome'],
+    ['progress'],
+    ['eligibility'],
+    ['reporting'],
+    ['stages'],
+    ['decide']
+  ],
   net: [['feed', 'gossip', 'control'], ['replica'], ['offline']],
   host: [
     ['system'],

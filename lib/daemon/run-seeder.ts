@@ -17,7 +17,7 @@ import {
   withResources
 } from './context.ts'
 import { privateReleaseOf } from '../core/trust/private/release-keys.ts'
-import { releasesToSeed } from '../core/rollout/decide/in-service.ts'
+import { releasesToSeed } from '../core/rollout/outcome/in-service.ts'
 import { connectReplica, openReplica } from '../net/replica/replication.ts'
 import { toHex } from '../core/base/bytes.ts'
 import { coresOf } from '../core/records/authority/platforms.ts'

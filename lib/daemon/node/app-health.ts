@@ -10,7 +10,7 @@ import {
 } from '../../core/cutover/failure-reasons.ts'
 import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
-import type { Health } from '../../core/rollout/decide/input.ts'
+import type { Health } from '../../core/rollout/state/input.ts'
 
 /**
  * The app's health. In a handover or trial, whose result applies instead, it is null unless the app

@@ -8,8 +8,8 @@ import type {
   EraFacts,
   MetricMeasurements,
   NodeFacts
-} from '../../core/rollout/decide/input.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+} from '../../core/rollout/state/input.ts'
+import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'

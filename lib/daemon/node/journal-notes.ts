@@ -4,8 +4,8 @@ import {
   causeFormat,
   rolloutMemoryFormat,
   ownUpgradeFormat
-} from '../../core/rollout/decide/memory-format.ts'
-import { emptyMemory } from '../../core/rollout/decide/memory.ts'
+} from '../../core/rollout/state/memory-format.ts'
+import { emptyMemory } from '../../core/rollout/state/memory.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
 import { noOverrides, type OperatorOverrides, type HoldOptions } from './operator/overrides.ts'

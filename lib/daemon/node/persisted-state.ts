@@ -9,7 +9,7 @@ import type {
   BaselineRestart,
   OwnUpgrade,
   ShadowRunResult
-} from '../../core/rollout/decide/input.ts'
+} from '../../core/rollout/state/input.ts'
 
 /** A result, with its release as a z32 id. */
 type Stored<T> = Omit<T, 'release'> & { readonly release: string }

@@ -4,8 +4,8 @@ import {
   runAuthorityChecks,
   type AuthorityCheckInput,
   type AuthorityCheckOptions
-} from '../../core/rollout/decide/authority-checks.ts'
-import { releaseAuthorization } from '../../core/rollout/decide/release-facts.ts'
+} from '../../core/rollout/approval/authority-checks.ts'
+import { releaseAuthorization } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 
 /** The result of the checks repeated before a release is unpacked and before it is activated. */

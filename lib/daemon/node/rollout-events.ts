@@ -3,7 +3,7 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { Facts } from '../../core/base/errors.ts'
 import type { Command } from '../../core/cutover/commands.ts'
-import type { Decision } from '../../core/rollout/decide/decision.ts'
+import type { Decision } from '../../core/rollout/state/decision.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 
 export interface RolloutEvent {

@@ -1,5 +1,5 @@
 import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
-import type { ZoneOffset } from '../../core/rollout/decide/maintenance-windows.ts'
+import type { ZoneOffset } from '../../core/rollout/state/maintenance-windows.ts'
 
 const formats = new Map<string, Intl.DateTimeFormat | null>()
 

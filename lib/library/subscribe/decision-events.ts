@@ -1,5 +1,5 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import type { Decision } from '../../core/rollout/decide/decision.ts'
+import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { voteResult, voteThresholds } from '../../core/rollout/approval/vote-result.ts'

@@ -1,5 +1,5 @@
-import type { Decision } from '../../core/rollout/decide/decision.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import type { Decision } from '../../core/rollout/state/decision.ts'
+import type { DecideInput } from '../../core/rollout/state/input.ts'
 
 export const noReportersText =
   'no member can report on this release, so its rollout cannot advance; ' +

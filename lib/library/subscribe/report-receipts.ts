@@ -1,5 +1,5 @@
 import type { Pool } from '../../core/evidence/pool.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 
 /** When each enrolment was first received, in unix ms, by release, resume number and reporter. */
 export type Receipts = Readonly<Record<string, number>>

@@ -1,6 +1,6 @@
 import type { Pool } from '../../core/evidence/pool.ts'
-import { isClockOff } from '../../core/rollout/decide/authority-checks.ts'
-import type { EraFacts } from '../../core/rollout/decide/input.ts'
+import { isClockOff } from '../../core/rollout/approval/authority-checks.ts'
+import type { EraFacts } from '../../core/rollout/state/input.ts'
 import { noBacking } from '../../core/rollout/eras/lock-in.ts'
 import { stepEras, type EraState } from '../../core/rollout/eras/state-machine.ts'
 import { dateText, eraPlans } from '../../core/rollout/eras/plans.ts'

@@ -9,7 +9,7 @@ import {
   type Installation
 } from '../../core/rollout/analysis/driver.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
-import type { AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
+import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from './state.ts'
 import type { Comparison } from '../../core/rollout/analysis/compare-runs.ts'
 

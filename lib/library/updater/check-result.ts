@@ -1,6 +1,6 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
-import type { Condition } from '../../core/rollout/decide/decision.ts'
-import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
+import type { Condition } from '../../core/rollout/state/decision.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'

@@ -12,12 +12,15 @@ import { emptyCanary, type Canary } from '../../core/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../core/rollout/analysis/format.ts'
 import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
 import { emptySample } from '../../core/rollout/analysis/sample.ts'
-import { analysisSettings, type AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../core/rollout/plan/analysis-settings.ts'
+import type { DecideInput } from '../../core/rollout/state/input.ts'
 import { Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
-import { precedentOf } from '../../core/rollout/stages/pace.ts'
+import { precedentOf } from '../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'

@@ -4,7 +4,7 @@ import { SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { MetricTotals } from '../../core/records/measurement.ts'
 import { Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
-import { isMetricName, scaleReading } from '../../core/rollout/gate/reading.ts'
+import { isMetricName, scaleReading } from '../../core/rollout/plan/metric-reading.ts'
 import type { UpdaterIo } from './io.ts'
 import type { VersionStore } from './version-store.ts'
 

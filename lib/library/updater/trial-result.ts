@@ -1,8 +1,8 @@
 import { HOUR, MINUTE } from '../../core/base/units.ts'
 import type { Comparison } from '../../core/rollout/analysis/compare-runs.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
-import { intermittentProgress } from '../../core/rollout/stages/intermittent-progress.ts'
+import type { DecideInput } from '../../core/rollout/state/input.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
+import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { UpdaterState } from './state.ts'
 

@@ -2,7 +2,7 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { splitRecords } from '../../core/evidence/durable-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 

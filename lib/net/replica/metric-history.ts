@@ -2,12 +2,12 @@ import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError, attempt, orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { HOUR } from '../../core/base/units.ts'
-import type { MetricMeasurements } from '../../core/rollout/decide/input.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { MetricMeasurements } from '../../core/rollout/state/input.ts'
+import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 import { bucketOf, rateBucketOf, Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
 import type { MetricSpec } from '../../core/rollout/plan/gate-extensions.ts'
 import * as json from '../../core/records/json-format.ts'
-import { readingScale as scale, scaleReading } from '../../core/rollout/gate/reading.ts'
+import { readingScale as scale, scaleReading } from '../../core/rollout/plan/metric-reading.ts'
 
 /** One metric value reported by the app. */
 export interface Reading {

@@ -10,7 +10,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { Identity } from './identity.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { equal } from '../../core/base/bytes.ts'
-import { newestCompleted } from '../../core/rollout/decide/in-service.ts'
+import { newestCompleted } from '../../core/rollout/outcome/in-service.ts'
 import { variablesDigest } from '../../core/trust/state/variable-changes.ts'
 
 interface ReplicaState {

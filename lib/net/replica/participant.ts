@@ -9,9 +9,9 @@ import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import type { EvidenceDraft } from '../../core/records/evidence/types.ts'
 import { draftVote, type VoteRequest } from '../../core/rollout/approval/draft-vote.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
-import type { Decision } from '../../core/rollout/decide/decision.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { Decision } from '../../core/rollout/state/decision.ts'
+import type { DecideInput } from '../../core/rollout/state/input.ts'
+import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND

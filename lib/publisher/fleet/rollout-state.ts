@@ -2,8 +2,8 @@
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
-import type { RolloutView } from '../../core/rollout/decide/decision.ts'
-import type { Phase } from '../../core/rollout/decide/memory.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
+import type { Phase } from '../../core/rollout/state/memory.ts'
 import {
   analysisCodes,
   describeReason,

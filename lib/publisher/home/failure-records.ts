@@ -1,7 +1,7 @@
 /** Remembers the releases that this home saw fail, since peers forget them or may be offline. */
 import { equal, toText } from '../../core/base/bytes.ts'
 import * as json from '../../core/records/json-format.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'

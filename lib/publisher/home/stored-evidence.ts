@@ -5,7 +5,7 @@ import type { Log } from '../../core/base/ports.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import type { NamedOutcomes } from '../../core/records/authority/in-service-extension.ts'
 import { EvidenceStore } from '../../net/replica/evidence-store.ts'
-import { outcomesToName } from '../../core/rollout/decide/in-service.ts'
+import { outcomesToName } from '../../core/rollout/outcome/in-service.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { PublisherContext } from '../context.ts'
 

@@ -10,8 +10,8 @@ import {
 } from '../../core/records/authority/in-service-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { type Release, treesKey } from '../../core/records/authority/release.ts'
-import { outcomesToName } from '../../core/rollout/decide/in-service.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { outcomesToName } from '../../core/rollout/outcome/in-service.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { withQuotas } from '../../core/rollout/plan/presets.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { heldReleases } from '../../core/trust/state/derive-state.ts'
@@ -28,7 +28,7 @@ import type { ObservedRollout } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import { countFollowers } from './queue.ts'
 import { rolledBackBy } from './select.ts'
-import { outcomeOf, type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
+import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 
 /** Time to hear of further releases with the number, and of the one that nodes have begun. */
 const listenMs = 3 * SECOND

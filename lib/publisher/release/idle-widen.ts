@@ -2,13 +2,13 @@
 import { equal } from '../../core/base/bytes.ts'
 import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { isRetrying } from '../../core/evidence/reports/reporter.ts'
-import { outcomeOf, type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { WidenTarget } from '../drafts/control.ts'
 import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
-import { intermittentProgress } from '../../core/rollout/stages/intermittent-progress.ts'
+import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 
 /** Why a widen would move no node, with the command that does. Null if it may move some. */
 export function whyWidenMovesNothing(

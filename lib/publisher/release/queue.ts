@@ -1,6 +1,6 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal } from '../../core/base/bytes.ts'
-import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
@@ -9,8 +9,8 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
-import { followersOf } from '../../core/rollout/stages/liveness.ts'
-import { type FleetKnowledge } from '../../core/rollout/decide/outcome.ts'
+import { followersOf } from '../../core/rollout/state/liveness.ts'
+import { type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 
 const endedPhases: ReadonlySet<string> = new Set(['completed', 'halted', 'ended'])
 

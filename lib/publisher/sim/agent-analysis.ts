@@ -1,7 +1,7 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import type { Precedent } from '../../core/rollout/analysis/analysis.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
-import type { NodeFacts } from '../../core/rollout/decide/input.ts'
+import type { NodeFacts } from '../../core/rollout/state/input.ts'
 import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
 
 /** Replays the events of a machine's canary analysis as simulated time passes. */

@@ -1,12 +1,12 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import type { RolloutAction, Decision } from '../../core/rollout/decide/decision.ts'
+import type { RolloutAction, Decision } from '../../core/rollout/state/decision.ts'
 import type {
   NodeFacts,
   BaselineRestart,
   ShadowRunResult,
   OwnUpgrade
-} from '../../core/rollout/decide/input.ts'
-import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
+} from '../../core/rollout/state/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import type { AgentAnalysis } from './agent-analysis.ts'
 import {
   earlierFailure,

@@ -1,11 +1,14 @@
 import { PPM } from '../../core/base/units.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
 import { checkpointsInBake } from '../../core/evidence/reports/rollout-evidence.ts'
-import type { MetricMeasurements } from '../../core/rollout/decide/input.ts'
+import type { MetricMeasurements } from '../../core/rollout/state/input.ts'
 import { marginBuckets } from '../../core/rollout/gate/quantile-test.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { type Precedent } from '../../core/rollout/analysis/analysis.ts'
-import { analysisSettings, type AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../core/rollout/plan/analysis-settings.ts'
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
 import { SimulatedAnalysis } from './simulated-analysis.ts'

@@ -1,8 +1,8 @@
 /** The result of a simulation: its outcome, phase changes and progress curve. */
 import { MINUTE } from '../../core/base/units.ts'
 import type { ShadowSummary } from '../../core/evidence/preflight/shadow-results.ts'
-import type { RolloutView } from '../../core/rollout/decide/decision.ts'
-import type { Phase } from '../../core/rollout/decide/memory.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
+import type { Phase } from '../../core/rollout/state/memory.ts'
 
 /** How a rollout ended; `unfinished` if it reached the simulation's time limit. */
 export type SimulationEnding = 'halted' | 'completed' | 'stalled' | 'unfinished'

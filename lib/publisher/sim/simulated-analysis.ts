@@ -12,7 +12,7 @@ import {
 } from '../../core/rollout/analysis/driver.ts'
 import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
-import type { AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
+import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
 import type { TrafficModel } from './traffic-model.ts'
 import type { Workload } from './workloads.ts'

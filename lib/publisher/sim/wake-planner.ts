@@ -15,11 +15,11 @@ import {
 } from '../../core/evidence/draws.ts'
 import { stageLag, type Rollout } from '../../core/evidence/rollouts.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
-import type { Run, OwnEnrolment } from '../../core/rollout/decide/memory.ts'
+import type { Run, OwnEnrolment } from '../../core/rollout/state/memory.ts'
 import { shadowTicks } from '../../core/rollout/stages/shadow-phase.ts'
 import type { Agent } from './agent.ts'
 import { tierOf, type SimFleet } from './fleet.ts'
-import { needsRestart } from '../../core/rollout/stages/baseline-restart.ts'
+import { needsRestart } from '../../core/rollout/reporting/baseline-restart.ts'
 
 /**
  * Selects the nodes that need to run `decide`. A node that neither acts nor reports only updates

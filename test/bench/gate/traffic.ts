@@ -6,7 +6,7 @@ import { DAY, MINUTE, PPM, SECOND } from '../../../lib/core/base/units.ts'
 import { planStages } from '../../../lib/core/evidence/stage-plan.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Precedent } from '../../../lib/core/rollout/analysis/analysis.ts'
-import { analysisSettings } from '../../../lib/core/rollout/analysis/settings.ts'
+import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { smallSteps } from '../../../lib/core/rollout/plan/small-steps.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import {

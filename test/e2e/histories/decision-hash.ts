@@ -1,7 +1,7 @@
 /** Hashes every decision of every node, to show that a change of the code changes none. */
 import { createHash } from 'node:crypto'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { rolloutMemoryFormat } from '../../../lib/core/rollout/decide/memory-format.ts'
+import { rolloutMemoryFormat } from '../../../lib/core/rollout/state/memory-format.ts'
 import { Participant } from '../../../lib/net/replica/participant.ts'
 
 function plain(_: string, value: unknown): unknown {

@@ -22,7 +22,10 @@ function inOrder(...kinds: readonly Tags[]): Mutant['suits'] {
 const releases: Tags = ['release']
 const newServer: Tags = ['join', 'replace-all', 'lose-site']
 const decide = 'core/rollout/decide'
+const outcome = 'core/rollout/outcome'
+const progress = 'core/rollout/progress'
 const stages = 'core/rollout/stages'
+const state = 'core/rollout/state'
 
 export const mutants: Readonly<Record<string, Mutant>> = {
   gate: {
@@ -36,7 +39,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   aborted: {
     description: 'an aborted release still counts as in service and proven',
     edits: [
-      [`${decide}/in-service.js`, '!facts.aborted && wasInService', 'wasInService'],
+      [`${outcome}/in-service.js`, '!facts.aborted && wasInService', 'wasInService'],
       [`${decide}/first-install.js`, "facts.aborted || status === 'halted'", "status === 'halted'"]
     ],
     // The release needs the time to complete, and must still be the last when the server arrives.
@@ -62,7 +65,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   rollback: {
     description: 'a halt rolls no node back',
-    edits: [[`${stages}/context.js`, "policy.halt.onHalt !== 'undo'", 'true']],
+    edits: [[`${progress}/context.js`, "policy.halt.onHalt !== 'undo'", 'true']],
     suits: (history) => history.servers > 2 && inOrder(['release-flawed'])(history)
   },
   older: {
@@ -109,12 +112,12 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   pause: {
     description: 'nodes ignore a pause',
-    edits: [[`${decide}/release-facts.js`, 'paused: paused.length > 0', 'paused: false']],
+    edits: [[`${state}/release-facts.js`, 'paused: paused.length > 0', 'paused: false']],
     suits: inOrder(releases, ['pause'])
   },
   turns: {
     description: 'all nodes of a small plan upgrade at once',
-    edits: [[`${stages}/small-plan-progress.js`, 'Math.max(0, width - inFlight.length)', '99']],
+    edits: [[`${progress}/small-plan-progress.js`, 'Math.max(0, width - inFlight.length)', '99']],
     suits: (history) => history.servers > 2 && inOrder(releases)(history)
   },
   race: {
@@ -139,7 +142,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   presence: {
     description: 'a rollout waits for nodes that are gone',
-    edits: [[`${stages}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
+    edits: [[`${state}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
     suits: (history) => history.servers > 1 && inOrder(['leave', 'vanish'], releases)(history)
   }
 }

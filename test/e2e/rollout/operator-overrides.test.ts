@@ -3,11 +3,11 @@ import test from 'brittle'
 import { equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Policy, Window } from '../../../lib/core/records/authority/policy.ts'
-import { findOperatorBlock } from '../../../lib/core/rollout/decide/operator-conditions.ts'
+import { findOperatorBlock } from '../../../lib/core/rollout/eligibility/operator-conditions.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { quickPlan } from '../../support/core/rollout/quick-plan.ts'
 import { SimulatedFleet, type SimulatedNode } from '../../support/core/rollout/simulated-fleet.ts'
-import type { OperatorPolicy } from '../../../lib/core/rollout/decide/input.ts'
+import type { OperatorPolicy } from '../../../lib/core/rollout/state/input.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
   return quickPlan(nodes, { fillWithin: '30m', ...overrides })

@@ -2,8 +2,8 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
-import { assignedNodes } from '../../../lib/core/rollout/stages/stage-size.ts'
+import type { Decision } from '../../../lib/core/rollout/state/decision.ts'
+import { assignedNodes } from '../../../lib/core/rollout/progress/stage-size.ts'
 import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
 import {
   SimulatedFleet,

@@ -4,7 +4,7 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
-import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
+import type { Decision } from '../../../lib/core/rollout/state/decision.ts'
 import { quickPlan } from '../../support/core/rollout/quick-plan.ts'
 import { idOf } from '../../support/core/statements.ts'
 import {

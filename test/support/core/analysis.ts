@@ -21,7 +21,7 @@ import {
 import {
   analysisSettings,
   type AnalysisSettings
-} from '../../../lib/core/rollout/analysis/settings.ts'
+} from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import type { AnalysisView } from '../../../lib/core/rollout/analysis/types.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'

@@ -11,7 +11,7 @@ import type { OfferResult, SetView } from '../../../lib/core/evidence/gossip-int
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
-import { cached } from '../../../lib/core/rollout/decide/memoize.ts'
+import { cached } from '../../../lib/core/base/once.ts'
 import type { SyncRound } from '../../../lib/net/gossip/evidence/anti-entropy.ts'
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
 import type { Peer } from '../../../lib/net/gossip/peer.ts'

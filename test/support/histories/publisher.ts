@@ -20,7 +20,7 @@ import { clashStep, findClash, renumber } from '../../../lib/publisher/release/c
 import type { LackReport } from './checker.ts'
 import { Host, type Process } from './network.ts'
 import { Server } from './server.ts'
-import { releasesToSeed } from '../../../lib/core/rollout/decide/in-service.ts'
+import { releasesToSeed } from '../../../lib/core/rollout/outcome/in-service.ts'
 
 const pollMs = 40 * SECOND
 const clashPollMs = 3 * SECOND

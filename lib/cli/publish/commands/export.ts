@@ -14,7 +14,7 @@ import {
 import { createExportDeps } from '../../../publisher/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 import { reportersOf } from '../../../core/records/authority/reporters-extension.ts'
-import { channelReleases } from '../../../core/rollout/decide/release-facts.ts'
+import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
 import type { BundleStorage } from '../../../net/offline/bundle-storage.ts'
 import { selectVerdicts } from '../../../net/offline/mirror-outcomes.ts'
 import { releaseName } from '../../../publisher/release/select.ts'

@@ -7,7 +7,7 @@ import type { MetricSpec } from '../plan/gate-extensions.ts'
 import { samplesOf, type History } from './baseline.ts'
 import { addSamples, emptySample, readingsOf, type Sample } from './sample.ts'
 import { exp, isBeyondLimit, ln, type Observation } from './sequential-test.ts'
-import type { AnalysisSettings } from './settings.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 

@@ -10,7 +10,7 @@ import {
   upperBound,
   type Observation
 } from './sequential-test.ts'
-import type { AnalysisSettings } from './settings.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { minRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 

@@ -5,7 +5,7 @@
 import { formatSize, MIB, MINUTE, SECOND } from '../../base/units.ts'
 import type { AppMeasurement } from '../../records/measurement.ts'
 import { recordBlock, samplesOf, type History } from './baseline.ts'
-import type { AnalysisSettings } from './settings.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 
 /** What one version used during some time. */
 export interface Usage {

@@ -4,7 +4,7 @@ import type { MetricSpec } from '../plan/gate-extensions.ts'
 import { requestSignals } from './request-signals.ts'
 import { readingsOf, type Sample } from './sample.ts'
 import { upperBound, z99 } from './sequential-test.ts'
-import type { AnalysisSettings } from './settings.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
   conditional,
   minRequests,

@@ -3,7 +3,7 @@ import type { Endorsement } from '../../evidence/roles/types.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import type { CheckOutcome } from '../decide/check-outcome.ts'
+import type { CheckOutcome } from '../state/check-outcome.ts'
 
 export interface EndorsementContext {
   readonly pool: Pick<PoolView, 'endorsement'>

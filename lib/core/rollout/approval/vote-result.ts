@@ -5,7 +5,7 @@ import type { VoteTally } from '../../evidence/preflight/votes.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { ballotOf } from '../../records/authority/approval-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import type { CheckOutcome } from '../decide/check-outcome.ts'
+import type { CheckOutcome } from '../state/check-outcome.ts'
 
 export interface VoteContext {
   readonly pool: Pick<PoolView, 'votes' | 'verdicts' | 'isOpen'>

@@ -6,7 +6,7 @@ import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
-import { channelMembers } from '../stages/channel-members.ts'
+import { channelMembers } from '../state/channel-members.ts'
 import { isWatched } from '../stages/confirmed-failures.ts'
 import {
   canariesOf,
@@ -15,20 +15,20 @@ import {
   isSettled,
   newRun,
   type RolloutContext
-} from '../stages/context.ts'
-import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../stages/liveness.ts'
-import { isPacedSmall } from '../stages/modes.ts'
-import { isAtMirror } from '../stages/mirror-only.ts'
+} from '../progress/context.ts'
+import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
+import { isPacedSmall } from '../state/modes.ts'
+import { isAtMirror } from '../progress/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
-import { releaseInService } from './in-service.ts'
-import type { DecideInput } from './input.ts'
-import { isUnderWay, type Run } from './memory.ts'
-import { outcomeOf, rolloutStatus, type Outcome } from './outcome.ts'
-import type { ReleaseFacts } from './release-facts.ts'
-import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from './release-queue.ts'
-import type { NextWakeup } from './wakeup.ts'
+import { releaseInService } from '../outcome/in-service.ts'
+import type { DecideInput } from '../state/input.ts'
+import { isUnderWay, type Run } from '../state/memory.ts'
+import { outcomeOf, rolloutStatus, type Outcome } from '../outcome/outcome.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
+import type { NextWakeup } from '../state/wakeup.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
-import { intermittentProgress } from '../stages/intermittent-progress.ts'
+import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 
 /** A larger fleet is not told the outcome of a staged plan by fewer nodes than this. */
 const stagedVotersMin = 16

@@ -1,30 +1,30 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
-import { analysisBlock } from '../analysis/gate-input.ts'
-import { runAuthorityChecks } from './authority-checks.ts'
-import { eligibilityConditions } from './eligibility.ts'
-import { isOwnDelayOver, evaluateOperatorConditions } from './operator-conditions.ts'
-import { isNewer } from './release-queue.ts'
+import { analysisBlock } from '../progress/own-analysis.ts'
+import { runAuthorityChecks } from '../approval/authority-checks.ts'
+import { eligibilityConditions } from '../eligibility/eligibility.ts'
+import { isOwnDelayOver, evaluateOperatorConditions } from '../eligibility/operator-conditions.ts'
+import { isNewer } from '../outcome/release-queue.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
 import {
   authorityCheckInput,
   stageByWeight,
   suspensionReason,
   type RolloutContext
-} from '../stages/context.ts'
+} from '../progress/context.ts'
 import { shadowText } from '../stages/shadow-phase.ts'
 import { type Turn, manualText } from '../stages/upgrade-turn.ts'
-import type { ReleaseFacts } from './release-facts.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   conditionOrder,
   type Condition,
   type ConditionId,
   type ConditionResults
-} from './decision.ts'
-import { type Quarantined, includesId } from './input.ts'
-import type { Run } from './memory.ts'
-import { result, type CheckOutcome } from './check-outcome.ts'
-import { rolloutStatus } from './outcome.ts'
+} from '../state/decision.ts'
+import { type Quarantined, includesId } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
+import { rolloutStatus } from '../outcome/outcome.ts'
 
 /** In its rollout, as a first install, late, manually, or in place of a stopped release. */
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'

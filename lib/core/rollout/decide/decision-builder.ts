@@ -1,7 +1,7 @@
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
-import type { ReleaseFacts } from './release-facts.ts'
-import type { DecideInput } from './input.ts'
-import type { EraSignalMemory, RolloutMemory, Run } from './memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import type { DecideInput } from '../state/input.ts'
+import type { EraSignalMemory, RolloutMemory, Run } from '../state/memory.ts'
 import type { EvidenceUpdate } from '../reporting/own-evidence.ts'
 
 /** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */

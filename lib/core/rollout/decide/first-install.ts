@@ -1,15 +1,15 @@
 /** Chooses the release for a node that runs none: the release in service, and never an older one. */
 import { equal } from '../../base/bytes.ts'
 import { expectedDuration } from '../plan/duration.ts'
-import { authorityCheckInput } from '../stages/context.ts'
-import { presenceIntervalMs, missedPresenceMax } from '../stages/liveness.ts'
-import { passesReleaseChecks } from './authority-checks.ts'
-import { wasInService } from './in-service.ts'
-import { includesId, type DecideInput } from './input.ts'
-import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
+import { authorityCheckInput } from '../progress/context.ts'
+import { presenceIntervalMs, missedPresenceMax } from '../state/liveness.ts'
+import { passesReleaseChecks } from '../approval/authority-checks.ts'
+import { wasInService } from '../outcome/in-service.ts'
+import { includesId, type DecideInput } from '../state/input.ts'
+import { isCandidateRelease, isMeantForNode } from '../eligibility/operator-conditions.ts'
 import type { DecisionState } from './release-action.ts'
-import { hasFilesOf, type ReleaseFacts } from './release-facts.ts'
-import { rolloutStatus } from './outcome.ts'
+import { hasFilesOf, type ReleaseFacts } from '../state/release-facts.ts'
+import { rolloutStatus } from '../outcome/outcome.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 
 /**

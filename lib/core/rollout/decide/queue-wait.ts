@@ -2,8 +2,8 @@ import { toHex } from '../../base/bytes.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
-import { formatTimeSpan } from './authority-checks.ts'
-import type { RolloutMemory, Run } from './memory.ts'
+import { formatTimeSpan } from '../approval/authority-checks.ts'
+import type { RolloutMemory, Run } from '../state/memory.ts'
 
 /** Describes the rollout that a newer release is queued behind, and the minimum wait. */
 export function describeQueueWait(

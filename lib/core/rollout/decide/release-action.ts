@@ -1,8 +1,8 @@
 /** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
-import type { RolloutContext } from '../stages/context.ts'
-import type { NextWakeup } from './wakeup.ts'
+import type { RolloutContext } from '../progress/context.ts'
+import type { NextWakeup } from '../state/wakeup.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
 import {
   evaluateConditions,
@@ -11,12 +11,12 @@ import {
   areConditionsMet,
   type InstallMode
 } from './conditions.ts'
-import type { RolloutAction, Condition, ConditionResults } from './decision.ts'
+import type { RolloutAction, Condition, ConditionResults } from '../state/decision.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
-import type { ReleaseFacts } from './release-facts.ts'
-import type { Run } from './memory.ts'
-import { once } from './memoize.ts'
-import { isCandidateRelease } from './operator-conditions.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import type { Run } from '../state/memory.ts'
+import { once } from '../../base/once.ts'
+import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 
 /** The decision so far and the channel's releases. */
 export interface DecisionState {

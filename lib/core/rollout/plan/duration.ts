@@ -2,7 +2,7 @@
 import { HOUR, MINUTE } from '../../base/units.ts'
 import { isImmediate, isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { analysisSettings } from '../analysis/settings.ts'
+import { analysisSettings } from './analysis-settings.ts'
 import { smallSteps } from './small-steps.ts'
 import { immediateTimes } from './immediate-plan.ts'
 

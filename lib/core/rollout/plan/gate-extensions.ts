@@ -2,7 +2,7 @@ import { alloc, concat, fromText, toText, type Bytes } from '../../base/bytes.ts
 import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Ext } from '../../records/codec/collections.ts'
-import { isMetricName } from '../gate/reading.ts'
+import { isMetricName } from './metric-reading.ts'
 
 /**
  * Encodes metrics (tag 1) and fixed thresholds (tag 2) as policy extensions, with big-endian

@@ -8,7 +8,7 @@ import {
 } from '../../records/authority/analysis-extension.ts'
 import { withStrata, strataMax, stratumBytesMax } from '../../records/authority/strata-extension.ts'
 import { MINUTE, PPM, DAY } from '../../base/units.ts'
-import { readApprovalTerms, withApprovalTerms } from '../approval/read-terms.ts'
+import { readApprovalTerms, withApprovalTerms } from './read-approval-terms.ts'
 import { defaultPolicy } from './defaults.ts'
 import {
   withGateExtensions,
@@ -54,7 +54,7 @@ import {
   listOf
 } from './field-readers.ts'
 import { parseSelector } from './selector.ts'
-import { isMetricName } from '../gate/reading.ts'
+import { isMetricName } from './metric-reading.ts'
 import { isIntermittent as hasIntermittentPlan } from '../../records/authority/pace-extension.ts'
 
 /** The policy, and the release fields that a policy file can also set. */

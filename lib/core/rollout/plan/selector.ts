@@ -1,4 +1,4 @@
-import { cached } from '../decide/memoize.ts'
+import { cached } from '../../base/once.ts'
 /** Parses and evaluates label selectors. */
 
 /** A node's labels by name. `platform` is set automatically. */

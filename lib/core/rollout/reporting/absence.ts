@@ -1,9 +1,9 @@
 /** Tracks how long a node was offline, and the quiet period it observes after returning. */
 import { DAY, HOUR } from '../../base/units.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
-import { isClockOff } from '../decide/authority-checks.ts'
-import type { DecideInput } from '../decide/input.ts'
-import type { RolloutMemory, AbsenceState } from '../decide/memory.ts'
+import { isClockOff } from '../approval/authority-checks.ts'
+import type { DecideInput } from '../state/input.ts'
+import type { RolloutMemory, AbsenceState } from '../state/memory.ts'
 
 /** After a longer absence, a node skips the next two sampled censuses. */
 const shortAbsenceHours = 3

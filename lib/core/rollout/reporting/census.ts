@@ -13,11 +13,11 @@ import {
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
-import type { ReleaseFacts } from '../decide/release-facts.ts'
-import { canMigrateSchema } from '../decide/upgrade-path.ts'
-import type { NextWakeup } from '../decide/wakeup.ts'
-import type { DecideInput } from '../decide/input.ts'
-import type { CensusMemory, EraSignalMemory } from '../decide/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { canMigrateSchema } from '../eligibility/upgrade-path.ts'
+import type { NextWakeup } from '../state/wakeup.ts'
+import type { DecideInput } from '../state/input.ts'
+import type { CensusMemory, EraSignalMemory } from '../state/memory.ts'
 import { isFutureInterval, absenceStateAt } from './absence.ts'
 
 /** A census encodes the platform as its index here plus 1, or 0 for any other. */

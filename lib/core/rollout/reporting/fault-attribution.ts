@@ -2,16 +2,16 @@
 import { equal } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import type { OwnUpgrade } from '../decide/input.ts'
-import type { OwnEnrolment } from '../decide/memory.ts'
+import type { OwnUpgrade } from '../state/input.ts'
+import type { OwnEnrolment } from '../state/memory.ts'
 import {
   checkpointMs,
   type RolloutContext,
   isFailFastStage,
   canariesOf
-} from '../stages/context.ts'
+} from '../progress/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { reportDueMs } from '../stages/small-plan-progress.ts'
+import { reportDueMs } from '../progress/small-plan-progress.ts'
 
 /** Whether the release is quarantined here because of this host. */
 export function hasHostFault({ input, facts }: RolloutContext): boolean {

@@ -2,8 +2,8 @@
 import { toHex, equal } from '../../base/bytes.ts'
 import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
 import type { EvidenceBody } from '../../records/evidence/types.ts'
-import type { Run } from '../decide/memory.ts'
-import { isCovered, isSettled, type RolloutContext } from '../stages/context.ts'
+import type { Run } from '../state/memory.ts'
+import { isCovered, isSettled, type RolloutContext } from '../progress/context.ts'
 import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
 
 /** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do. */

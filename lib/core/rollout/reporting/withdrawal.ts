@@ -1,7 +1,7 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
-import { eligibilityConditions } from '../decide/eligibility.ts'
-import type { RolloutContext } from '../stages/context.ts'
+import { eligibilityConditions } from '../eligibility/eligibility.ts'
+import type { RolloutContext } from '../progress/context.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const

@@ -1,8 +1,8 @@
 /** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
-import type { RolloutContext } from './context.ts'
+import type { RolloutContext } from '../progress/context.ts'
 import { stepSmall } from './small-plan.ts'
 import { stepStaged } from './staged-plan.ts'
-import type { Run } from '../decide/memory.ts'
+import type { Run } from '../state/memory.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { stepIntermittent } from './intermittent-plan.ts'
 

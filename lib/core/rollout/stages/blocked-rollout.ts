@@ -2,9 +2,9 @@
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { equal } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
-import { requiresData } from '../analysis/gate-input.ts'
-import type { Run } from '../decide/memory.ts'
-import type { ReleaseFacts } from '../decide/release-facts.ts'
+import { requiresData } from '../progress/own-analysis.ts'
+import type { Run } from '../state/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   checkpointMs,
   isSettled,
@@ -12,15 +12,19 @@ import {
   type RolloutContext,
   canariesOf,
   isActive
-} from './context.ts'
-import { describeMirrorWait, skipsAtMirror } from './mirror-only.ts'
-import { nodeNames } from './node-names.ts'
-import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from './presence.ts'
-import { resourceHolders } from './resource-hold.ts'
-import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
+} from '../progress/context.ts'
+import { describeMirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
+import { nodeNames } from '../state/node-names.ts'
+import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
+import { resourceHolders } from '../progress/resource-hold.ts'
+import {
+  finalReportsAwaited,
+  reportDueMs,
+  smallPlanProgress
+} from '../progress/small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
-import { isOffline, isGone, livenessOf } from './liveness.ts'
+import { isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentWait } from './intermittent-plan.ts'

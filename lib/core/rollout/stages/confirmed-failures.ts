@@ -2,11 +2,11 @@
  * The halt rules of paced and immediate rollouts, which widen before all evidence is in. They need
  * no baseline nodes, so they also apply after the rollout has completed.
  */
-import { analysisSettings } from '../analysis/settings.ts'
-import type { Run } from '../decide/memory.ts'
-import { checkpointMs, type RolloutContext, isHaltConfirmed } from './context.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
+import type { Run } from '../state/memory.ts'
+import { checkpointMs, type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { haltsLate } from './modes.ts'
+import { haltsLate } from '../state/modes.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small

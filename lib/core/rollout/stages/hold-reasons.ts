@@ -1,18 +1,24 @@
 /** Lists the reasons why a staged rollout cannot advance. */
 import { isNextStepSafe, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
-import type { Run } from '../decide/memory.ts'
-import { isSafeByMeasurement, mayEndBakeEarly } from './pace.ts'
-import { resourceReasons } from './resource-hold.ts'
+import type { Run } from '../state/memory.ts'
+import { isSafeByMeasurement, mayEndBakeEarly } from '../progress/pace.ts'
+import { resourceReasons } from '../progress/resource-hold.ts'
 import { soloStallReason } from './solo-canary.ts'
-import { armsAt, stageAt, suspensionReason, type RolloutContext, canariesOf } from './context.ts'
+import {
+  armsAt,
+  stageAt,
+  suspensionReason,
+  type RolloutContext,
+  canariesOf
+} from '../progress/context.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { stageCounts, withdrawnNodes } from './presence.ts'
-import { hasMajority, isOffline } from './liveness.ts'
+import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
+import { hasMajority, isOffline } from '../state/liveness.ts'
 import { lostCanaries } from './lost-canaries.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import { assignedNodes } from './stage-size.ts'
-import { channelMembers } from './channel-members.ts'
+import { assignedNodes } from '../progress/stage-size.ts'
+import { channelMembers } from '../state/channel-members.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentHold } from './intermittent-plan.ts'
 import { hasOpenHoldEnded, isHeldForSigners } from './open-hold.ts'

@@ -3,7 +3,7 @@ import { toHex } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import { byRank } from '../../evidence/draws.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { isUnderWay, type Run } from '../decide/memory.ts'
+import { isUnderWay, type Run } from '../state/memory.ts'
 import { isReporter } from '../reporting/own-evidence.ts'
 import {
   isActive,
@@ -14,13 +14,13 @@ import {
   tinyNodes,
   type RolloutContext,
   type RolloutPosition
-} from './context.ts'
+} from '../progress/context.ts'
 import {
   intermittentProgress,
   placesOf,
   type Canary,
   type IntermittentProgress
-} from './intermittent-progress.ts'
+} from '../outcome/intermittent-progress.ts'
 import { applySuspension } from './suspension.ts'
 
 /** An installation that has no result by then may never run again, and another takes its place. */

@@ -1,10 +1,10 @@
 /** Judges the nodes that fell silent after they upgraded: the release may have taken them down. */
 import type { Reporter } from '../../evidence/reports/reporter.ts'
-import type { Run } from '../decide/memory.ts'
-import { type RolloutContext, canariesOf } from './context.ts'
-import { livenessOf } from './liveness.ts'
+import type { Run } from '../state/memory.ts'
+import { type RolloutContext, canariesOf } from '../progress/context.ts'
+import { livenessOf } from '../state/liveness.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
-import { hasSucceeded } from './small-plan-progress.ts'
+import { hasSucceeded } from '../progress/small-plan-progress.ts'
 
 /**
  * The upgraded nodes that vanished, or none if that is no cause for concern: there is only one, or

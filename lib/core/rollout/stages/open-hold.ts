@@ -1,7 +1,7 @@
 /** How long reports may hold a rollout in an open network, where anyone can forge them. */
 import { hasLastingHold } from '../../records/authority/pace-extension.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { canariesOf, type RolloutContext } from './context.ts'
+import { canariesOf, type RolloutContext } from '../progress/context.ts'
 
 /** Whether failures hold the rollout until the signers act. Earlier plans have a time limit. */
 export function isHeldForSigners(context: RolloutContext): boolean {

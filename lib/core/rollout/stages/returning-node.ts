@@ -1,10 +1,16 @@
 /** Delays the reports of a node that returns after more than a week offline. */
 import { PPM } from '../../base/units.ts'
-import { formatTimeSpan } from '../decide/authority-checks.ts'
-import type { Run } from '../decide/memory.ts'
+import { formatTimeSpan } from '../approval/authority-checks.ts'
+import type { Run } from '../state/memory.ts'
 import { quietMs, reportsFromMs } from '../reporting/absence.ts'
 import { isReporter } from '../reporting/own-evidence.ts'
-import { armsAt, stageAt, tinyNodes, type RolloutContext, type RolloutPosition } from './context.ts'
+import {
+  armsAt,
+  stageAt,
+  tinyNodes,
+  type RolloutContext,
+  type RolloutPosition
+} from '../progress/context.ts'
 
 /**
  * When the node may report on the current stage, in either arm, or null for no delay. There is none

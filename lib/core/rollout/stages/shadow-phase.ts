@@ -3,9 +3,9 @@ import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
-import { withStaged, type Run } from '../decide/memory.ts'
-import { countOnlineNodes, isStageEmpty } from './presence.ts'
-import { hasSucceeded } from './small-plan-progress.ts'
+import { withStaged, type Run } from '../state/memory.ts'
+import { countOnlineNodes, isStageEmpty } from '../progress/presence.ts'
+import { hasSucceeded } from '../progress/small-plan-progress.ts'
 import { applySuspension } from './suspension.ts'
 import {
   stageAt,
@@ -14,7 +14,7 @@ import {
   type RolloutContext,
   type RolloutPosition,
   canariesOf
-} from './context.ts'
+} from '../progress/context.ts'
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'

@@ -1,9 +1,9 @@
 /** Tracks whose turn it is in a small plan, and skips nodes that do not take theirs. */
 import { toHex } from '../../base/bytes.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
-import { checkpointMs, type RolloutContext } from './context.ts'
-import { isFirstNodeDone } from './pace.ts'
-import { withSmall, type Run } from '../decide/memory.ts'
+import { checkpointMs, type RolloutContext } from '../progress/context.ts'
+import { isFirstNodeDone } from '../progress/pace.ts'
+import { withSmall, type Run } from '../state/memory.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 

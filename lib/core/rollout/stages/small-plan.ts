@@ -5,15 +5,15 @@ import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
-import { resourceHolders, resourceReasons } from './resource-hold.ts'
-import { nodeNames } from './node-names.ts'
+import { resourceHolders, resourceReasons } from '../progress/resource-hold.ts'
+import { nodeNames } from '../state/node-names.ts'
 import { updateQueue } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
 import {
   finalReportsAwaited,
   smallPlanProgress,
   type SmallPlanProgress
-} from './small-plan-progress.ts'
+} from '../progress/small-plan-progress.ts'
 import {
   checkpointMs,
   isInformed,
@@ -22,11 +22,11 @@ import {
   type RolloutContext,
   mayStart,
   isHaltConfirmed
-} from './context.ts'
-import { withSmall, type Run } from '../decide/memory.ts'
+} from '../progress/context.ts'
+import { withSmall, type Run } from '../state/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { followsPace } from './modes.ts'
+import { followsPace } from '../state/modes.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */

@@ -3,10 +3,10 @@ import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
-import { awaitsAnalyses } from '../analysis/gate-input.ts'
+import { awaitsAnalyses } from '../progress/own-analysis.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
 import { canaryQuota } from '../plan/presets.ts'
-import { withStaged, type Run } from '../decide/memory.ts'
+import { withStaged, type Run } from '../state/memory.ts'
 import {
   countOnlineNodes,
   isFirstNodeExpected,
@@ -16,11 +16,11 @@ import {
   withdrawnNodes,
   departedNodes,
   stageCounts
-} from './presence.ts'
-import { mayEndBakeEarly } from './pace.ts'
-import { resourceHolders } from './resource-hold.ts'
+} from '../progress/presence.ts'
+import { mayEndBakeEarly } from '../progress/pace.ts'
+import { resourceHolders } from '../progress/resource-hold.ts'
 import { endSoloIfPassed, soloStallReason, hasFirstCommandFailed } from './solo-canary.ts'
-import { countAssignedNodes } from './stage-size.ts'
+import { countAssignedNodes } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
@@ -36,9 +36,9 @@ import {
   isHaltConfirmed,
   canariesOf,
   isFailFastStage
-} from './context.ts'
-import { NextWakeup } from '../decide/wakeup.ts'
-import { hasMajority } from './liveness.ts'
+} from '../progress/context.ts'
+import { NextWakeup } from '../state/wakeup.ts'
+import { hasMajority } from '../state/liveness.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { hasRepeatedSilence } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'

@@ -5,11 +5,11 @@
 import { equal } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { analysisSettings } from '../analysis/settings.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
 import { checkEndorsement } from '../approval/endorsement.ts'
 import { checkVotes, isVotedDown } from '../approval/vote-result.ts'
-import { checkAttestations } from '../decide/authority-checks.ts'
-import type { Run } from '../decide/memory.ts'
+import { checkAttestations } from '../approval/authority-checks.ts'
+import type { Run } from '../state/memory.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import {
   authorityCheckInput,
@@ -17,19 +17,19 @@ import {
   checkpointMs,
   suspensionCause,
   type RolloutContext
-} from './context.ts'
-import { nodeNames } from './node-names.ts'
-import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from './presence.ts'
-import { resourceReasons } from './resource-hold.ts'
+} from '../progress/context.ts'
+import { nodeNames } from '../state/node-names.ts'
+import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from '../progress/presence.ts'
+import { resourceReasons } from '../progress/resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
   finalReportsAwaited,
   reportDueMs,
   smallPlanProgress,
   type SmallPlanProgress
-} from './small-plan-progress.ts'
+} from '../progress/small-plan-progress.ts'
 import { stallBakes } from './staged-plan.ts'
-import { isCensusOver } from './liveness.ts'
+import { isCensusOver } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentStall } from './intermittent-plan.ts'

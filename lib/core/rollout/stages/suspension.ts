@@ -1,6 +1,6 @@
-import { withSmall, withStaged, type Run } from '../decide/memory.ts'
+import { withSmall, withStaged, type Run } from '../state/memory.ts'
 import { longAbsenceMs } from '../reporting/absence.ts'
-import { suspensionCause, type RolloutContext } from './context.ts'
+import { suspensionCause, type RolloutContext } from '../progress/context.ts'
 
 /**
  * Suspends or resumes a run. While it is suspended, measuring continues but stages do not advance.

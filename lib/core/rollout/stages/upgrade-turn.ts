@@ -12,24 +12,24 @@ import {
   canariesOf,
   isActive,
   turnMs
-} from './context.ts'
+} from '../progress/context.ts'
 import {
   describeQuietPeriod,
   isReportNeeded,
   isInQuietPeriod,
   effectiveStartMs
 } from './returning-node.ts'
-import { armText } from './baseline-restart.ts'
+import { armText } from '../reporting/baseline-restart.ts'
 import { describeAwaited } from './blocked-rollout.ts'
-import { describeMirrorWait } from './mirror-only.ts'
-import { haveTurnsPassed } from './presence.ts'
+import { describeMirrorWait } from '../progress/mirror-only.ts'
+import { haveTurnsPassed } from '../progress/presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
-import { smallPlanProgress } from './small-plan-progress.ts'
+import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { evidenceToHold } from './hold-reasons.ts'
-import type { Run } from '../decide/memory.ts'
+import type { Run } from '../state/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { cached } from '../decide/memoize.ts'
-import { includesId } from '../decide/input.ts'
+import { cached } from '../../base/once.ts'
+import { includesId } from '../state/input.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'

@@ -25,11 +25,14 @@ import {
   type Canary
 } from '../../../core/rollout/analysis/driver.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
-import { analysisSettings, type AnalysisSettings } from '../../../core/rollout/analysis/settings.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
-import type { NodeFacts } from '../../../core/rollout/decide/input.ts'
-import { precedentOf } from '../../../core/rollout/stages/pace.ts'
+import type { NodeFacts } from '../../../core/rollout/state/input.ts'
+import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'

@@ -2,7 +2,7 @@ import type { Bytes } from '../../../core/base/bytes.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { NodeOptions } from '../dependencies.ts'
-import type { OperatorPolicy } from '../../../core/rollout/decide/input.ts'
+import type { OperatorPolicy } from '../../../core/rollout/state/input.ts'
 
 /** The expiry of a hold (null: none) and the operator's reason. */
 export interface HoldOptions {

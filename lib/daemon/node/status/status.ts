@@ -11,8 +11,8 @@ import type { LauncherView } from '../../../host/launcher/types.ts'
 import {
   isClockOff,
   type AuthorityCheckInput
-} from '../../../core/rollout/decide/authority-checks.ts'
-import type { Decision } from '../../../core/rollout/decide/decision.ts'
+} from '../../../core/rollout/approval/authority-checks.ts'
+import type { Decision } from '../../../core/rollout/state/decision.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { hasOpenConflict } from '../../../core/trust/state/release-order.ts'
 import { isTrustExpired, findHeldRelease } from '../../../core/trust/state/derive-state.ts'

@@ -2,7 +2,7 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
-import type { Condition } from '../../../core/rollout/decide/decision.ts'
+import type { Condition } from '../../../core/rollout/state/decision.ts'
 import type { EraPhase } from '../../../core/rollout/eras/state-machine.ts'
 import type { EraDate } from '../../../core/rollout/eras/plans.ts'
 

@@ -7,9 +7,9 @@ import type { Op } from '../../../core/cutover/state.ts'
 import {
   runAuthorityChecks,
   type AuthorityCheckId
-} from '../../../core/rollout/decide/authority-checks.ts'
-import { releaseAuthorization } from '../../../core/rollout/decide/release-facts.ts'
-import { checkUpgradePath } from '../../../core/rollout/decide/upgrade-path.ts'
+} from '../../../core/rollout/approval/authority-checks.ts'
+import { releaseAuthorization } from '../../../core/rollout/state/release-facts.ts'
+import { checkUpgradePath } from '../../../core/rollout/eligibility/upgrade-path.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { releaseSeed } from '../../../core/trust/state/release-draw.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -21,7 +21,7 @@ import { queuedView, queueText } from './queued-release.ts'
 import type { NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 import { artifactsFor } from '../../../core/records/authority/platforms.ts'
-import { includesId } from '../../../core/rollout/decide/input.ts'
+import { includesId } from '../../../core/rollout/state/input.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only

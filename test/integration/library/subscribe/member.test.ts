@@ -3,7 +3,7 @@ import test from 'brittle'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
 import { afterFailed, afterRunning } from '../../../../lib/library/subscribe/subscription-node.ts'
 import type { SubscriptionState } from '../../../../lib/library/subscribe/state-file.ts'
-import { emptyMemory } from '../../../../lib/core/rollout/decide/memory.ts'
+import { emptyMemory } from '../../../../lib/core/rollout/state/memory.ts'
 import { noEras } from '../../../../lib/core/rollout/eras/state-machine.ts'
 import {
   subscribeTo,

@@ -1,7 +1,7 @@
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
-import type { DecideInput } from '../../../../lib/core/rollout/decide/input.ts'
+import type { DecideInput } from '../../../../lib/core/rollout/state/input.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import {
   SimulatedFleet,

@@ -12,15 +12,15 @@ import type {
   EvidenceDraft
 } from '../../../../lib/core/records/evidence/types.ts'
 import { decide } from '../../../../lib/core/rollout/decide/decide.ts'
-import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
+import type { Decision } from '../../../../lib/core/rollout/state/decision.ts'
 import type {
   DecideInput,
   Health,
   BaselineRestart,
   SelfFacts,
   OwnUpgrade
-} from '../../../../lib/core/rollout/decide/input.ts'
-import { emptyMemory, type RolloutMemory } from '../../../../lib/core/rollout/decide/memory.ts'
+} from '../../../../lib/core/rollout/state/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../../../lib/core/rollout/state/memory.ts'
 import { absentFor } from '../../../../lib/core/rollout/reporting/absence.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'

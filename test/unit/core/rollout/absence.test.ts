@@ -1,8 +1,8 @@
 // Tests how a node detects a long absence from its stored state, despite clock jumps.
 import test from 'brittle'
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
-import type { DecideInput } from '../../../../lib/core/rollout/decide/input.ts'
-import type { RolloutMemory } from '../../../../lib/core/rollout/decide/memory.ts'
+import type { DecideInput } from '../../../../lib/core/rollout/state/input.ts'
+import type { RolloutMemory } from '../../../../lib/core/rollout/state/memory.ts'
 import {
   absentFor,
   absenceStateAt,

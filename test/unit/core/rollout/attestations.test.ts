@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
+import type { Decision } from '../../../../lib/core/rollout/state/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { attest } from '../../../support/core/role-evidence.ts'
 import { idOf, makeArtifact } from '../../../support/core/statements.ts'

@@ -4,7 +4,7 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { BaselineRestart } from '../../../../lib/core/rollout/decide/input.ts'
+import type { BaselineRestart } from '../../../../lib/core/rollout/state/input.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
   SimulatedFleet,

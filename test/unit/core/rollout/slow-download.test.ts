@@ -2,9 +2,9 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
+import type { Decision } from '../../../../lib/core/rollout/state/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { assignedNodes } from '../../../../lib/core/rollout/stages/stage-size.ts'
+import { assignedNodes } from '../../../../lib/core/rollout/progress/stage-size.ts'
 import { stagesOf } from '../../../support/core/rollout/quick-plan.ts'
 import {
   SimulatedFleet,

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import type { SelfFacts } from '../../../../lib/core/rollout/decide/input.ts'
+import type { SelfFacts } from '../../../../lib/core/rollout/state/input.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 

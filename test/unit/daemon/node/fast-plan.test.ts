@@ -9,7 +9,7 @@ import {
 } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { cutoverEvents } from '../../../../lib/daemon/node/cutover-events.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
+import type { Decision } from '../../../../lib/core/rollout/state/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'

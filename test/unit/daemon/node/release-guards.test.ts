@@ -8,7 +8,7 @@ import { withApprovalExtensions } from '../../../../lib/core/records/authority/a
 import type { Control } from '../../../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
-import type { AuthorityCheckInput } from '../../../../lib/core/rollout/decide/authority-checks.ts'
+import type { AuthorityCheckInput } from '../../../../lib/core/rollout/approval/authority-checks.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
-import { analysisSettings } from '../../../../../lib/core/rollout/analysis/settings.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 

@@ -14,7 +14,7 @@ import {
   initialEvidence,
   updateEvidence
 } from '../../../../../lib/core/rollout/analysis/sequential-test.ts'
-import { analysisSettings } from '../../../../../lib/core/rollout/analysis/settings.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import {
   afterRollback,
   beginAnalysis,

@@ -1,9 +1,9 @@
 import { toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
 import { quickPlan, stagesOf } from '../../../../support/core/rollout/quick-plan.ts'
-import { channelReleases } from '../../../../../lib/core/rollout/decide/release-facts.ts'
+import { channelReleases } from '../../../../../lib/core/rollout/state/release-facts.ts'
 import { SimulatedFleet } from '../../../../support/core/rollout/simulated-fleet.ts'
-import { rolloutStatus } from '../../../../../lib/core/rollout/decide/outcome.ts'
+import { rolloutStatus } from '../../../../../lib/core/rollout/outcome/outcome.ts'
 
 export interface ChannelStep {
   /** A signer action or fleet event. */

@@ -1,0 +1,71 @@
+/** The conditions that depend only on the release and this machine. */
+import { isAtLeast } from '../../base/parse.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { wireVersions } from '../../records/frames/version-exchange.ts'
+import type { RolloutContext } from '../progress/context.ts'
+import type { ConditionResults } from '../state/decision.ts'
+import { matchesSelector, unmetRequirement } from './operator-conditions.ts'
+import { selectArtifact } from './select-artifact.ts'
+import { canMigrateSchema, checkUpgradePath } from './upgrade-path.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
+
+/** Whether the release is meant for this node and can run on it. */
+export function eligibilityConditions(context: RolloutContext): ConditionResults {
+  const { input, facts } = context
+  const { policy } = facts.rollout
+  const { self } = input
+  const { artifacts, channel } = facts.known.body
+  const offer = selectArtifact(artifacts, self.platform)
+  const hasTree = result(offer.artifact !== null, offer.text)
+  const { requires, selector } = policy.targeting
+  const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
+  const supportsProtocol =
+    requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
+  const schema = input.node.schema ?? null
+  const unfit =
+    unmetRequirement(context) ??
+    self.keyring?.problemWith(input.trustState, facts.known.body) ??
+    (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
+  return {
+    platform: offer.code === null ? hasTree : { ...hasTree, code: offer.code },
+    channel: result(channel === self.channel, `channel ${channel}`),
+    selector: result(
+      matchesSelector(input, facts),
+      selector === '' ? 'no selector' : `for ${selector}`
+    ),
+    requirements: result(
+      isNewEnough && supportsProtocol && unfit === null,
+      unfit ?? requiredText(policy, supportsProtocol)
+    ),
+    ...checkUpgradePath({ trustState: input.trustState, running: input.node.running }, policy),
+    policy: result(facts.invalid === null, facts.invalid ?? 'policy is valid'),
+    era: eraCondition(context)
+  }
+}
+
+/** Reports a schema mismatch from the policy, before the tree is downloaded. */
+function schemaMismatchText({ targeting }: Policy, schema: number | null): string {
+  return `requires state schema ${targeting.requires.schemas.join(', ')}, this node has ${schema}`
+}
+
+/** Describes the release's daemon requirements. A protocol mismatch takes priority. */
+function requiredText({ targeting }: Policy, supportsProtocol: boolean): string {
+  const { daemon, protoLow, protoHigh } = targeting.requires
+  if (!supportsProtocol) return `requires gossip protocol ${protoLow} to ${protoHigh}`
+  return daemon === '' ? 'nothing required' : `requires daemon ${daemon}`
+}
+
+/**
+ * A release waits until the eras it requires are active. A trial must not span the start of an era,
+ * because a failure could then be caused by either.
+ */
+function eraCondition({ input, facts, wakeup }: RolloutContext): CheckOutcome {
+  const { targeting, time } = facts.rollout.policy
+  const active = input.self.eras?.active ?? []
+  const nextMs = input.self.eras?.nextMs ?? null
+  const missing = targeting.requires.eras.filter((name) => !active.includes(name))
+  if (missing.length > 0) return result(false, `requires era ${missing.join(', ')} to be active`)
+  const isNear = nextMs !== null && nextMs <= input.nowMs + time.trialMs
+  if (isNear && !wakeup.reached(nextMs)) return result(false, 'an era would begin during its trial')
+  return result(true, active.length === 0 ? 'no era' : `era ${active.at(-1) ?? ''}`)
+}

@@ -1,0 +1,65 @@
+/** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { NamedOutcomes } from '../../records/authority/in-service-extension.ts'
+import { refusals } from '../../trust/queries/release-permission.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { namedIn, outcomeOf, type FleetKnowledge } from './outcome.ts'
+import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
+
+export function wasInService(input: FleetKnowledge, facts: ReleaseFacts): boolean {
+  return outcomeOf('service', input, facts) === 'completed'
+}
+
+/** The newest release that completed and was not stopped since, or null if none is known. */
+export function releaseInService(input: FleetKnowledge, channel: string): ReleaseFacts | null {
+  const releases = channelReleases(input.trustState, channel)
+  const found = releases.findLast((facts) => !facts.aborted && wasInService(input, facts))
+  return found ?? null
+}
+
+export interface CompletedRelease {
+  readonly release: Bytes
+  readonly epoch: number
+  readonly seq: number
+}
+
+/** A node on an older release than this is behind; one that waits for its turn is not. */
+export function newestCompleted(input: FleetKnowledge, channel: string): CompletedRelease | null {
+  const found = channelReleases(input.trustState, channel).findLast(
+    (facts) => outcomeOf('behind', input, facts) === 'completed'
+  )
+  if (found === undefined) return null
+  const { epoch, seq } = found.known.body
+  return { release: found.id, epoch, seq }
+}
+
+/** What a new statement says about one channel, or about all. */
+export function outcomesToName(input: FleetKnowledge, only?: string): NamedOutcomes {
+  const channels = new Set(input.trustState.releases.map(({ body }) => only ?? body.channel))
+  const completed: Bytes[] = []
+  const halted: Bytes[] = []
+  for (const channel of channels) {
+    const inService = releaseInService(input, channel)
+    const newest = channelReleases(input.trustState, channel).findLast(
+      (facts) => facts === inService || outcomeOf('known', input, facts) === 'halted'
+    )
+    if (inService !== null) completed.push(inService.id)
+    if (newest !== undefined && newest !== inService) halted.push(newest.id)
+  }
+  return { completed, halted }
+}
+
+/** The releases whose files a seeder keeps: each channel's newest, and the one in service. */
+export function releasesToSeed(trustState: TrustState, newest: number): readonly KnownRelease[] {
+  const named = namedIn(trustState.releases).completed
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  return [...channels].flatMap((channel) => {
+    const all = admittedReleases(trustState, channel)
+    const inService = all.find(
+      ({ id }) => named.has(toHex(id)) && refusals(trustState, id).aborted.length === 0
+    )
+    return all.filter((release, index) => index < newest || release === inService)
+  })
+}

@@ -1,0 +1,171 @@
+/**
+ * Derives the state of a rollout among programs that are rarely online. It depends only on the
+ * signed dates, the reports and the time, so a program that runs for a second reaches the same
+ * result as one that has watched for days.
+ */
+import { fromChars } from '../../base/bytes.ts'
+import { cached } from '../../base/once.ts'
+import { HOUR, PPM, SECOND } from '../../base/units.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import {
+  isRetrying,
+  isWithdrawn,
+  type Reporter,
+  type StageReport
+} from '../../evidence/reports/reporter.ts'
+import type { PlannedStage } from '../../evidence/stage-plan.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+
+interface Knowledge {
+  readonly trustState: TrustState
+  readonly pool: PoolView
+  readonly nowMs: number
+}
+
+/** What an installation has reported. `worse`: it has crashed, or its metrics look worse. */
+export interface Canary {
+  readonly node: Reporter
+  readonly result: 'pending' | 'passed' | 'worse' | 'failed'
+  readonly signedMs: number
+}
+
+export interface IntermittentProgress {
+  /** `baking`: enough installations have passed, and only time is missing. */
+  readonly phase: 'filling' | 'baking' | 'hold' | 'halted' | 'completed'
+  readonly stage: PlannedStage
+  /** When the stage was due to open, by the release's clock. */
+  readonly openedMs: number
+  readonly canaries: readonly Canary[]
+  readonly passed: number
+  /** The passes that the stage needs. */
+  readonly quota: number
+  /** Installations that failed or look worse, except those that a `widen` has accepted. */
+  readonly doubts: readonly Canary[]
+  /** The times at which the result may change without new reports. */
+  readonly changesMs: readonly number[]
+}
+
+/** The least time for a stage in which every place has been taken by an installation that passed. */
+const briefBakeMs = HOUR
+/** After this many bakes, a stage is judged by the installations that have turned up. */
+const overdueBakes = 3
+
+export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): IntermittentProgress {
+  const { pool, nowMs } = input
+  const { policy, stagePlan, isImmediate } = facts.rollout
+  const canaries = canariesOf(input, facts)
+  const passes = canaries.filter(({ result }) => result === 'passed')
+  const passed = passes.length
+  const bad = canaries.filter(({ result }) => result === 'failed' || result === 'worse')
+  const doubts = isImmediate ? [] : bad.filter(({ signedMs }) => signedMs > facts.widenedMs)
+  const results = passed + bad.length
+  const isHeld = isAlarming(input, facts, doubts, results)
+  const isClean = !isHeld && isTolerable(facts, doubts.length, results)
+  // A release that was queued is overdue from the start, so its reports must be old as well.
+  const successMs = policy.gate.checkpointsMs[checkpoint.success] ?? 0
+  const hasOldPass = passes.some(
+    ({ node, signedMs }) => node.live.seq >= reportSeq.success || nowMs >= signedMs + successMs
+  )
+
+  const stages = stagePlan.list.filter(({ population }) => population === 0)
+  const startMs = Math.max(facts.known.body.head.issuedMs, policy.time.startAtMs)
+  let dueMs = startMs
+  for (const [index, stage] of stages.entries()) {
+    const next = stages[index + 1]
+    const openedMs = stage.stage === facts.widenTo ? Math.min(dueMs, facts.widenedMs) : dueMs
+    dueMs = openedMs + stage.bakeMs
+    if (next !== undefined && (isImmediate || facts.widenTo >= next.stage)) continue
+
+    const places = placesOf(facts, stage)
+    const overdueMs = openedMs + overdueBakes * stage.bakeMs
+    const expected = hasOldPass && nowMs >= overdueMs ? Math.min(places, canaries.length) : places
+    const sampled = Math.ceil((stage.maxCanaries * stage.step) / 4)
+    const quota = isImmediate ? 1 : Math.min(Math.ceil(expected / 2), sampled)
+    // Anyone can forge a pass in an open network, so there only the clock ends a bake.
+    const briefMs = startMs + stage.step * briefBakeMs
+    const isFull = !pool.isOpen && passed >= places && bad.length === 0
+    const isBaked = isImmediate || nowMs >= dueMs || (isFull && nowMs >= briefMs)
+    const isApproved = next?.approve !== 1 && !facts.paused
+    const isProven = isClean && passed >= quota && isBaked && isApproved
+    if (isProven && next !== undefined) continue
+
+    const waiting = passed >= quota && isClean ? 'baking' : 'filling'
+    const running = isHeld ? 'hold' : isProven ? 'completed' : waiting
+    const phase = mustHalt(input, facts, bad, results) ? 'halted' : running
+    const changesMs = [briefMs, dueMs, overdueMs]
+    return { phase, stage, openedMs, canaries, passed, quota, doubts, changesMs }
+  }
+  throw new Error(`release ${facts.hex} has no stage`)
+}
+
+/** How many installations may have the release by the end of a stage. */
+export function placesOf({ rollout }: ReleaseFacts, { reachPpm }: PlannedStage): number {
+  return Math.ceil((rollout.stagePlan.nodes * reachPpm) / PPM)
+}
+
+function canariesOf({ pool, trustState }: Knowledge, { hex }: ReleaseFacts): readonly Canary[] {
+  return pool
+    .reporters(hex)
+    .filter((node) => node.arm === 'canary' && !node.conflict && !isWithdrawn(node))
+    .map((node) => ({
+      node,
+      result: resultOf(node),
+      signedMs: cached(
+        dates,
+        node.live,
+        () => decodeEvidence(fromChars(node.live.chars), trustState.network).tsS * SECOND
+      )
+    }))
+}
+
+const dates = new WeakMap<StageReport, number>()
+
+function resultOf(node: Reporter): Canary['result'] {
+  const { live } = node
+  if (live.result === 'fail' || isRetrying(node)) return 'failed'
+  if (live.result !== 'ok') return 'pending'
+  return markOf(live) === 'held' ? 'worse' : 'passed'
+}
+
+/** Machines have faults of their own: allow the plan's ceiling plus two standard deviations. */
+function isTolerable({ rollout }: ReleaseFacts, bad: number, of: number): boolean {
+  const mean = (of * rollout.policy.gate.hardCeilingPpm) / PPM
+  return 5 * bad <= of && bad <= mean + 2 * Math.sqrt(mean)
+}
+
+/** Failures arrive before passes, so they are measured against at least the whole first stage. */
+function isAlarming(
+  { pool }: Knowledge,
+  facts: ReleaseFacts,
+  bad: readonly Canary[],
+  results: number
+): boolean {
+  const { list, nodes } = facts.rollout.stagePlan
+  const sizeOf = ({ maxCanaries, widthPpm }: PlannedStage): number =>
+    Math.min(maxCanaries, Math.ceil((nodes * widthPpm) / PPM))
+  const first = list.find(({ population }) => population === 0)
+  const least = first === undefined ? 1 : sizeOf(first)
+  if (!isTolerable(facts, bad.length, Math.max(results, least))) return true
+  // Forged passes must not outnumber real failures, so the signed size of each stage counts too.
+  const isAlarmingIn = (planned: PlannedStage): boolean => {
+    const own = bad.filter(({ node }) => node.stage === planned.stage)
+    return !isTolerable(facts, own.length, Math.max(least, sizeOf(planned)))
+  }
+  return pool.isOpen && list.some(isAlarmingIn)
+}
+
+/** A halt takes two failed attempts by members, and a `widen` does not prevent it. */
+function mustHalt(
+  input: Knowledge,
+  facts: ReleaseFacts,
+  bad: readonly Canary[],
+  results: number
+): boolean {
+  const failed = bad.filter(({ result }) => result === 'failed')
+  const attempts = failed.reduce((sum, { node }) => sum + node.live.tries, 0)
+  return !input.pool.isOpen && attempts >= 2 && isAlarming(input, facts, failed, results)
+}

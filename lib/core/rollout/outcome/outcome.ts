@@ -1,0 +1,243 @@
+/**
+ * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order
+ * of precedence, and who believes it. The first source with an answer wins.
+ */
+import { equal, toHex } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import { noRelease } from '../../evidence/census/census-set.ts'
+import type { Voter } from '../../evidence/reports/verdict-set.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { isVotedDown } from '../approval/vote-result.ts'
+import { expectedDuration } from '../plan/duration.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { followersOf } from '../state/liveness.ts'
+import { isPacedSmall } from '../state/modes.ts'
+import type { DecideInput } from '../state/input.ts'
+import { cached } from '../../base/once.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { isIntermittent, hasLastingHold } from '../../records/authority/pace-extension.ts'
+import { intermittentProgress } from './intermittent-progress.ts'
+
+export type Outcome = 'completed' | 'halted'
+
+/** `new`: this node has not begun it. `ended`: it was aborted, replaced or voted down. */
+export type RolloutStatus = Outcome | 'new' | 'open' | 'resumed' | 'ended'
+
+/** What any machine can know, even one that runs no app. */
+export interface FleetKnowledge {
+  readonly trustState: TrustState
+  readonly pool: PoolView
+  readonly nowMs: number
+}
+
+/** The more a wrong answer would cost, the fewer sources a question accepts. */
+type Question =
+  /** Which rollout does this node follow, and which releases may it install now? */
+  | 'status'
+  /** What did the members decide? A node may adopt that, and `--wait` reports it. */
+  | 'verdict'
+  /** What did the release's signers know? A node adopts that if the members left no verdict. */
+  | 'record'
+  /** What is known to an empty node or a publisher, who lose nothing by believing it? */
+  | 'known'
+  /** Was the release in service? */
+  | 'service'
+  /** Is a node on an older release behind? */
+  | 'behind'
+
+type Knowledge = FleetKnowledge & Partial<Pick<DecideInput, 'memory' | 'node'>>
+type Source = (input: Knowledge, facts: ReleaseFacts) => RolloutStatus | null
+
+const sources: readonly (readonly [Source, ...Question[]])[] = [
+  [abortOrSuccessor, 'status'],
+  [ownRun, 'status'],
+  [firstRelease, 'status'],
+  [intermittentReports, 'status', 'verdict', 'known', 'service', 'behind'],
+  [haltByOneMember, 'verdict', 'known', 'service'],
+  [majority, 'status', 'verdict', 'known', 'service', 'behind'],
+  [remainingMembers, 'verdict', 'known', 'service'],
+  [formerMembers, 'known', 'service'],
+  [laterReleasesAndRevocations, 'known', 'service'],
+  [laterReleases, 'record'],
+  [census, 'service'],
+  [age, 'status', 'behind']
+]
+
+const sourcesByQuestion = new Map<Question, readonly Source[]>()
+
+function ask(question: Question, input: Knowledge, facts: ReleaseFacts): RolloutStatus | null {
+  const accepted = cached(sourcesByQuestion, question, () =>
+    sources.filter((row) => row.includes(question)).map(([source]) => source)
+  )
+  for (const source of accepted) {
+    const answer = source(input, facts)
+    if (answer !== null) return answer
+  }
+  return null
+}
+
+export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutStatus {
+  return ask('status', input, facts) ?? 'new'
+}
+
+/** Null if no source that the question accepts knows how the rollout ended. */
+export function outcomeOf(
+  question: Exclude<Question, 'status'>,
+  input: FleetKnowledge,
+  facts: ReleaseFacts
+): Outcome | null {
+  const answer = ask(question, input, facts)
+  return answer === 'completed' || answer === 'halted' ? answer : null
+}
+
+function abortOrSuccessor(_: Knowledge, { aborted, superseded }: ReleaseFacts): 'ended' | null {
+  return aborted || superseded ? 'ended' : null
+}
+
+/** The node's own evaluation of the reports, or the outcome that it has adopted. */
+function ownRun(input: Knowledge, { hex, rollout }: ReleaseFacts): RolloutStatus | null {
+  const run = input.memory?.runs[hex]
+  if (run === undefined) return null
+  const { phase } = run
+  if (rollout.resume > run.resume && phase !== 'completed') return 'resumed'
+  if (phase === 'completed' || phase === 'halted' || phase === 'ended') return phase
+  // A lost vote ends the rollout before it starts. Votes that arrive late may reopen it.
+  return phase === 'waiting' && isVotedDown(input, hex, rollout.policy) ? 'ended' : 'open'
+}
+
+/** The first release has no baseline to compare with, so it has no rollout. */
+function firstRelease({ node }: Knowledge, { first, id }: ReleaseFacts): Outcome | null {
+  const running = node?.running ?? null
+  return first && (running === null || equal(running, id)) ? 'completed' : null
+}
+
+/** The reports on an intermittent plan give the same answer whenever a machine reads them. */
+function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  if (!isIntermittent(facts.rollout.policy) || facts.invalid !== null) return null
+  const { phase } = intermittentProgress(input, facts)
+  return phase === 'completed' || phase === 'halted' ? phase : null
+}
+
+/** One member of a small paced plan can halt it anyway, even after it has completed. */
+function haltByOneMember({ pool }: Knowledge, { hex, rollout }: ReleaseFacts): Outcome | null {
+  const hasHalted = pool.finalVerdicts(hex).halted.some((voter) => isMember(pool, voter))
+  return hasHalted && isPacedSmall(rollout) ? 'halted' : null
+}
+
+/** Most of at least 16 voters, or most of a smaller fleet. */
+function majority({ pool }: Knowledge, { hex }: ReleaseFacts): Outcome | null {
+  const { tag } = pool.verdicts(hex)
+  return tag === 'completed' || tag === 'halted' ? tag : null
+}
+
+/**
+ * The fleet may have shrunk or been replaced, so the verdicts need only match the nodes that still
+ * follow the rollout. A stolen invite can create new members, so they cannot outvote older ones.
+ */
+function remainingMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  const { pool } = input
+  return countVerdicts(input, facts, (voter, hasOlderFollower) =>
+    hasOlderFollower ? isOlderMember(pool, facts, voter) : isMember(pool, voter)
+  )
+}
+
+/** The verdicts of revoked or unknown signers count only if no member has signed one. */
+function formerMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  const { completed, halted } = input.pool.finalVerdicts(facts.hex)
+  if ([...completed, ...halted].some((voter) => isMember(input.pool, voter))) return null
+  return countVerdicts(input, facts, (_, hasOlderFollower) => !hasOlderFollower)
+}
+
+function laterReleasesAndRevocations(
+  { trustState }: Knowledge,
+  facts: ReleaseFacts
+): Outcome | null {
+  return namedOutcome(facts, [trustState.releases, trustState.revokes])
+}
+
+/** A revocation needs only an enrol key, which must not be able to widen a rollout. */
+function laterReleases({ trustState }: Knowledge, facts: ReleaseFacts): Outcome | null {
+  return namedOutcome(facts, [trustState.releases])
+}
+
+/** Most members run the release, it has worked, and nobody follows its rollout any more. */
+function census(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  const { pool } = input
+  const running = channelMembers(input, facts.rollout)
+    .filter(({ hex }) => pool.presence.get(hex)?.state !== 'left')
+    .map((member) => pool.presence.get(member.hex)?.running ?? member.running)
+    .filter((prefix) => prefix !== noRelease)
+  const users = running.filter((prefix) => facts.hex.startsWith(prefix))
+  if (2 * users.length <= running.length) return null
+  const { n, done, failed } = pool.aggregate(facts.hex)
+  const hasWorked = n === 0 ? facts.first || !facts.superseded : done > 0 && failed === 0
+  return hasWorked && followersOf(input, facts).length === 0 ? 'completed' : null
+}
+
+/**
+ * Open networks have no verdicts: assume completion a week after the earliest end, unless the
+ * only known results are failures, or the plan lets any failure hold it.
+ */
+function age({ pool, nowMs }: Knowledge, { hex, known, widenTo }: ReleaseFacts): Outcome | null {
+  const { body } = known
+  if (!pool.isOpen) return null
+  const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
+  if (nowMs < endMs + 7 * DAY) return null
+  const { done, failed, held } = pool.aggregate(hex)
+  const isLasting = hasLastingHold(body.policy) || isIntermittent(body.policy)
+  const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
+  if (isLasting && hasDoubts && widenTo < body.policy.plan.stages.length) return null
+  return failed === 0 || done > failed ? 'completed' : null
+}
+
+/** The outcome with more verdicts, if those match the nodes that follow without having voted. */
+function countVerdicts(
+  input: Knowledge,
+  facts: ReleaseFacts,
+  counts: (voter: Voter, hasOlderFollower: boolean) => boolean
+): Outcome | null {
+  const finals = input.pool.finalVerdicts(facts.hex)
+  if (finals.completed.length + finals.halted.length === 0) return null
+  const voted = new Set([...finals.completed, ...finals.halted].map(({ hex }) => hex))
+  const followers = followersOf(input, facts).filter(({ hex }) => !voted.has(hex))
+  const hasOlderFollower = followers.some((node) => isOlderMember(input.pool, facts, node))
+  const count = (voters: readonly Voter[]): number =>
+    voters.filter((voter) => counts(voter, hasOlderFollower)).length
+  const [completed, halted] = [count(finals.completed), count(finals.halted)]
+  const outcome = halted >= completed ? 'halted' : 'completed'
+  const isOneEnough = outcome === 'halted' && facts.rollout.stagePlan.small
+  const needed = isOneEnough ? 1 : Math.max(1, followers.length)
+  return Math.max(completed, halted) >= needed ? outcome : null
+}
+
+function isMember(pool: PoolView, { key }: Voter): boolean {
+  return pool.memberOf(key) !== null
+}
+
+function isOlderMember(pool: PoolView, { rollout }: ReleaseFacts, { key }: Voter): boolean {
+  return (pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.votersBeforeMs
+}
+
+type Statements = readonly { readonly body: Parameters<typeof inServiceOf>[0] }[]
+
+/** The outcome that these statements name. A halt can follow a completion, and a resume a halt. */
+function namedOutcome(
+  { hex, rollout }: ReleaseFacts,
+  lists: readonly Statements[]
+): Outcome | null {
+  const isNamed = (outcome: Outcome): boolean =>
+    lists.some((statements) => namedIn(statements)[outcome].has(hex))
+  if (rollout.resume === 0 && isNamed('halted')) return 'halted'
+  return isNamed('completed') ? 'completed' : null
+}
+
+/** The hex ids of the releases that these statements name. */
+export function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
+  const of = (outcome: Outcome): ReadonlySet<string> =>
+    new Set(statements.flatMap(({ body }) => inServiceOf(body)[outcome].map(toHex)))
+  return cached(named, statements, () => ({ completed: of('completed'), halted: of('halted') }))
+}
+
+const named = new WeakMap<Statements, ReturnType<typeof namedIn>>()

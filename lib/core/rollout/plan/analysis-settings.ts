@@ -1,0 +1,81 @@
+import { PPM, SECOND } from '../../base/units.ts'
+import {
+  analysisTermsOf,
+  defaultAnalysisTerms,
+  type AnalysisTerms
+} from '../../records/authority/analysis-extension.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { metricsOf, type MetricSpec } from './gate-extensions.ts'
+
+/** A version that does not look worse gets its result after this time and this many successes. */
+export interface EarlyResult {
+  readonly afterMs: number
+  readonly requests: number
+  /** The windows that must have followed the warm-up. */
+  readonly warmWindows: number
+}
+
+/** What the canary analysis takes from a release's plan. */
+export interface AnalysisSettings extends AnalysisTerms {
+  readonly metrics: readonly MetricSpec[]
+  /** The permitted probability of a false alarm in one attempt. */
+  readonly alpha: number
+  /** How long a version is measured, normally and while it looks worse without proof. */
+  readonly periodMs: number
+  readonly extendedMs: number
+  /** The time between samples. */
+  readonly windowMs: number
+  /** A warm-up lasts the shorter time, and up to the longer one while the version looks worse. */
+  readonly minWarmUpMs: number
+  readonly maxWarmUpMs: number
+  /** The ways to end before the period, in the first stage and in later ones, earliest first. */
+  readonly firstResults: readonly EarlyResult[]
+  readonly laterResults: readonly EarlyResult[]
+  /**
+   * How long a node without a measurement is observed once another has succeeded: the warm-up, and
+   * the two comparisons of resource use that a hold needs.
+   */
+  readonly followMs: number
+  /** How long a version is still watched after its result, and the time between those samples. */
+  readonly watchMs: number
+  readonly watchWindowMs: number
+}
+
+const cache = new WeakMap<Policy, AnalysisSettings>()
+
+/** The analysis lasts until the second checkpoint, or the first if a bake ends before that. */
+export function analysisSettings(policy: Policy): AnalysisSettings {
+  const cached = cache.get(policy)
+  if (cached !== undefined) return cached
+  const { plan, gate } = policy
+  const [firstMs = 0, secondMs = 0] = gate.checkpointsMs
+  const hasShortBake = !plan.small && plan.stages.some(({ bakeMs }) => bakeMs < secondMs)
+  const periodMs = Math.max(15 * SECOND, hasShortBake ? firstMs : secondMs)
+  const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
+  const minWarmUpMs = Math.max(periodMs / 10, 9 * windowMs)
+  const paced = isPaced(policy)
+  const early = (fifteenths: number, requests: number, warmWindows = 8): EarlyResult => ({
+    afterMs: (periodMs * fifteenths) / 15,
+    requests,
+    warmWindows
+  })
+  const watchWindowMs = 6 * windowMs
+  const settings = {
+    ...(analysisTermsOf(policy.ext) ?? defaultAnalysisTerms),
+    metrics: metricsOf(policy) ?? [],
+    alpha: gate.alphaPpm / PPM,
+    periodMs,
+    extendedMs: 4 * periodMs,
+    windowMs,
+    minWarmUpMs,
+    maxWarmUpMs: Math.max(periodMs / 3, minWarmUpMs),
+    firstResults: paced ? [early(4, 2_000), early(8, 1_000), early(11, 500)] : [],
+    laterResults: paced ? [early(2, 1_000, 2), early(3, 0)] : [],
+    followMs: paced ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
+    watchMs: paced ? 4 * Math.max(periodMs, secondMs) : 0,
+    watchWindowMs
+  }
+  cache.set(policy, settings)
+  return settings
+}

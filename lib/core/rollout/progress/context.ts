@@ -1,0 +1,367 @@
+/** The context in which a rollout is evaluated, and the queries shared by all plan types. */
+import { equal, toHex } from '../../base/bytes.ts'
+import { PPM, SECOND } from '../../base/units.ts'
+import {
+  armShares,
+  noTiers,
+  stageOf,
+  populationOf,
+  type PlannedStage,
+  type StagePlan
+} from '../../evidence/stage-plan.ts'
+import { drawPosition, type U64, jitterMs } from '../../evidence/draws.ts'
+import type { PoolMember } from '../../evidence/membership/pool-member.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
+import { countAssignedNodes } from './stage-size.ts'
+import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
+import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
+import {
+  checkAttestations,
+  checkBrake,
+  formatTimeSpan,
+  checkTrustState,
+  type AuthorityCheckInput
+} from '../approval/authority-checks.ts'
+import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
+import { exposedPpm, channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
+import type { DecideInput } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
+import type { NextWakeup } from '../state/wakeup.ts'
+import { defaultPolicy } from '../plan/defaults.ts'
+import { isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
+import { anyPlatform } from '../../records/authority/platforms.ts'
+import { aloneness, hasMajority } from '../state/liveness.ts'
+import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { rolloutStatus } from '../outcome/outcome.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
+
+/** One rollout as seen by one node at one point in time. */
+export interface RolloutContext {
+  readonly input: DecideInput
+  readonly facts: ReleaseFacts
+  readonly wakeup: NextWakeup
+}
+
+/** The initial run. It waits until two anti-entropy rounds have finished. */
+export function newRun(resume: number, nowMs: number): Run {
+  return {
+    resume,
+    phase: 'waiting',
+    stage: 0,
+    seenMs: nowMs,
+    startMs: nowMs,
+    heldSinceMs: null,
+    suspension: null,
+    lapsedMs: null,
+    isCatchingUp: false,
+    crossedMs: null,
+    haltStage: null,
+    learnedMs: null,
+    enrolments: [],
+    verdictStage: 1,
+    verdictKind: 'none',
+    failedMs: null,
+    failedTries: 0,
+    small: { nextMs: null, front: {}, late: [], doubled: false },
+    staged: { bakeMs: null, bakeTimes: 1, enrolledAtBake: 0, held: false, solo: false }
+  }
+}
+
+/** The age of a version at a checkpoint. */
+export function checkpointMs({ facts }: RolloutContext, at: Checkpoint): number {
+  return facts.rollout.policy.gate.checkpointsMs[at] ?? Infinity
+}
+
+/** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
+export const tinyNodes = 5
+
+/** Whether evidence was synced with peers since `sinceMs`. A node on its own has nobody to ask. */
+export function isSettled(context: RolloutContext, sinceMs: number): boolean {
+  const { input, facts, wakeup } = context
+  if (facts.rollout.policy.plan.nodes <= 1) return true
+  if (wakeup.synced(input.network, sinceMs)) return true
+  const alone = aloneness(context, input.memory.runs[facts.hex] ?? newRun(0, input.nowMs))
+  if (alone === 'certain') return true
+  // A publisher that dialled in shows that this node is not the one that is cut off.
+  const hasWitness = alone !== null && wakeup.synced(input.network, sinceMs, { anyPeer: true })
+  return hasWitness || scheduleRecheck(context)
+}
+
+/** Whether a node knows enough to take its turn. An immediate one waits for no dead peer. */
+export function isInformed(context: RolloutContext, sinceMs: number): boolean {
+  const { input, facts, wakeup } = context
+  if (isSettled(context, sinceMs)) return true
+  return facts.rollout.isImmediate && wakeup.synced(input.network, sinceMs, { anyPeer: true })
+}
+
+/** Whether a rollout may start. A plan for one node may be outdated, so its node asks any peer. */
+export function mayStart(context: RolloutContext, run: Run): boolean {
+  const { input, facts, wakeup } = context
+  const { seenMs } = run
+  const { network, pool, nowMs } = input
+  if (facts.rollout.policy.plan.nodes > 1) return isInformed(context, seenMs)
+  const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
+  if (delayMs > 0) return delayMs < Infinity && wakeup.reached(seenMs + delayMs)
+  if (network.peers === 0 || pool.presence.size < 2) return true
+  if (wakeup.synced(network, seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
+    return true
+  return wakeup.reached(nowMs + SECOND)
+}
+
+/** Sync progress raises no event, so poll again within the settle period. */
+function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
+  const everyMs = Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4))
+  const isUrgent = facts.rollout.isImmediate && input.network.peers > 0
+  wakeup.reached(input.nowMs + (isUrgent ? Math.min(SECOND, everyMs) : everyMs))
+  return false
+}
+
+/** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
+export function armsAt(
+  { input, facts }: RolloutContext,
+  planned: PlannedStage
+): ReturnType<typeof armShares> {
+  const { stagePlan, policy } = facts.rollout
+  return armShares(
+    stagePlan,
+    planned,
+    policy.mode.order === 'random' ? noTiers : input.pool.tiers()
+  )
+}
+
+/** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
+export function isCovered(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  const need = rollout.policy.gate.coveragePpm
+  if (rollout.policy.plan.nodes <= 1) return true
+  if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
+  if (rollout.stagePlan.small || rollout.isImmediate || isIntermittent(rollout.policy)) return true
+  // Where nodes come and go, the signed size says nothing about how many should have reported.
+  if (hasMajority(context, run)) return true
+  const aggregate = input.pool.aggregate(facts.hex)
+  const nodes = Math.min(rollout.stagePlan.nodes, input.pool.census(input.nowMs).nodes || Infinity)
+  return rollout.stagePlan.list.every((planned) => {
+    // A partitioned node sees only part of the reports of finished stages.
+    if (planned.stage >= run.stage) return true
+    const have = aggregate.stages[planned.stage]
+    const { canariesPpm, baselinePpm } = armsAt(context, planned)
+    const isTiny = nodes * canariesPpm <= tinyNodes * PPM
+    // An empty stage may have been skipped before its baseline nodes enrolled.
+    if (have === undefined || (isTiny && have.canaries === 0)) return isTiny
+    const expected = Math.min(planned.maxCanaries, (nodes * canariesPpm) / PPM)
+    const assigned = () => countAssignedNodes(input, rollout, planned.stage) ?? expected
+    return (
+      (isFilled(have.canaries, need, expected) || isFilled(have.canaries, need, assigned())) &&
+      isFilled(have.baseline, need, Math.min(planned.maxBaseline, (nodes * baselinePpm) / PPM))
+    )
+  })
+}
+
+function isFilled(have: number, needPpm: number, of: number): boolean {
+  // Arm sizes are random, so allow two standard deviations.
+  const expected = Math.max(0, of - 2 * Math.sqrt(of))
+  return have * PPM >= Math.floor(expected) * needPpm
+}
+
+export function authorityCheckInput(input: DecideInput): AuthorityCheckInput {
+  const { trustState, pool, nowMs, self } = input
+  const { clockSkewMs } = input.network
+  return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
+}
+
+export interface SuspensionCause {
+  readonly text: string
+  /** True for a brake or pause. */
+  readonly isManual: boolean
+}
+
+/** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
+export function suspensionCause({ input, facts, wakeup }: RolloutContext): SuspensionCause | null {
+  if (facts.paused) return { text: 'paused by the signers', isManual: true }
+  const checkInput = authorityCheckInput(input)
+  const brake = checkBrake(checkInput, facts)
+  if (!brake.ok) {
+    const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
+    if (untilMs !== null) wakeup.reached(untilMs)
+    return { text: brake.text, isManual: true }
+  }
+  const text = unmetPrecondition({ input, facts, wakeup }, checkInput)
+  return text === null ? null : { text, isManual: false }
+}
+
+export function suspensionReason(context: RolloutContext): string | null {
+  return suspensionCause(context)?.text ?? null
+}
+
+/** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
+function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, wakeup: NextWakeup) {
+  const { policy } = known.body
+  const changeTimes = [nextVoteChangeMs(input, hex, policy), endorsementExpiryMs(input, hex)]
+  for (const atMs of changeTimes) if (atMs !== null) wakeup.reached(atMs)
+  const results = [checkVotes(input, hex, policy), checkEndorsement(input, hex, policy)]
+  return results.find(({ ok }) => !ok)?.text ?? null
+}
+
+function unmetPrecondition(
+  { input, facts, wakeup }: RolloutContext,
+  checkInput: AuthorityCheckInput
+): string | null {
+  if (facts.invalid !== null) return facts.invalid
+  // A node that ignores reports would take itself for the first. Anyone can fill an open network.
+  if (input.pool.isFull === true && !input.pool.isOpen)
+    return 'this node has no room for more reports'
+  const trust = checkTrustState(checkInput, false)
+  if (!trust.ok) return trust.text
+  const attested = checkAttestations(checkInput, facts)
+  if (!attested.ok) return attested.text
+  const approval = missingApproval(input, facts, wakeup)
+  if (approval !== null) return approval
+  const { time } = facts.rollout.policy
+  if (time.startAtMs > 0 && !wakeup.reached(time.startAtMs)) {
+    return `it starts in ${formatTimeSpan(time.startAtMs - input.nowMs)}`
+  }
+  const isOver = time.endAtMs > 0 && wakeup.reached(time.endAtMs)
+  return isOver ? 'the rollout is past its end time' : null
+}
+
+/** A node's position in the rollout order of a release. */
+export interface RolloutPosition {
+  readonly u: U64
+  readonly member: PoolMember | null
+  readonly stratum: number
+  readonly stage: number | null
+}
+
+/** Derives this node's position from its key hash, its tier and its running version. */
+export function rolloutPosition(context: RolloutContext): RolloutPosition {
+  const { input, facts } = context
+  const { nodeKey } = input.self
+  const u = drawPosition(facts.rollout.draw.seed, nodeKey)
+  const member = input.pool.memberOf(nodeKey)
+  const stratum = stratumOf(context)
+  const random = facts.rollout.policy.mode.order === 'random'
+  // A local tier above the certified one only delays the node, whose reports then do not count.
+  const lag = random ? 0 : Math.max(member?.lag ?? 0, input.self.tier)
+  const stage = stageOf(facts.rollout.stagePlan, { u, population: populationOf(stratum), lag })
+  return { u, member, stratum, stage }
+}
+
+/**
+ * The stage this node must wait for because of its weight: 0 for none, Infinity for the end of the
+ * rollout. Nodes on a broken release never wait.
+ */
+export function stageByWeight(context: RolloutContext): number {
+  const { input, facts } = context
+  if (facts.rollout.stagePlan.small) return 0
+  const delayedNodes = input.pool.heldByWeight(facts.hex)
+  if (delayedNodes.size === 0) return 0
+  const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
+  return stage === 0 || populationOf(stratumOf(context)) === 1 ? 0 : stage
+}
+
+/** The comparison group: previous version in the low nibble, platform and label in the high one. */
+function stratumOf(context: RolloutContext): number {
+  const { platforms, strata } = context.facts.rollout
+  const { platform } = context.input.self
+  const listed = platforms.includes(platform) ? platform : anyPlatform
+  const platformIndex = Math.max(0, platforms.indexOf(listed))
+  const label =
+    strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
+  return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
+}
+
+/** This node's labels. The invite overrides the operator, and `platform` overrides both. */
+export function nodeLabels({ self, pool }: DecideInput): Labels {
+  return { ...self.labels, ...pool.memberOf(self.nodeKey)?.labels, platform: self.platform }
+}
+
+/** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
+function versionBefore({ input, facts }: RolloutContext): number {
+  const { running } = input.node
+  if (running === null) return 0
+  const { fixes, supersedes } = facts.known.body
+  // A small plan has no stage for the nodes on a fixed release, so they could not report as such.
+  if (fixes !== null && equal(running, fixes)) return facts.rollout.stagePlan.small ? 3 : 2
+  if (supersedes !== null && equal(running, supersedes)) return 3
+  const last = channelReleases(input.trustState, input.self.channel).findLast(
+    (other) =>
+      compareOrder(other.known.body, facts.known.body) < 0 &&
+      rolloutStatus(input, other) === 'completed'
+  )
+  return last !== undefined && equal(running, last.id) ? 1 : 0
+}
+
+/** A stage of the plan, numbered from 1. */
+export function stageAt({ facts }: RolloutContext, stage: number): PlannedStage | undefined {
+  return facts.rollout.stagePlan.list[stage - 1]
+}
+
+/** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
+export function haltStageOf({ input, facts }: RolloutContext): number {
+  if (facts.rollout.stagePlan.small) return 1
+  const { stages } = input.pool.aggregate(facts.hex)
+  let highest = 1
+  for (const planned of facts.rollout.stagePlan.list) {
+    const need = Math.max(1, Math.floor(planned.minCanaries / 4))
+    if ((stages[planned.stage]?.canaries ?? 0) >= need) highest = planned.stage
+  }
+  return highest
+}
+
+/**
+ * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort. In
+ * a small plan one canary can exceed the default limit, and a paced plan passes it within minutes,
+ * so there only a lowered limit applies.
+ */
+export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
+  const { policy, stagePlan } = facts.rollout
+  if (policy.halt.onHalt !== 'undo') return false
+  const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
+  if (!isLowered && (stagePlan.small || isPaced(policy) || isIntermittent(policy))) return true
+  if (stagePlan.small) {
+    const canaries = input.pool.reporters(facts.hex).length
+    return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
+  }
+  return exposedPpm(facts.rollout, haltStage) <= policy.halt.undoUpToPpm
+}
+
+/** The reporters that have upgraded, or were due to, in any stage. */
+export function canariesOf({ input, facts }: RolloutContext): readonly Reporter[] {
+  return input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+}
+
+/** Whether a stage is open: it fills, bakes or is held. */
+export function isActive({ phase }: Run): boolean {
+  return phase === 'filling' || phase === 'baking' || phase === 'hold'
+}
+
+/** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
+export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
+  const { draw, policy, isImmediate } = context.facts.rollout
+  const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
+  const windowMs = isImmediate ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
+  // A short-lived program hears of a stage long after it opened, and cannot wait.
+  const { issuedMs } = context.facts.known.body.head
+  const fromMs = context.input.self.shortLived === true ? Math.min(startMs, issuedMs) : startMs
+  return fromMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
+}
+
+/** A subset of reports can mislead, so a halt needs synced and nearly complete evidence. */
+export function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
+  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
+  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
+}
+
+/** Stages with at most this many canaries halt at the second failure. */
+const failFastMax = 4
+
+export function isFailFastStage({ list, nodes }: StagePlan, stage: number): boolean {
+  const planned = list[stage - 1]
+  return (
+    planned !== undefined &&
+    Math.min(planned.maxCanaries * PPM, nodes * planned.widthPpm) <= failFastMax * PPM
+  )
+}

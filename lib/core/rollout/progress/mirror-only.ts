@@ -1,0 +1,56 @@
+/** The rules for a node that has a mirror and no peer. It can neither report nor take a turn. */
+import { HOUR, MINUTE } from '../../base/units.ts'
+import { jitterMs } from '../../evidence/draws.ts'
+import { reportersOf } from '../../records/authority/reporters-extension.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { includesId, type DecideInput } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { formatTimeSpan } from '../approval/authority-checks.ts'
+import { isFastPlan } from '../plan/presets.ts'
+
+/** Whether the node has only a mirror, and has not begun this rollout. */
+export function isAtMirror({ self, network }: DecideInput, run: Run | null): boolean {
+  return self.hasMirror === true && network.peers === 0 && (run?.phase ?? 'waiting') === 'waiting'
+}
+
+/** If no node can report, installations are spread over this time, so that an abort can spare some. */
+export function unreportedSpreadMs(policy: Policy): number {
+  return isFastPlan(policy) ? 10 * MINUTE : HOUR
+}
+
+/** How long such a node waits before it starts on its own. Infinity: until the fleet has completed it. */
+export function mirrorDelayMs({ self }: DecideInput, { known, rollout }: ReleaseFacts): number {
+  const { draw, policy } = rollout
+  if (policy.plan.nodes > 1) return Infinity
+  const reporters = reportersOf(known.body)
+  if (reporters === null || includesId(self.nodeKey, reporters)) return 0
+  if (reporters.length > 0) return Infinity
+  return jitterMs({ draw, stage: 0, nodeKey: self.nodeKey }, unreportedSpreadMs(policy))
+}
+
+/** Whether the node stops waiting for this release, because it may start a newer one on its own. */
+export function skipsAtMirror(
+  input: DecideInput,
+  facts: ReleaseFacts,
+  run: Run,
+  queued: readonly ReleaseFacts[]
+): boolean {
+  const newest = queued.at(-1)
+  if (!isAtMirror(input, run) || newest === undefined || facts.rollout.policy.plan.nodes > 1)
+    return false
+  return mirrorDelayMs(input, facts) > 0 && mirrorDelayMs(input, newest) < Infinity
+}
+
+export function describeMirrorWait(
+  input: DecideInput,
+  facts: ReleaseFacts,
+  run: Run
+): string | null {
+  const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
+  if (delayMs === 0) return null
+  if (delayMs === Infinity)
+    return 'without peers, waiting for the mirror to say that the fleet has completed it'
+  const leftMs = Math.max(0, run.seenMs + delayMs - input.nowMs)
+  return `no node reports on it, so this one installs it at a random time, in ${formatTimeSpan(leftMs)}`
+}

@@ -1,0 +1,69 @@
+/** How a node's canary analysis affects its reports and its turn. */
+import { equal } from '../../base/bytes.ts'
+import { type RolloutContext, canariesOf } from './context.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
+import type { AnalysisState } from '../analysis/types.ts'
+import { includesId } from '../state/input.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+
+/** What a node that runs the release may report about it. */
+export function analysisOutcome(
+  context: RolloutContext
+): 'measured' | 'unmeasured' | 'pending' | 'fail' {
+  const state = ownState(context)
+  if (state === 'passed') return 'measured'
+  if (state === 'failed') return 'fail'
+  // An immediate rollout does not wait for the analysis, whose result can still halt it.
+  const isSkipped = state === 'measuring' && context.facts.rollout.isImmediate
+  const hasNoData = state === null || state === 'not-measured' || isSkipped
+  return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
+}
+
+/** Whether the analysis of the release is under way here, in any attempt. */
+export function isAnalysing(context: RolloutContext): boolean {
+  const state = ownState(context)
+  return state !== null && !['passed', 'not-measured', 'failed', 'inconclusive'].includes(state)
+}
+
+export function hasResourceHold(context: RolloutContext): boolean {
+  return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
+}
+
+/** Why the analysis keeps this node from upgrading, or null. */
+export function analysisBlock(context: RolloutContext): string | null {
+  const { input, facts } = context
+  const { running, hasBaseline } = input.node
+  if (running === null || equal(running, facts.id)) return null
+  const state = ownState(context)
+  if (state === 'regressed' || state === 'verifying' || state === 'outage') {
+    return 'rolled back after a regression: it is retried when the old version has recovered'
+  }
+  if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
+  const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
+  const isForced = includesId(facts.id, input.self.appliedNow)
+  if (isCompleted || isForced) return null
+  return 'the plan requires measurements, and the running version has too few'
+}
+
+/**
+ * Whether a stage that has been held for too long should still wait for nodes whose analysis may be
+ * pending: until their first report is overdue, or indefinitely if the plan requires data.
+ */
+export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {
+  const { input, facts, wakeup } = context
+  const { policy } = facts.rollout
+  if (input.pool.isOpen) return false
+  const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
+  return canariesOf(context)
+    .filter((reporter) => reporter.stage === stage && reporter.live.seq === reportSeq.enrolment)
+    .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
+}
+
+export function requiresData({ facts }: RolloutContext): boolean {
+  return !facts.rollout.isImmediate && analysisSettings(facts.rollout.policy).policy === 'require'
+}
+
+function ownState({ input, facts }: RolloutContext): AnalysisState | null {
+  const { analysis = null } = input.node
+  return analysis !== null && equal(analysis.release, facts.id) ? analysis.state : null
+}

@@ -1,0 +1,63 @@
+/** Tells when the results of other nodes make further waiting unnecessary. */
+import type { Precedent } from '../analysis/analysis.ts'
+import type { DecideInput } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
+import { isBriefBake } from '../plan/duration.ts'
+import { stageAt, type RolloutContext } from './context.ts'
+import { hasSucceeded } from './small-plan-progress.ts'
+import { stageCounts } from './presence.ts'
+import { followsPace } from '../state/modes.ts'
+
+/** What the fleet has reported about a release. In an open network a success may be forged. */
+export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
+  const isFirstStage = pool.aggregate(hex).measured === 0
+  if (!isFirstStage || pool.isOpen) return { isFirstStage, isFirstNode: isFirstStage }
+  const isPassed = pool.reporters(hex).some((node) => node.arm === 'canary' && hasSucceeded(node))
+  return { isFirstStage, isFirstNode: !isPassed }
+}
+
+/** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */
+export function isFirstNodeDone(context: RolloutContext): boolean {
+  return followsPace(context) && !precedentOf(context.input.pool, context.facts.hex).isFirstNode
+}
+
+/** Whether enough of the stage has a measured pass. In an open network a pass may be forged. */
+function isStageMeasured(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const aggregate = input.pool.aggregate(facts.hex)
+  const counts = stageCounts(context, run)
+  if (input.pool.isOpen || counts === undefined || counts.measured === 0) return false
+  // A node without a result may be confirming a regression, and the first stage has no other basis.
+  const isFirst = counts.measured === aggregate.measured
+  const maxPending = Math.floor(counts.canaries / (isFirst ? 20 : 10))
+  const survivors = counts.canaries - counts.canariesFailed
+  return counts.pending <= maxPending && 2 * counts.measured >= survivors
+}
+
+/** Whether a later stage has reported the only checkpoint that its short bake could bring. */
+function isStageReported(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { policy, stagePlan } = facts.rollout
+  if (!isBriefBake(policy, stagePlan.list[run.stage - 1]?.bakeMs ?? 0)) return false
+  const { done, failed } = input.pool.aggregate(facts.hex)
+  const counts = stageCounts(context, run)
+  if (counts === undefined || counts.canaries === 0) return false
+  const earlierSuccesses = done - failed - (counts.canariesDone - counts.canariesFailed)
+  return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.canaries / 10)
+}
+
+/** Whether a paced plan may end the stage's bake: all turns have passed, and it has its results. */
+export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
+  const { policy } = context.facts.rollout
+  // After a brake or pause the stage bakes in full, so that people can act.
+  if (!followsPace(context) || (run.lapsedMs ?? null) !== null) return false
+  if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
+  const turnsMs = ((stageAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
+  return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)
+}
+
+/** Measured nodes show that the next step is safe, unless over a tenth of all nodes failed. */
+export function isSafeByMeasurement(context: RolloutContext, run: Run): boolean {
+  const { failed, n } = context.input.pool.aggregate(context.facts.hex)
+  return 10 * failed <= n && isStageMeasured(context, run)
+}

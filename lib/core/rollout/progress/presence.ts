@@ -1,0 +1,111 @@
+/** Tells which members of the census are online, and so worth waiting for. */
+import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import type { Run } from '../state/memory.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { stageAt, type RolloutContext, canariesOf } from './context.ts'
+import { assignedNodes, isCensusExact } from './stage-size.ts'
+import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
+import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import type { StageCount } from '../../evidence/reports/aggregator.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+
+/** Whether the census shows that no node of a stage is online. */
+export function isStageEmpty(context: RolloutContext, run: Run, stage: number): boolean {
+  return countOnlineNodes(context, run, stage) === 0 && isCensusOver(context, run)
+}
+
+/**
+ * The number of online nodes in a stage. Null if too much of the fleet is missing, because this
+ * node may be the one that is cut off.
+ */
+export function countOnlineNodes(context: RolloutContext, run: Run, stage: number): number | null {
+  const { input, facts } = context
+  const assigned = assignedNodes(input, facts.rollout, stage)
+  if (assigned === null) return null
+  const countOnline = (members: readonly CensusMember[]): number =>
+    members.filter((member) => !isOffline(context, run, member)).length
+  const isExact = isCensusExact(countOnline(channelMembers(input, facts.rollout)), facts.rollout)
+  return isExact || hasMajority(context, run) ? countOnline(assigned) : null
+}
+
+/** The nodes of the current stage that have not enrolled, or null if they are unknown. */
+export function nodesYetToUpgrade(
+  context: RolloutContext,
+  { stage }: Run
+): readonly CensusMember[] | null {
+  const assigned = assignedNodes(context.input, context.facts.rollout, stage)
+  if (assigned === null) return null
+  const enrolled = new Set(canariesOf(context).map(({ hex }) => hex))
+  return assigned.filter(({ hex }) => !enrolled.has(hex))
+}
+
+/** Whether no node has the release yet, and one in this stage is online and free to upgrade. */
+export function isFirstNodeExpected(context: RolloutContext, run: Run): boolean {
+  if (context.input.pool.aggregate(context.facts.hex).n > 0) return false
+  const missing = nodesYetToUpgrade(context, run) ?? []
+  return missing.some((member) => !member.heldBack && !isOffline(context, run, member))
+}
+
+/** The nodes of the current stage that have withdrawn. */
+export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): readonly Reporter[] {
+  return input.pool
+    .reporters(facts.hex)
+    .filter((reporter) => reporter.stage === run.stage && isWithdrawn(reporter))
+}
+
+/** The canaries of the current stage that have yet to report the last checkpoint of its bake. */
+export function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
+  const lastSeq = checkpointsInBake(context.facts.rollout, stageAt(context, run.stage)?.bakeMs ?? 0)
+  return canariesOf(context)
+    .filter(
+      ({ stage, live }) => stage === run.stage && live.result !== 'fail' && live.seq < lastSeq
+    )
+    .filter((reporter) => !isWithdrawn(reporter))
+}
+
+/** The nodes of the current stage that left or vanished before they had a result. */
+export function departedNodes(context: RolloutContext, run: Run): readonly Reporter[] {
+  if (context.input.pool.presence.size === 0) return []
+  return stillBaking(context, run).filter(
+    (node) => markOf(node.live) !== 'measured' && isGone(livenessOf(context, run, node))
+  )
+}
+
+/** The counts of the current stage, without the nodes that departed. */
+export function stageCounts(context: RolloutContext, run: Run): StageCount | undefined {
+  const counts = context.input.pool.aggregate(context.facts.hex).stages[run.stage]
+  const departed = departedNodes(context, run)
+  if (counts === undefined || departed.length === 0) return counts
+  const pending = departed.filter(
+    ({ live }) => live.seq === reportSeq.enrolment || live.tries > 0
+  ).length
+  return {
+    ...counts,
+    canaries: Math.max(0, counts.canaries - departed.length),
+    pending: Math.max(0, counts.pending - pending)
+  }
+}
+
+/** Whether all nodes that enrolled in the current stage withdrew or departed. A fix needs none. */
+export function isStageAbandoned(context: RolloutContext, run: Run): boolean {
+  const canaries = stageCounts(context, run)?.canaries ?? 0
+  if (canaries > 0 || stageAt(context, run.stage)?.population === 1) return false
+  return withdrawnNodes(context, run).length + departedNodes(context, run).length > 0
+}
+
+/** Whether the census shows that every online node of the current stage has enrolled. */
+export function isStageExhausted(context: RolloutContext, run: Run): boolean {
+  if (countOnlineNodes(context, run, run.stage) === null) return false
+  const missing = nodesYetToUpgrade(context, run) ?? []
+  return missing.every((member) => isOffline(context, run, member))
+}
+
+/** Whether a stage has had time to fill, or to be skipped because it is empty. */
+export function haveTurnsPassed(context: RolloutContext, run: Run, graceMs = 0): boolean {
+  const { plan, time } = context.facts.rollout.policy
+  const bakeMs = stageAt(context, run.stage)?.bakeMs ?? 0
+  const turnsMs = bakeMs * Math.max(0.5, plan.jitter / 1_000)
+  return context.wakeup.reached(run.startMs + turnsMs + time.reportMs + graceMs)
+}

@@ -1,0 +1,39 @@
+/** Holds a rollout while upgraded nodes report a gross rise in memory, CPU or error output. */
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { type RolloutContext, canariesOf } from './context.ts'
+import { nodeNames } from '../state/node-names.ts'
+
+/** A `widen` that only approves a stage does not accept what that stage has yet to show. */
+export function isResourceHoldOverridden({ facts }: RolloutContext, stage: number): boolean {
+  const target = facts.rollout.stagePlan.list[facts.widenTo - 1]
+  if (target === undefined) return false
+  const isLast = target.stage === facts.rollout.stagePlan.list.length
+  return target.approve !== 1 || stage < target.stage || isLast
+}
+
+/** The nodes that hold the rollout. One in a hundred is discounted, as failures are. */
+export function resourceHolders(context: RolloutContext): readonly Reporter[] {
+  const { pool } = context.input
+  const { hex } = context.facts
+  const { held, n } = pool.aggregate(hex)
+  if (held === 0 || pool.isOpen) return []
+  const holders = canariesOf(context)
+    .filter(({ live, conflict }) => !conflict && markOf(live) === 'held')
+    .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
+  return holders.length > Math.floor(n / 100) ? holders : []
+}
+
+/** The hold with its figure and remedy, or no reason. */
+export function resourceReasons(context: RolloutContext): readonly string[] {
+  const { input, facts } = context
+  const holders = resourceHolders(context)
+  if (holders.length === 0) return []
+  const figures = holders.map(({ key }) => input.network.holdOf?.(key) ?? null)
+  const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
+  const { small, list } = facts.rollout.stagePlan
+  const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
+  const command = `ota-publish widen ${toShortZ32(facts.id)}${small ? '' : ` --to ${next}`}`
+  return [`${figure} on ${nodeNames(input, holders)}; to accept that, run: ${command}`]
+}

@@ -1,0 +1,231 @@
+/** Sorts the members of a small plan by what they have reported. */
+import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { drawPosition } from '../../evidence/draws.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
+import { requiresData } from './own-analysis.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
+import type { Run } from '../state/memory.ts'
+import { immediateWidth } from '../plan/immediate-plan.ts'
+import { smallWidth } from '../plan/small-steps.ts'
+import { channelReleases } from '../state/release-facts.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { checkpointMs, type RolloutContext } from './context.ts'
+import { isCensusOver, isOffline, isGone, livenessOf } from '../state/liveness.ts'
+import { cached } from '../../base/once.ts'
+import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+
+type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
+
+/** The progress of a small plan, recomputed at each step. Each reporter is in one list. */
+export interface SmallPlanProgress extends Readonly<Record<ReporterState, readonly Reporter[]>> {
+  /** Members that have yet to upgrade, next first. */
+  readonly waiting: readonly CensusMember[]
+  /** Those of `waiting` that completion waits for: online, able to upgrade and not held. */
+  readonly required: readonly CensusMember[]
+  /** Failed attempts across the whole rollout. */
+  readonly tries: number
+  /** How many waiting nodes may start now. */
+  readonly free: number
+  readonly members: number
+}
+
+export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
+  const { input, facts } = context
+  const reporters = input.pool.reporters(facts.hex)
+  const lists: Record<ReporterState, Reporter[]> = {
+    good: [],
+    inFlight: [],
+    retrying: [],
+    failed: [],
+    silent: [],
+    withdrawn: [],
+    gone: []
+  }
+  let tries = 0
+  for (const reporter of reporters) {
+    tries += reporter.live.tries
+    if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
+  }
+  const queue = queueOf(context, run, reporters)
+  const { inFlight, retrying } = lists
+  const width = widthOf(context, run, { ...lists, ...queue })
+  const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
+  return { ...lists, ...queue, tries, free }
+}
+
+/** How many nodes may upgrade at a time. */
+function widthOf(
+  { input, facts }: RolloutContext,
+  run: Run,
+  { good, inFlight, waiting }: Pick<SmallPlanProgress, 'good' | 'inFlight' | 'waiting'>
+): number {
+  const { policy, isImmediate } = facts.rollout
+  // Two release commands must not overlap.
+  if (isImmediate && (good.length > 0 || !runsReleaseCommand(policy)))
+    return immediateWidth(good.length + inFlight.length + waiting.length)
+  if (run.small.doubled) return 1
+  const { isOpen } = input.pool
+  // In an open network anyone can create keys, so its reports never speed a rollout up.
+  const measured = isOpen ? 0 : Math.min(good.length, input.pool.aggregate(facts.hex).measured)
+  return smallWidth(policy, { good: good.length, measured, isOpen })
+}
+
+function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
+  if (reporter.live.result === 'fail') return 'failed'
+  const liveness = livenessOf(context, run, reporter)
+  // The release may be why a node vanished, so not even its earlier success counts.
+  if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
+  if (isGone(liveness)) return 'gone'
+  const mark = markOf(reporter.live)
+  const awaited = (state: ReporterState): ReporterState =>
+    liveness === 'unknown' && hasLeftCensus(context, run, reporter) ? 'gone' : state
+  // A retry has no deadline: a node that could not roll back never starts it.
+  if (reporter.live.tries > 0) return awaited('retrying')
+  if (isWithdrawn(reporter)) return 'withdrawn'
+  // A node reports only once it has enough data, and skipping it would spread an unmeasured
+  // release.
+  if (requiresData(context)) return awaited('inFlight')
+  // A regression is confirmed by two attempts, and each may be extended.
+  const extraMs =
+    mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+  const allowedMs = reportDueMs(context, checkpoint.success) * (run.small.doubled ? 2 : 1) + extraMs
+  return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
+}
+
+/** Reports are kept for longer than presence records and census entries. */
+function hasLeftCensus(context: RolloutContext, run: Run, { hex }: Reporter): boolean {
+  const { pool, nowMs } = context.input
+  if (pool.presence.size === 0 || pool.members(nowMs).some((node) => node.hex === hex)) return false
+  return isCensusOver(context, { ...run, startMs: run.seenMs })
+}
+
+function queueOf(
+  context: RolloutContext,
+  run: Run,
+  reporters: readonly Reporter[]
+): Pick<SmallPlanProgress, 'waiting' | 'required' | 'members'> {
+  const { input, facts } = context
+  const prefix = facts.hex.slice(0, 16)
+  const enrolled = new Set(reporters.map(({ hex }) => hex))
+  const withdrawn = new Set(reporters.filter(isWithdrawn).map(({ hex }) => hex))
+  const order = upgradeOrder(context, channelMembers(input, facts.rollout))
+  const newer = newerReleasePrefixes(context)
+  const { presence } = input.pool
+  // A census entry is up to an hour old.
+  const runningOn = ({ hex, running }: CensusMember): string =>
+    presence.get(hex)?.running ?? running
+  const pending = order.filter(
+    (member) =>
+      (withdrawn.has(member.hex) || (!enrolled.has(member.hex) && runningOn(member) !== prefix)) &&
+      !newer.has(runningOn(member)) &&
+      !isFirstInstallMember(context, member) &&
+      !facts.rollout.excluded.has(member.hex) &&
+      input.pool.memberOf(member.key) !== null &&
+      !isOffline(context, run, member)
+  )
+  const { policy, isImmediate } = facts.rollout
+  // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
+  const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
+    withdrawn.has(hex) || (heldBack && (isImmediate || isPaced(policy)))
+  // Older nodes know only the drawn order, and two orders would wait for each other.
+  const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
+  const rank = (member: CensusMember): number => {
+    if (run.small.late.includes(member.hex)) return 2 + run.small.late.indexOf(member.hex)
+    return goesLast(member) ? 1 : repairs?.startsWith(runningOn(member)) === true ? -1 : 0
+  }
+  const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
+  const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
+  return { waiting, required, members: order.length }
+}
+
+/**
+ * The nodes whose report at the closing checkpoint is awaited: the last to succeed, or any other once that
+ * one is overdue.
+ */
+export function finalReportsAwaited(
+  context: RolloutContext,
+  progress: SmallPlanProgress
+): readonly Reporter[] {
+  const { presence } = context.input.pool
+  const good = progress.good.filter(({ hex }) => presence.get(hex)?.state !== 'left')
+  const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
+  const awaited = good.filter(
+    ({ receivedMs, live }) => receivedMs === lastMs && live.seq < reportSeq.closing
+  )
+  if (awaited.length === 0 || good.every(({ live }) => live.seq < reportSeq.closing)) return awaited
+  return context.wakeup.reached(lastMs + reportDueMs(context, checkpoint.closing)) ? [] : awaited
+}
+
+/** Time from a node's enrolment until its report for a checkpoint is overdue. */
+export function reportDueMs(context: RolloutContext, at: Checkpoint): number {
+  const { reportMs, migrateMs, startMs, shadowMs } = context.facts.rollout.policy.time
+  return checkpointMs(context, at) + reportMs + migrateMs + startMs + shadowMs
+}
+
+/** Success is an `ok` at the success checkpoint or later. Checkpoint `first` announces a retry or a withdrawal. */
+export function hasSucceeded({ live, conflict }: Reporter): boolean {
+  return (
+    !conflict && live.result === 'ok' && live.seq >= reportSeq.success && markOf(live) !== 'held'
+  )
+}
+
+/**
+ * Whether a member is doing a first install, which is outside the plan. Without a presence record,
+ * one that reported running nothing before it knew of this release may have installed another
+ * since.
+ */
+function isFirstInstallMember(
+  { input, facts }: RolloutContext,
+  { hex, running, about }: CensusMember
+): boolean {
+  const record = input.pool.presence.get(hex)
+  if (record !== undefined) return record.running === noRelease
+  return running === noRelease && facts.hex.startsWith(about)
+}
+
+/** Census prefixes of the newer releases. Nodes that run one are not part of this rollout. */
+function newerReleasePrefixes({ input, facts }: RolloutContext): ReadonlySet<string> {
+  const all = channelReleases(input.trustState, input.self.channel)
+  const newer = all.filter(({ known }) => compareOrder(known.body, facts.known.body) > 0)
+  return new Set(newer.map(({ hex }) => hex.slice(0, 16)))
+}
+
+/**
+ * Sorts members by tier, then with above-average weights last, then by drawn position. Cached per
+ * member list, which the pool reuses while it is unchanged.
+ */
+function upgradeOrder(
+  { input, facts }: RolloutContext,
+  members: readonly CensusMember[]
+): readonly CensusMember[] {
+  const { rollout } = facts
+  const { seed } = rollout.draw
+  const byRollout = cached(cache, members, () => new Map())
+  return cached(byRollout, rollout.hex, () =>
+    members
+      .map((member) => ({
+        member,
+        u: drawPosition(seed, member.key),
+        late: orderGroup(input.pool, rollout, member.key)
+      }))
+      .toSorted(
+        (a, b) =>
+          a.late - b.late || (a.u < b.u ? -1 : a.u > b.u ? 1 : a.member.hex < b.member.hex ? -1 : 1)
+      )
+      .map(({ member }) => member)
+  )
+}
+
+function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
+  const membership = pool.memberOf(key)
+  const tier = membership === null ? 0 : stageLag(rollout, membership)
+  return 2 * tier + (pool.isHeavy(key) ? 1 : 0)
+}
+
+const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

@@ -1,0 +1,51 @@
+import { armOf } from '../../evidence/stage-plan.ts'
+import { drawPosition } from '../../evidence/draws.ts'
+import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
+import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
+import { channelMembers, type MembersInput } from '../state/channel-members.ts'
+import { cached } from '../../base/once.ts'
+
+/**
+ * Counts the nodes actually assigned to a stage's canary arm, or returns null if the census is
+ * only an estimate. A stage expected to have ten nodes may get two, and would otherwise wait a week
+ * for a third.
+ */
+export function countAssignedNodes(
+  input: MembersInput,
+  rollout: Rollout,
+  stage: number
+): number | null {
+  const isExact = isCensusExact(channelMembers(input, rollout).length, rollout)
+  return isExact ? (assignedNodes(input, rollout, stage)?.length ?? null) : null
+}
+
+/** Whether a census of this many members lists nearly all nodes of the plan. */
+export function isCensusExact(members: number, { stagePlan }: Rollout): boolean {
+  return members < censusMax && members * 10 >= stagePlan.nodes * 9
+}
+
+/** The census members in a stage's canary arm. Null for a sampled census or a stage of a fix. */
+export function assignedNodes(
+  input: MembersInput,
+  rollout: Rollout,
+  stage: number
+): readonly CensusMember[] | null {
+  const { pool, nowMs } = input
+  const members = channelMembers(input, rollout)
+  if (
+    pool.members(nowMs).length >= censusMax ||
+    rollout.stagePlan.list[stage - 1]?.population === 1
+  )
+    return null
+  const byStage = cached(cache, members, () => new Map())
+  return cached(byStage, `${rollout.hex} ${stage}`, () =>
+    members.filter((member) => {
+      const membership = pool.memberOf(member.key)
+      const lag = membership === null ? 0 : stageLag(rollout, membership)
+      const u = drawPosition(rollout.draw.seed, member.key)
+      return armOf(rollout.stagePlan, stage, { u, population: 0, lag }) === 'canary'
+    })
+  )
+}
+
+const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

@@ -1,0 +1,141 @@
+/** Tells whether a node still takes part in a rollout, from its presence records and the census. */
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { SECOND, HOUR } from '../../base/units.ts'
+import type { CensusMember } from '../../evidence/census/census-set.ts'
+import type { Rollout } from '../../evidence/rollouts.ts'
+import type { DecideInput } from './input.ts'
+import type { Run } from './memory.ts'
+import { type MembersInput, channelMembers } from './channel-members.ts'
+import type { NodePresence } from '../../evidence/presence-store.ts'
+import { type NextWakeup } from './wakeup.ts'
+import { type Voter } from '../../evidence/reports/verdict-set.ts'
+
+/** A node repeats its presence this often during a rollout, and is gone after three are missing. */
+export const presenceIntervalMs = 45 * SECOND
+export const missedPresenceMax = 3
+/** Every node receives every presence record, so larger fleets send none and rely on their quotas. */
+const presenceNodesMax = 250
+/** A daemon that only restarts is back within this time. */
+const restartMs = 20 * SECOND
+/** A running node joins the census of a new rollout within one settle period. */
+const censusSettles = 5
+const recheckMs = 5 * SECOND
+
+interface Context {
+  readonly input: DecideInput
+  readonly facts: { readonly rollout: Rollout }
+  readonly wakeup: NextWakeup
+}
+
+/**
+ * `left`: it stopped in order, or has moved on from this rollout. `vanished`: it fell silent during
+ * it. `unknown`: it sends no presence records, as older nodes and the library do not.
+ */
+export type Liveness = 'online' | 'left' | 'vanished' | 'unknown'
+
+export function repeatsPresence({ stagePlan }: Rollout): boolean {
+  return stagePlan.nodes <= presenceNodesMax
+}
+
+export function livenessOf(
+  { input, facts: { rollout }, wakeup }: Context,
+  { seenMs }: Pick<Run, 'seenMs'>,
+  node: { readonly hex: string; readonly key: Bytes }
+): Liveness {
+  const record = input.pool.presence.get(node.hex)
+  if (record === undefined) return 'unknown'
+  if (equal(node.key, input.self.nodeKey)) return 'online'
+  if (record.state === 'left') return wakeup.reached(record.heardMs + restartMs) ? 'left' : 'online'
+  if (!repeatsPresence(rollout)) return 'unknown'
+  const isFollowing = record.subject === rollout.subject
+  const everyMs = isFollowing ? Math.max(presenceIntervalMs, record.everyMs) : presenceIntervalMs
+  const sinceMs = isFollowing ? record.heardMs : expectedSinceMs(input, record, seenMs)
+  if (!wakeup.reached(sinceMs + missedPresenceMax * everyMs)) return 'online'
+  // Silence means nothing to a node that has not heard from any peer itself.
+  if (wakeup.synced(input.network, sinceMs + (missedPresenceMax - 1) * everyMs, { anyPeer: true }))
+    return isFollowing ? 'vanished' : 'left'
+  wakeup.reached(input.nowMs + recheckMs)
+  return 'online'
+}
+
+/** Since when a node that does not follow this rollout should have been heard from. */
+function expectedSinceMs({ memory }: DecideInput, record: NodePresence, seenMs: number): number {
+  // One that is busy with another rollout keeps sending, and may never join this one.
+  if (record.everyMs > 0)
+    return record.everyMs > presenceIntervalMs ? seenMs : Math.min(seenMs, record.heardMs)
+  const missed = Object.values(memory.runs).filter(
+    (run) => run.stage > 0 && run.seenMs > record.heardMs
+  )
+  return Math.min(Math.max(seenMs, record.heardMs), ...missed.map((run) => run.seenMs))
+}
+
+export function isGone(liveness: Liveness): boolean {
+  return liveness === 'left' || liveness === 'vanished'
+}
+
+/** A census entry outlives its node by hours, so one that predates the rollout is not awaited. */
+export function isOffline(context: Context, run: Run, member: CensusMember): boolean {
+  const { input, facts } = context
+  const liveness = livenessOf(context, run, member)
+  if (liveness !== 'unknown') return isGone(liveness)
+  // Entries are dated in whole seconds.
+  const isCurrent =
+    facts.rollout.hex.startsWith(member.about) || member.signedMs + SECOND > run.seenMs
+  if (isCurrent || equal(member.key, input.self.nodeKey)) return false
+  return isCensusOver(context, run)
+}
+
+/** Whether every running node has had the time to join the rollout's census. */
+export function isCensusOver({ facts, wakeup }: Context, { startMs }: Run): boolean {
+  const { rollout } = facts
+  const waitMs = censusSettles * rollout.policy.gate.settleMs
+  const longestMs = repeatsPresence(rollout) ? missedPresenceMax * presenceIntervalMs : Infinity
+  return wakeup.reached(startMs + Math.min(waitMs, longestMs))
+}
+
+/** Whether the rollout's other members are all gone: in order, or as far as this node can tell. */
+export function aloneness(context: Context, run: Run): 'certain' | 'apparent' | null {
+  const { input, facts } = context
+  if (!input.pool.presence.size) return null
+  const { nodeKey } = input.self
+  const members = channelMembers(input, facts.rollout)
+  const others = members.filter(({ key }) => !equal(key, nodeKey))
+  if (!others.every((member) => isOffline(context, run, member))) return null
+  // A new node sends its presence before its census entry.
+  const followers = [...input.pool.presence.values()].filter(
+    ({ key, subject }) => subject === facts.rollout.subject && !equal(key, nodeKey)
+  )
+  if (!followers.every((node) => isGone(livenessOf(context, run, node)))) return null
+  const haveLeft = others.every(({ hex }) => input.pool.presence.get(hex)?.state === 'left')
+  return others.length > 0 && haveLeft ? 'certain' : 'apparent'
+}
+
+/**
+ * Whether the presence records show more than half of the plan's nodes, not counting those that left in
+ * order. A minority may be the side that is cut off, and waits an hour before it relies on itself.
+ */
+export function hasMajority(context: Context, run: Run): boolean {
+  const { input, facts, wakeup } = context
+  const { rollout } = facts
+  if (input.pool.presence.size === 0 || !repeatsPresence(rollout)) return false
+  const members = channelMembers(input, rollout)
+  const online = members.filter((member) => livenessOf(context, run, member) === 'online').length
+  const left = members.filter(({ hex }) => input.pool.presence.get(hex)?.state === 'left').length
+  if (online === 0 || !isCensusOver(context, { ...run, startMs: run.seenMs })) return false
+  return 2 * online > rollout.stagePlan.nodes - left || wakeup.reached(run.seenMs + HOUR)
+}
+
+/** The members whose latest record says that the release's rollout is still open. */
+export function followersOf(input: MembersInput, { rollout }: Context['facts']): readonly Voter[] {
+  const { pool, nowMs } = input
+  const present = [...pool.presence.values()].filter(
+    ({ subject, heardMs, everyMs }) =>
+      subject === rollout.subject &&
+      nowMs < heardMs + missedPresenceMax * Math.max(presenceIntervalMs, everyMs)
+  )
+  const counted = channelMembers(input, rollout).filter(
+    ({ hex, about }) =>
+      rollout.hex.startsWith(about) && !(repeatsPresence(rollout) && pool.presence.has(hex))
+  )
+  return [...present, ...counted]
+}

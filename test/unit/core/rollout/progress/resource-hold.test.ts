@@ -1,0 +1,58 @@
+/** Tests the hold that a gross rise in resource use puts on a rollout. */
+import test from 'brittle'
+import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
+import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
+import {
+  MeasuringFleet,
+  passesInThreeMinutes,
+  type Analyse
+} from '../../../../support/core/rollout/measuring-fleet.ts'
+
+const hold = 'memory rose from 50 to 400 MB'
+const leaks: Analyse = (node, ageMs) => ({ ...passesInThreeMinutes(node, ageMs), hold })
+const reasons = (fleet: MeasuringFleet) => fleet.nodes[0]?.decision?.view.reasons.join('; ') ?? ''
+
+for (const [nodes, stage] of [
+  [1, 1],
+  [10, 1],
+  [60, 2]
+] as const) {
+  test(`a rise holds ${nodes} nodes, stalls them after an hour, and widen overrides it`, (t) => {
+    const fleet = new MeasuringFleet({ nodes })
+    fleet.analyse = leaks
+    fleet.until('hold')
+    fleet.advance(10 * MINUTE)
+    const exposed = fleet.upgraded.length
+    t.ok(/resource use rose sharply on .*ota-publish widen \w+/.test(reasons(fleet)))
+    t.is(reasons(fleet).includes('--to 2'), stage === 2)
+    t.ok(fleet.until('stalled') < 75)
+    t.is(fleet.upgraded.length, exposed)
+    t.is(fleet.running(fleet.id), exposed, 'a hold rolls nothing back')
+    fleet.control(fleet.id, { action: 'widen', stage })
+    t.ok(fleet.until('completed') < 135)
+  })
+}
+
+test('a hold ends when the rise goes away', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 10 })
+  fleet.analyse = leaks
+  fleet.until('hold')
+  fleet.analyse = passesInThreeMinutes
+  t.ok(fleet.until('completed') < 20)
+})
+
+test('a rise after the pass holds the nodes that have not started', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 20 })
+  fleet.analyse = (node, ageMs) => (ageMs < 5 * MINUTE ? passesInThreeMinutes : leaks)(node, ageMs)
+  fleet.advance(30 * MINUTE)
+  t.is(fleet.phases, 'hold')
+  t.is(fleet.upgraded.length, 5)
+})
+
+test('a worker without traffic holds a named preset too', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 3 }, compilePlan('small', { nodes: 3 }))
+  fleet.analyse = () => ({ state: 'not-measured', hold })
+  fleet.advance(4 * HOUR)
+  t.is(fleet.phases, 'stalled')
+  t.is(fleet.upgraded.length, 1)
+})
