@@ -91,16 +91,16 @@ const app = v.strictObject({
 
 // When this node upgrades, and what it discloses.
 const policy = v.strictObject({
-  // Stages of delay. Other nodes see only the certificate's tier, so with a higher one this node's
-  // reports do not count.
+  // The number of stages by which this node upgrades later. Other nodes know only the tier in its
+  // invite, so if this setting is higher, the node's reports do not count.
   tier: v.optional(v.picklist([0, 1, 2]), 0),
   // Number of organisations that must attest a release, if higher than the trust's.
   attest: v.optional(integer(0, 64), 0),
   // Build releases that include their source, and reject any that do not reproduce.
   build: v.optional(v.boolean(), false),
-  // Maintenance windows, `{ days, start, length, tz }`. One can cross midnight, and opens at the
-  // jump if daylight saving skips its `start`. One in an unknown zone never opens. Downloads and
-  // first installs ignore them.
+  // Maintenance windows, `{ days, start, length, tz }`. A window can cross midnight. If daylight
+  // saving skips its `start`, it opens when the clock jumps. A window in an unknown time zone never
+  // opens. Downloads and first installs ignore the windows.
   windows: v.optional(windows, []),
   // Whether urgent and critical releases bypass windows and jitter.
   urgent: v.optional(v.picklist(['yes', 'no']), 'yes'),
@@ -111,7 +111,7 @@ const policy = v.strictObject({
   // The shadow run. If set, the stricter of this and the release's policy applies; otherwise the
   // release's.
   shadow: checkPolicy,
-  phoneHome: checkPolicy, // The same for the check for unexpected egress.
+  phoneHome: checkPolicy, // As `shadow`, for the check for unexpected outgoing connections.
   // `no` declines to restart as a baseline node, and leaves that comparison.
   shamRestart: v.optional(v.picklist(['yes', 'no']), 'yes'),
   // Destinations to remove from a release's `network.expect`.
@@ -127,7 +127,8 @@ const policy = v.strictObject({
 // Connections to peers.
 const swarm = v.strictObject({
   host: orNull(trimmedString), // The IP address to listen on. Unset means all.
-  port: v.optional(integer(0, portMax), 0), // 0 is any. A fixed one also fixes the swarm key.
+  // The UDP port, or 0 for any. A fixed port also fixes the swarm key.
+  port: v.optional(integer(0, portMax), 0),
   // TCP port for release data. `off` uses the swarm connection, which takes more CPU.
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
   tcp: v.optional(integer(0, portMax), 0), // Accept peers on this TCP port. 0 is off.
@@ -145,7 +146,8 @@ const swarm = v.strictObject({
   rendezvous: v.optional(v.boolean(), false), // Act as a bootstrap node.
   relay: v.optional(v.boolean(), false), // Relay connections for other nodes.
   relayThrough: v.optional(relays, []), // Relays to use, `HOST:PORT#KEY`.
-  // Which trees to seed. With `sparse`, one node in four seeds each, as for trees over 256 MB.
+  // Which releases this node serves in full. With `sparse`, one node in four serves each release.
+  // `full` does the same for releases over 256 MB.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })
 
