@@ -19,7 +19,10 @@ export interface JournalPointers {
   readonly proposed: Pointer | null
 }
 
-/** The pointer to continue from; null if no record names the data that the app last used. */
+/**
+ * Chooses the pointer to continue from, out of the file `current` and the journal. Returns null if
+ * neither names the data that the app last used.
+ */
 export function choosePointer(records: PointerRecords): Pointer | null {
   const { stored, lines, live } = records
   const { confirmed, proposed } = journalPointers(lines)
@@ -28,7 +31,10 @@ export function choosePointer(records: PointerRecords): Pointer | null {
   return proposed?.gen === live ? proposed : null
 }
 
-/** Replays the pointer writes in a journal. A proposal that was abandoned does not count. */
+/**
+ * Finds the last pointer writes in a journal. The journal announces each write beforehand, and a
+ * later line confirms the write. An announced write that was abandoned does not count.
+ */
 export function journalPointers(lines: readonly JournalDraft[]): JournalPointers {
   let confirmed: Pointer | null = null
   let proposal: EdgeLine | null = null

@@ -16,7 +16,7 @@ interface UpgradeCommand<Tag, From = Pair | null> extends OpCommand<Tag> {
 
 /**
  * Side effects requested by the cutover state machine. All are idempotent, because recovery repeats
- * them. The events that answer a command follow the arrow.
+ * them. In the comments below, an arrow leads to the events that answer a command.
  */
 export type Command =
   /** Check disk space for the artifact → `preflighted`, `failed` */

@@ -61,7 +61,7 @@ const REASONS = {
 
 export type Reason = keyof typeof REASONS
 
-/** Which quarantine a reason sets, or null for none. */
+/** The kind of quarantine that a failure with this reason causes, or null for none. */
 export function quarantineKind(reason: Reason): QuarantineReason | null {
   return REASONS[reason][0]
 }

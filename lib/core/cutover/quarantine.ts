@@ -62,7 +62,10 @@ function retryDelayMs(
   return hostRetriesMs[tries - 1] ?? (code === 'disk' || code === 'denied' ? DAY : undefined)
 }
 
-/** The latest failure of a node that has no app yet, also while the release is tried again. */
+/**
+ * The latest failure of a node that has no app yet. The failure is still returned while the node
+ * tries the release again.
+ */
 export function firstInstallFailure({ pointer, quarantine }: CutoverState): Quarantine | null {
   if (pointer !== null) return null
   return quarantine.findLast(isFailure) ?? null
@@ -86,7 +89,8 @@ export function lifted(
 }
 
 /**
- * A release that failed here gets one retry: when the fleet completes it, or by a fail-fast plan.
+ * Lifts the quarantine of a release that failed here, for a single retry. That retry happens when
+ * the fleet completes the release, or when the plan asks a failed node to try again.
  */
 export function liftedOnce(
   state: CutoverState,
@@ -108,7 +112,10 @@ export function liftedByClear(
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
-/** The signers' `resume` lifts every quarantine for a failure, but not the operator's rollback. */
+/**
+ * The signers' `resume` lifts every quarantine that a failure caused. A quarantine from the
+ * operator's own rollback stays.
+ */
 export function liftedByResume(
   state: CutoverState,
   release: ReleaseName

@@ -31,9 +31,10 @@ export interface RecoveryInput {
 }
 
 /**
- * Rebuilds the state after a crash at any point, with the commands needed to continue. The pointer
- * is authoritative: a completed flip is never undone and an incomplete one is never assumed. The
- * installed app starts without a signature check.
+ * Rebuilds the state after a crash at any point, and returns the commands needed to continue. The
+ * pointer on disk decides which release is installed: if the pointer names the new release, the
+ * upgrade goes on from there, and otherwise the old release stays. The installed app starts without
+ * a signature check.
  */
 export function recover(input: RecoveryInput, nowMs: number): Step {
   const { suspended = [], isDaemon = false, fault, pointer, slots, routed } = input

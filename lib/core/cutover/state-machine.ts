@@ -1,3 +1,12 @@
+/**
+ * The state machine that upgrades the app on one node. An upgrade downloads and unpacks a release,
+ * tests it, hands the traffic over, watches it during a trial, and then commits it or rolls back.
+ * spec/node.md lists the states. The transitions are called edges, and are in `edges/`.
+ *
+ * The machine is a reducer: it takes a state and an event, and returns a new state and the commands
+ * to run. It does no I/O, so a test can interrupt an upgrade at any step. `state.ts` defines the
+ * terms op, slot, pointer and flip.
+ */
 import { assert, unreachable } from '../base/assert.ts'
 import { onAnalysis } from './edges/analysis.ts'
 import { beginRestart } from './edges/baseline-restart.ts'

@@ -1,4 +1,13 @@
-/** State types of the cutover state machine, which installs releases on one node. */
+/**
+ * State types of the cutover state machine, which installs releases on one node. Its terms:
+ *
+ * - An op is one attempt to upgrade. At most one op is in progress.
+ * - A slot, `a` or `b`, holds one app process. During a handover, each version has a slot.
+ * - A generation (`gen`) is one folder of app data. A state migration creates a new generation.
+ * - The pointer is the file `current`, which names the installed release and its generation.
+ * - A flip replaces the pointer atomically, like the commit of a transaction. Before the flip, an
+ *   op can simply be dropped. After the flip, the op must finish its trial or roll back.
+ */
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'

@@ -1,4 +1,8 @@
-/** Deterministic draws that assign each node its rollout position, ranks and delays. */
+/**
+ * Deterministic draws that assign each node its rollout position, ranks and delays. A draw is a
+ * hash of the rollout's seed and a node's key. It looks random, but every node can compute it for
+ * every other node, so nobody has to hand out turns.
+ */
 import { alloc, copy, equal, fromText, toBigInt, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
 import { draw64, batchDraw64 } from '../trust/draw.ts'
@@ -21,7 +25,7 @@ export function byRank(a: Ranked, b: Ranked): number {
   return a.hex < b.hex ? -1 : a.hex > b.hex ? 1 : 0
 }
 
-/** A node's position in the rollout order. No input can be varied freely to bias it. */
+/** A node's position in the rollout order. Nobody can vary an input freely to bias the position. */
 export function drawPosition(seed: Bytes, nodeKey: Bytes): U64 {
   return draw64('cohort', [seed, nodeKey])
 }
@@ -49,7 +53,10 @@ export function reporterRanks(
   return batchDraw64('report', [seed, resume, stage])
 }
 
-/** A node's rank among verdict signers. The same for all three kinds, so it counts once. */
+/**
+ * A node's rank among the signers of verdicts. The rank is the same for all three kinds of verdict,
+ * so that each node counts once.
+ */
 export function verdictRank({ seed, resume }: RolloutDraw, nodeKey: Bytes): U64 {
   return draw64('verdict', [seed, resume, nodeKey])
 }
@@ -65,12 +72,12 @@ export interface JitterInput {
   readonly nodeKey: Bytes
 }
 
-/** Delay of a switch or an enrolment, as a share of its window in 2⁻⁶⁴. */
+/** The random delay of a node's upgrade or enrolment, as a share of its window in units of 2⁻⁶⁴. */
 export function jitterDraw({ draw, stage, nodeKey }: JitterInput): U64 {
   return draw64('jitter', [draw.seed, draw.resume, stage, nodeKey])
 }
 
-/** Delay in ms of a switch or an enrolment within a window of `windowMs`. */
+/** The random delay of a node's upgrade or enrolment, within a window of `windowMs`. */
 export function jitterMs(input: JitterInput, windowMs: number): number {
   return scaleToWindow(jitterDraw(input), windowMs)
 }

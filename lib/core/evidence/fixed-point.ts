@@ -55,7 +55,10 @@ export function exp2q(f: Lg): bigint {
   return shift > 200n ? 0n : r >> shift
 }
 
-/** Logarithm of Σ wᵢ · 2^lgᵢ / total: the mean of e-values is an e-value under any dependence. */
+/**
+ * The logarithm of the weighted mean Σ wᵢ · 2^lgᵢ / total. A mean of e-values is again an e-value,
+ * however they depend on each other.
+ */
 export function mixq(weights: readonly bigint[], lgs: readonly Lg[], total: bigint): Lg {
   const max = lgs.reduce((a, b) => (a > b ? a : b))
   let sum = 0n
@@ -74,7 +77,7 @@ export function meanq(lgs: readonly Lg[]): Lg {
   )
 }
 
-/** One above the floor of lg(a / b): compare with ≥. */
+/** A threshold of a / b, to be compared with ≥. It is one above the floor of lg(a / b). */
 export function thresholdq(a: number, b: number): Lg {
   return log2q(BigInt(a), BigInt(b)) + 1n
 }

@@ -1,3 +1,12 @@
+/**
+ * The pool holds a node's evidence: the small records, each signed by one key, that say how
+ * rollouts are going. Examples are reports, verdicts, votes and brakes.
+ *
+ * The pool works like a grow-only set CRDT. Merging is set union, so nodes that have the same
+ * records have the same pool, whatever the order, repetition or route. To bound its size, each set
+ * keeps only the records whose signers have the smallest hashes. Every node thus keeps the same
+ * random sample, however large the fleet is.
+ */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError, attempt } from '../base/errors.ts'
 import { decodeEvidence, signerIn } from '../records/evidence/envelope.ts'
@@ -70,8 +79,7 @@ const noMembers: readonly MemberNode[] = []
 const maxDeferred = 256
 
 /**
- * All evidence a node holds. It merges by set union, so the same records give the same pool
- * regardless of order, repetition or route. Cheap checks run first and signatures last.
+ * All evidence a node holds. A new record passes the cheap checks before its signature is verified.
  */
 export class Pool implements EvidencePool, PoolView {
   readonly #options: PoolOptions

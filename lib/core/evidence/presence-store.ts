@@ -26,7 +26,7 @@ export interface NodePresence {
   readonly everyMs: number
 }
 
-/** By hex key. */
+/** The latest presence of each member, by the member's key in hex. */
 export type PresenceView = ReadonlyMap<string, NodePresence>
 
 interface Entry extends NodePresence {

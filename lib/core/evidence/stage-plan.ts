@@ -1,5 +1,9 @@
 /**
  * Maps the stages of a plan to ranges of the rollout order, and nodes to stages and arms.
+ *
+ * Each node has a random position between 0 and 2⁶⁴, and each stage covers the next range of
+ * positions. In a stage, the nodes in that range are the canary arm, and the nodes beyond it are
+ * the baseline arm. The nodes before the range have already upgraded, and belong to neither arm.
  */
 import { PPM } from '../base/units.ts'
 import type { Policy, Stage } from '../records/authority/policy.ts'
@@ -41,7 +45,10 @@ const smallReportersMax = 256
 const stageReportersMax = 3_200
 const extraReportersMax = 7_200
 
-/** Computes the stages of a plan. The last stage excludes the hold-back while it bakes. */
+/**
+ * Computes the stages of a plan. The last stage leaves out the share `holdBack`, whose nodes serve
+ * as its baseline and upgrade when the rollout completes.
+ */
 export function planStages({ plan }: Policy): StagePlan {
   const { small, nodes, holdBackPpm } = plan
   const ends: U64[][] = [[0n], [0n]]
@@ -92,7 +99,10 @@ export function planStages({ plan }: Policy): StagePlan {
   return { small, nodes, list, ends }
 }
 
-/** The population of a stratum: 1 for nodes on the release this one `fixes`, which go first. */
+/**
+ * The group whose stages a stratum follows. That is 1 for nodes on a release that this release
+ * `fixes`, which upgrade first, and 0 for all others.
+ */
 export function populationOf(stratum: number): number {
   return (stratum & 0x0f) === 2 ? 1 : 0
 }

@@ -1,6 +1,8 @@
 /**
- * The verifiable random draw that orders a rollout. Each draw signer commits to one-time values
- * with a Merkle root (the anchor) and reveals one value per release.
+ * The verifiable random draw that orders a rollout. If a release's author could predict the order,
+ * the author could vary the release until chosen nodes come first. A commit-and-reveal scheme
+ * prevents that: each draw signer commits to one-time values with a Merkle root (the anchor), and
+ * reveals one value when signing each release.
  */
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, u32le, type Bytes } from '../base/bytes.ts'

@@ -1,6 +1,6 @@
 /**
- * A merged revoke repeats the content of up to 1,024 others, which nodes then drop. Whether one
- * statement replaces another follows from their content alone, so no revocation can be lost.
+ * A merged revoke repeats the content of up to 1,024 other revokes, which nodes then drop. Whether
+ * one revoke replaces another follows from their content alone, so no revocation can be lost.
  */
 import { compare, concat, equal, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
@@ -9,9 +9,9 @@ import type { Revoke } from '../records/authority/revoke.ts'
 import { revokedClaimsOf } from '../records/authority/revoked-claims.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 
-/** The first version that reads more than the first invite of a merged revoke. */
+/** The first version of Upswell that reads more than the first invite of a merged revoke. */
 export const mergedRevokesSince = '0.16.0'
-/** One sorted list, cut into extensions. They are not critical. */
+/** The extensions that together hold one sorted list of entries. Older versions ignore them. */
 export const mergedRevokeTags = Array.from({ length: 10 }, (_, index) => 144 + index)
 export const mergedEntriesMax = 1_024
 
@@ -79,7 +79,9 @@ export function slotsRevokedBy(body: Revoked, invite: Bytes): readonly number[] 
   return slots
 }
 
-/** Whether `other` is redundant beside `merged`. Of two equal ones, the lower id stays. */
+/**
+ * Whether `merged` makes `other` redundant. Of two equal revokes, the one with the lower id stays.
+ */
 export function replaces(merged: KnownRevoke, other: KnownRevoke): boolean {
   if (!covers(merged, other)) return false
   return compare(merged.id, other.id) < 0 || !covers(other, merged)

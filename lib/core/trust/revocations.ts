@@ -15,7 +15,10 @@ export type Revocations = Pick<TrustState, 'revokes' | 'trust'>
 /** A slot, or with `node` one node's certificate for it. */
 type Subject = Omit<SlotClaim, 'node'> & { readonly node?: Bytes }
 
-/** Whether an enrol key of the trust signed the invite, or the trust keeps it from a rotated one. */
+/**
+ * Whether the trust recognises the invite: either one of its enrol keys signed the invite, or the
+ * trust kept the invite when the signing key was rotated.
+ */
 export function isInviteOf(
   trust: Trust,
   { invite, enrol }: Pick<Invite, 'invite' | 'enrol'>
@@ -59,7 +62,10 @@ export function revokedSlotsOf({ revokes, trust }: Revocations, invite: Bytes): 
   return [...new Set([...(kept?.revoked ?? []), ...lists.flatMap((slots) => slots ?? [])])]
 }
 
-/** Changes with the revokes in force. Their number may not, since some replace others. */
+/**
+ * A value that changes whenever the revokes in force change. Their count would not do, since a
+ * merged revoke replaces others.
+ */
 export const revokesVersion = memoize(({ revokes }: Pick<TrustState, 'revokes'>): string =>
   toHex(hash([concat(revokes.map(({ id }) => id))]))
 )

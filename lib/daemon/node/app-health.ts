@@ -13,8 +13,11 @@ import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
 import type { Health } from '../../core/rollout/state/input.ts'
 
 /**
- * The app's health. In a handover or trial, whose result applies instead, it is null unless the app
- * is starting or has restarted. A daemon cannot see its own exits, so it passes its start as `daemonStartMs`.
+ * The app's health, as the node reports it. During a handover or trial, the result of that upgrade
+ * is reported instead, so this is null unless the app is starting or has restarted.
+ *
+ * In a self-update the app is the daemon, which cannot observe its own exits. That daemon passes
+ * its start time as `daemonStartMs`.
  */
 export function appHealth(
   state: CutoverState,

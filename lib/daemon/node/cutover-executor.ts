@@ -1,3 +1,9 @@
+/**
+ * Gives the pure cutover state machine its side effects, with a write-ahead log as in a database.
+ * For each event, the state machine returns journal lines and commands. The lines are written to
+ * disk first, and the commands run afterwards. The result of a command comes back as a new event.
+ * After a crash, the journal shows which commands to repeat.
+ */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Command } from '../../core/cutover/commands.ts'
 import { isRestartOp } from '../../core/cutover/edges/operation.ts'
@@ -44,8 +50,7 @@ export interface CutoverExecutorDeps {
 }
 
 /**
- * Drives the cutover state machine: journals each step, then dispatches its commands to the
- * deployer or the release fetcher. After a crash the journal is replayed.
+ * Holds the cutover state, and sends each step's commands to the deployer or the release fetcher.
  */
 export class CutoverExecutor {
   readonly #deps: CutoverExecutorDeps

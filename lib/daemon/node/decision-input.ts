@@ -152,7 +152,10 @@ function localMetrics(
   return readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) })
 }
 
-/** Raises the configured tier to at least 1 from responsibility 34, and to 2 from 67. */
+/**
+ * The number of stages by which this node upgrades later. That is the configured tier, raised to at
+ * least 1 if the app's `responsibility` is 34 or more, and to 2 if it is 67 or more.
+ */
 export function effectiveTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
   if (tier === 2 || responsibility >= tier2Threshold) return 2
   return tier === 1 || responsibility >= tier1Threshold ? 1 : 0

@@ -87,7 +87,7 @@ const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]
   restarted: note('restarted', json.nullable(restart), null)
 }
 
-/** Reads the notes that `changedNotes` produced. None of them authorizes anything. */
+/** Reads the notes that `changedNotes` produced. No note can authorize an install. */
 export function readPersistedState(notes: ReadonlyMap<string, string>): PersistedState {
   return {
     ownUpgrade: stateNotes.ownUpgrade.read(notes),

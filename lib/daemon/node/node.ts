@@ -1,3 +1,14 @@
+/**
+ * A node works like a Kubernetes controller: it keeps comparing what should run with what does run,
+ * and takes the next step to close the gap. Two parts share that work.
+ *
+ * - `RolloutController` asks the pure function `decide` what the node should do now. One such pass
+ *   is a "reconcile".
+ * - `CutoverExecutor` does it, by feeding events to the state machine of an upgrade.
+ *
+ * Both run their steps on one queue, so no two steps overlap. All I/O is passed in, which lets
+ * tests and the simulator run a node on a virtual clock.
+ */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'

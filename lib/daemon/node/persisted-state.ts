@@ -36,7 +36,9 @@ export interface PersistedState {
   readonly restarted: RestartRecord | null
 }
 
-/** A baseline restart, identified by its op number. */
+/**
+ * A restart of the unchanged app on a baseline node (`sham-restart`), identified by its op number.
+ */
 export interface RestartRecord extends BaselineRestart {
   readonly op: number
 }

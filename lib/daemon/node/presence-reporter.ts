@@ -20,7 +20,10 @@ interface Announcement extends Presence {
   readonly everyMs: number
 }
 
-/** Unlike other evidence, these records replace each other, and so need not be stored. */
+/**
+ * Publishes the node's presence records. Each record replaces the previous record, so unlike other
+ * evidence they need not be stored on disk.
+ */
 export class PresenceReporter {
   readonly #clock: Clock
   readonly #services: Pick<NodeDeps, 'pool' | 'gossip'>

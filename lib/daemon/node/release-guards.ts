@@ -15,9 +15,10 @@ export type GuardResult =
   | { readonly tag: 'halted'; readonly why: 'halted' | 'aborted' }
 
 /**
- * Re-evaluates a release under the current trust: signatures, brakes, attestations,
- * freshness, abort and pause. The rollout decision applies the same checks, so it will not request
- * a withheld release again. Rollbacks are not guarded.
+ * Checks again that a release may be installed, since the trust may have changed during its
+ * download. The checks cover signatures, brakes, attestations, freshness, abort and pause. `decide`
+ * applies the same checks, so it will not ask again for a release that fails here. A rollback skips
+ * these checks.
  */
 export function evaluateGuards(
   input: AuthorityCheckInput,

@@ -1,3 +1,9 @@
+/**
+ * The node's reconcile loop. Any change, such as a new statement, a report or an operator's
+ * command, schedules a reconcile. A reconcile does not handle that change in particular: it
+ * collects the whole current state, calls `decide`, and turns the decision into events for the
+ * cutover state machine. A burst of changes therefore needs only one reconcile.
+ */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
@@ -64,8 +70,8 @@ export interface RolloutControllerDeps {
 }
 
 /**
- * Decides this node's part in the rollout, after every event and at least once a minute. Each
- * decision is persisted, its evidence is published, and only then is it executed.
+ * Decides this node's part in the rollout, after every event and at least once a minute. The
+ * controller first persists a decision, then publishes the decision's evidence, and only then acts.
  */
 export class RolloutController {
   readonly analysis: AnalysisController

@@ -220,7 +220,7 @@ export class VariablesController {
   }
 }
 
-/** The states that need a person. */
+/** The fault to show in the node's status if the variables need an operator's attention. */
 export function variablesFault(view: VariablesView | null): Pick<NodeFaults, 'variables'> {
   const isFault =
     view !== null && ['failed', 'restart', 'unreadable', 'incomplete'].includes(view.state)

@@ -1,3 +1,10 @@
+/**
+ * The deployer is the part of the daemon that changes the machine. The cutover state machine
+ * decides what to do, and the deployer does it: it unpacks releases, writes the journal and the
+ * pointer, and asks the launcher to start and stop processes. Each command is queued, and its
+ * result goes back to the state machine as an event. The deployer knows nothing of peers or
+ * rollouts.
+ */
 import { join } from 'node:path'
 import { unreachable } from '../../core/base/assert.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -51,9 +58,8 @@ import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
 import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 
 /**
- * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
- * folders, and controls processes through the launcher. Opening it runs recovery. Events are
- * emitted in order.
+ * Carries out cutover commands on this host. It owns the home's lock, journal, pointer and version
+ * folders. Opening the deployer runs the recovery from a crash. Events are emitted in order.
  */
 export class Deployer extends Resource {
   readonly home: Home

@@ -6,7 +6,10 @@ import { SECOND } from '../../core/base/units.ts'
 /** A restart has succeeded once the new process has served this long, or its warm period is over. */
 const watchMs = 10 * SECOND
 
-/** Follows a handover that somebody has asked for, although no setting may have changed. */
+/**
+ * Tracks the result of a restart that somebody asked for with `restart`. The restart is a handover,
+ * as for changed settings, although no setting may have changed.
+ */
 export class RequestedRestart {
   /** Rejects with `NOTHING_TO_DO` without a process, and with `HEALTH_FAILED` or `HELD` if the old one stays. */
   readonly result: Promise<void>

@@ -44,8 +44,9 @@ export interface SettingsHandoverDeps extends HomeContext {
 }
 
 /**
- * Hands the running release over to a process with changed settings. The old run spec is kept until
- * that has worked. Settings that have failed are tried again only by the next daemon.
+ * Hands the running release over to a process with changed settings. The old run spec, which
+ * records how the app was started, is kept until the handover has worked. Settings that have failed
+ * are not tried again until the daemon restarts.
  */
 export class SettingsHandover {
   view: SettingsView = { state: 'unknown' }

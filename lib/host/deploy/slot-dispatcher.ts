@@ -13,7 +13,10 @@ interface SlotDispatcherDeps extends Site {
   readonly supervise: (command: ProcessCommand) => Promise<void>
 }
 
-/** Sends each command for a slot to its holder: the supervisor, or the executor of a runner. */
+/**
+ * Sends each command for an app slot to whatever manages that slot. For a program, that is the
+ * supervisor. For a release without a program, it is the `SlotExecutor` of the release's runner.
+ */
 export class SlotDispatcher {
   readonly #deps: SlotDispatcherDeps
   /** The slots that the launcher does not hold. */

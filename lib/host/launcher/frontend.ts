@@ -30,8 +30,9 @@ interface ListenOptions {
 }
 
 /**
- * Owns the public addresses and decides whether the relay, the hold proxy or the app accepts on
- * them. A change of mode duplicates the socket and never rebinds it.
+ * Owns the public addresses, and decides who accepts connections on them: the proxy `bytes`
+ * (`Relay`), the proxy `hold`, or the app itself. A change of mode duplicates the socket instead of
+ * binding it again.
  */
 export class Frontend {
   readonly #options: FrontendOptions

@@ -6,9 +6,9 @@ import { withFileSync, syncPathSync } from '../system/files.ts'
 const digits = 16
 
 /**
- * The counter in `inc`, raised durably before each start or activation. An app with an older number
- * must stay secondary, so two never write. The file is overwritten in place, which also works on a
- * full disk.
+ * A fencing token for app processes. The counter in the file `inc` is raised durably before each
+ * start or activation. An app with an older number must stay secondary, so two processes never
+ * write at once. The file is overwritten in place, which also works on a full disk.
  */
 export class Incarnation {
   readonly #path: string

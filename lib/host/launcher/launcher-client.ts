@@ -9,7 +9,7 @@ import { socketPath } from './socket-path.ts'
 
 const requestTimeoutMs = 30_000
 
-/** Ends the message of every failure that a newer launcher would not have. */
+/** The advice that ends an error message if a newer launcher would not have had the error. */
 export const restartAdvice = 'update the package and restart ota-node'
 
 /** An error response from the launcher. */
@@ -23,7 +23,10 @@ export class LauncherRefusal extends Error {
   }
 }
 
-/** Null if the launcher is gone, does not answer, or refuses, as one that is too old does. */
+/**
+ * The result of a request, or null if the launcher is gone, does not answer or refuses. A launcher
+ * that is too old for a request refuses it.
+ */
 export async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
   try {
     return await reply

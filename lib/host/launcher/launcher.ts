@@ -1,3 +1,13 @@
+/**
+ * The launcher is to a node what the master process is to nginx: a small, long-lived parent that
+ * holds the listening sockets while its children are replaced. Its children are the daemon and up
+ * to two versions of the app. The daemon can therefore crash or be upgraded without a lost request.
+ *
+ * The daemon tells the launcher what to do over `run/launcher.sock`. The launcher acts by itself
+ * only to restart a child, to start the app if no daemon does, and to switch back to the old
+ * version when the new version exits. The daemon enables that last step, the armed rollback, in
+ * advance.
+ */
 import { writeFileSync, mkdirSync, realpathSync } from 'node:fs'
 import { join, isAbsolute } from 'node:path'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
@@ -47,10 +57,7 @@ const defaultShutdown: ShutdownOptions = {
   graceMs: 5_000
 }
 
-/**
- * Owns a home's public ports, app processes and daemon, and is never replaced while they run. It
- * decides only restarts and an armed rollback.
- */
+/** Owns a home's public ports, app processes and daemon, and is never replaced while they run. */
 export class Launcher {
   readonly #config: LaunchConfig
   readonly #log: Log

@@ -33,8 +33,10 @@ export interface GuardedProcess {
 }
 
 /**
- * A private port is free from its choice until the app binds it, and again after an exit. This keeps
- * traffic from a port until the app is seen to hold it, and notices if another program does.
+ * Keeps traffic from reaching the wrong program. The app's private port is free between the moment
+ * it is chosen and the moment the app binds it, and again after the app exits, so another program
+ * could take it. The guard blocks a port until the app is seen to hold it, and notices if another
+ * program holds it instead.
  */
 export class PortGuard {
   /** The ports that must get no connection now. */

@@ -8,7 +8,10 @@ const pollMs = 10
 /** A process in uninterruptible I/O can outlast SIGKILL. */
 const killWaitMs = 2_000
 
-/** Stops what an earlier launcher left running; `graceMs` applies where it recorded none. */
+/**
+ * Stops the processes that an earlier launcher left running. `graceMs` applies to a process for
+ * which that launcher recorded no grace period.
+ */
 export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
   const pidFiles = listPidFiles(folder)
   await Promise.all(

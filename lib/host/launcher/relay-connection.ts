@@ -55,8 +55,9 @@ const firstMs = 5_000
 const flowingMs = 20
 
 /**
- * Relays one client connection to the app. Until a byte has passed, a failed attempt is retried
- * against the active process, so a hand-over or rollback only delays it.
+ * Relays one client connection to the app. If connecting to the app fails before any byte has
+ * passed, the relay tries again with the process that is then active. A handover or rollback
+ * therefore only delays such a connection.
  */
 export class RelayConnection {
   readonly #client: ProxySocket

@@ -15,7 +15,10 @@ const busyGapMs = 50
 /** How long to look for such a gap before closing at the next request instead. */
 const gapSearchMs = 1_000
 
-/** A TCP relay from the public ports to the active process. A hand-over changes only `target`. */
+/**
+ * The proxy `bytes`: a TCP relay from the public ports to the active process. A handover changes
+ * only `target`.
+ */
 export class Relay {
   readonly #servers = new Map<string, Server>()
   readonly #public = new Map<string, UpstreamAddress>()

@@ -1,3 +1,12 @@
+/**
+ * Stores and exchanges data as hypercores, or "cores". A core is a list of blocks under a Merkle
+ * tree, so each block can be fetched from any peer and verified by itself, as in BitTorrent. There
+ * are two kinds:
+ *
+ * - A feed is a core to which one signer appends statements.
+ * - A static core never changes, and holds a release's files or patches. Its key is a hash of its
+ *   content, so the signatures on the release cover every block.
+ */
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, OtaError } from '../../core/base/errors.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
@@ -58,8 +67,8 @@ function nextRecovery(error: unknown, tried: Recovery | null): Recovery | null {
 }
 
 /**
- * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
- * It opens no connections; the owner of the swarm passes each one to `replicate`.
+ * The interface through which the rest of Upswell uses hypercore. The store opens no connections:
+ * the owner of the swarm passes each connection to `replicate`.
  */
 export class ReleaseStore extends Resource {
   readonly #deps: StoreSessionDeps

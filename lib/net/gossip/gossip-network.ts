@@ -1,3 +1,14 @@
+/**
+ * Each node talks to a few peers, and information spreads from peer to peer until every node has
+ * it. Two kinds of information spread in different ways.
+ *
+ * - Statements, such as releases, are few and must all arrive. Peers compare a digest of their
+ *   statements, and pull what they lack. The code calls the store of statements the authority.
+ * - Evidence, such as reports, is frequent. A new record is pushed to a few peers, and
+ *   anti-entropy, a periodic comparison with a random peer, fills the gaps.
+ *
+ * spec/gossip.md has the protocol.
+ */
 import type { Connection } from 'hyperswarm'
 import { alloc, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage } from '../../core/base/errors.ts'
@@ -80,9 +91,8 @@ interface StreamInfo {
 type StreamListener = (stream: object, info: StreamInfo) => void
 
 /**
- * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
- * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
- * and releases the sockets.
+ * The entry point of the gossip module. It connects to peers from the DHT and to static addresses.
+ * `close` notifies the peers and releases the sockets.
  */
 export class GossipNetwork extends Resource {
   readonly status: StatusGossip

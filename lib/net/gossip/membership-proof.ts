@@ -80,9 +80,10 @@ export function recheckMembership({ authority }: GossipContext, peer: Peer): voi
 }
 
 /**
- * Sends a peer the statements that end its access. Otherwise a trust that ends every membership
- * would stay on the first machine that has it. They follow the offer without a wait, because the
- * peer requests them as it reads it. Returns whether the peer lacked the current trust.
+ * Sends a peer the statements that end its access, before the peer is disconnected. Otherwise a
+ * trust that ends every membership would never leave the first machine that has it. The statements
+ * follow their offer without waiting for a request, because the peer requests them as soon as it
+ * reads the offer. Returns whether the peer lacked the current trust.
  */
 export function sendGrounds({ authority }: GossipContext, peer: Peer): boolean {
   const peerTrust = peer.heads?.trustVersion ?? 0

@@ -195,7 +195,10 @@ const featureByType: ReadonlyMap<number | undefined, number> = new Map([
   [EVIDENCE.trial, HELLO_FEATURE.remote]
 ])
 
-/** Older peers would request records of a type that they do not know again in every round. */
+/**
+ * Whether the peer stores evidence of this type. An older peer that does not know the type would
+ * request the same records again in every round.
+ */
 export function storesEvidence({ hello }: Pick<Peer, 'hello'>, type: number | undefined): boolean {
   const feature = featureByType.get(type)
   return feature === undefined || ((hello?.features ?? 0) & feature) !== 0

@@ -1,3 +1,7 @@
+/**
+ * Restarts the unchanged app on a baseline node, for plans with `sham-restart`. Like a placebo, the
+ * restart gives both groups of nodes the same treatment apart from the release itself.
+ */
 import type { HandoverPlan, Op, CutoverState } from '../state.ts'
 import { opDefaults, isRestartOp, isBefore } from './operation.ts'
 import { beginTurn } from './pre-install-check.ts'

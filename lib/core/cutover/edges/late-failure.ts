@@ -1,7 +1,8 @@
 /**
- * Handles a release that fails after its trial. The previous version is tested first where that is
- * possible, so that an outage which affects both causes no rollback. A completed release is rolled
- * back only if it fails again right after that test has passed; otherwise it is just restarted.
+ * Handles a release that fails after its trial. Where possible, the node first tests the previous
+ * version, so that an outage which affects both versions causes no rollback. A release whose
+ * rollout has completed gets more benefit of the doubt: the node rolls back only if the release
+ * fails again right after that test has passed, and otherwise just restarts the app.
  */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'

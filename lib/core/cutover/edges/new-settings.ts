@@ -11,8 +11,8 @@ import { restartLiveSlot } from './previous-version-test.ts'
 import { isHealthyTrial, keepInstalled } from './rollback-requests.ts'
 
 /**
- * Whether `applySettings` can act now. It waits for an upgrade from its turn to the end of its warm
- * period, while the old version can still take over at once.
+ * Whether `applySettings` can act now. New settings must wait during an upgrade, from the node's
+ * turn until the warm period ends and the old version can no longer take over at once.
  */
 export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
   const { op, pointer, pending, fault, slots, live, suspended } = state

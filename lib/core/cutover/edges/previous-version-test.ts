@@ -8,7 +8,10 @@ import type { CutoverState, LateFailure } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { failureReason } from './failure-reason.ts'
 
-/** Whether both versions can run at once. Above level 0 they share sockets, and so their probes. */
+/**
+ * Whether both versions can run at once and be probed separately. Above integration level 0, the
+ * versions share their sockets, so a probe could reach either version.
+ */
 export function canOverlap({ handover, level, prevLevel }: CutoverState): boolean {
   return handover === 'overlap' && level === 0 && prevLevel === 0
 }

@@ -97,7 +97,10 @@ export function resumeAfterRepair(step: StepBuilder, op: Op): void {
   step.command({ tag: 'keep', slot: live, restart: false })
 }
 
-/** A stuck first install is serving again. An outage may have ended, or it may soon crash again. */
+/**
+ * Begins to watch a first install that was stuck and is serving again. The recovery is not trusted
+ * yet: an outage may have ended, or the app may soon crash again.
+ */
 export function awaitRecovery(step: StepBuilder, op: Op): void {
   step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
 }

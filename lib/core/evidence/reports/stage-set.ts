@@ -61,7 +61,10 @@ export interface ReportDeadlines {
 
 const checkpoints = 5
 
-/** The reports of one arm of one stage: the k smallest ranks. */
+/**
+ * The reports of one arm of one stage. Only the k nodes with the smallest ranks are kept, which
+ * gives every node the same random sample.
+ */
 export class StageSet {
   readonly options: StageSetOptions
   readonly reporters = new Map<string, Reporter>()

@@ -1,6 +1,7 @@
 /**
- * Decides when a node takes a rollout's outcome from others in place of its own evaluation. What it
- * can believe, and from whom, is in `outcome.ts`.
+ * Decides when a node takes a rollout's outcome from others in place of its own evaluation. A node
+ * that was offline, for example, has missed the reports, and follows the verdicts of the nodes that
+ * saw them. `../outcome/outcome.ts` lists what a node can believe, and from whom.
  */
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
@@ -36,7 +37,8 @@ const stagedVotersMin = 16
 const askMs = 30 * SECOND
 
 /**
- * Statements arrive before the verdicts on them, so an empty node syncs before it picks a release.
+ * Whether a node without an app has synced enough to pick a release. Releases arrive before the
+ * verdicts on them, so a node that picked at once might install a halted release.
  */
 export function hasAskedPeers(
   { network, pool, self, nowMs }: DecideInput,

@@ -26,7 +26,10 @@ import type { Run } from '../state/memory.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 
-/** In its rollout, as a first install, late, manually, or in place of a stopped release. */
+/**
+ * Why a release is to be installed: in its rollout, as a first install, to catch up after its
+ * rollout, on the operator's command, or in place of a stopped release.
+ */
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'
 
 export interface ConditionQuery {

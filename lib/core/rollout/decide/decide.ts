@@ -1,3 +1,11 @@
+/**
+ * A rollout has no coordinator. Every node calls `decide` on the same signed releases and reports,
+ * and so reaches the same view of the rollout. The nodes' actions differ only because each node has
+ * its own place in the rollout order, its own app and its own operator.
+ *
+ * What a node remembers about one rollout, such as the current stage and when it began, is called a
+ * run. Runs are part of the `memory` that `decide` takes and returns.
+ */
 import type { Bytes } from '../../base/bytes.ts'
 import { rolloutsOf } from '../../evidence/rollouts.ts'
 import { takeCensus, takeEraCensus } from '../reporting/census.ts'
@@ -24,10 +32,10 @@ import { buildRolloutView } from './rollout-view.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 
 /**
- * Decides what this node should do and publish now. The function is pure: it only reads its
- * input, and returns even its wishes for a timer and a sync. So `why` can show the decision, and
- * anyone can reproduce it. Unknown, unreadable or insufficient input results in waiting.
- * The caller must persist `memory` before acting or publishing.
+ * Decides what this node should do and publish now. The function is pure: it only reads its input,
+ * and even a needed timer or sync is part of its result. `ota-node why` can therefore show the
+ * decision, and anyone can reproduce it. If the input is unknown, unreadable or insufficient, the
+ * decision is to wait. The caller must persist `memory` before acting or publishing.
  */
 export function decide(input: DecideInput): Decision {
   const wakeup = new NextWakeup(input.nowMs)

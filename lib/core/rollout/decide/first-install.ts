@@ -13,9 +13,9 @@ import { rolloutStatus } from '../outcome/outcome.ts'
 import { isIntermittent } from '../../records/authority/pace-extension.ts'
 
 /**
- * The release to install, or whose unmet conditions explain the wait. If none is known to be in
- * service, it is the newest that was not stopped. A local failure never leads to an older release,
- * which might not work with today's data.
+ * The release to install, or the release whose unmet conditions explain the wait. If no release is
+ * known to be in service, this is the newest release that was not stopped. A local failure never
+ * leads to an older release, which might not work with today's data.
  */
 export function firstRelease(state: DecisionState): ReleaseFacts | null {
   const { input } = state.builder

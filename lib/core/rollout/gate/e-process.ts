@@ -1,4 +1,14 @@
-/** E-processes (sequential tests) for failure counts, in deterministic fixed-point logarithms. */
+/**
+ * E-processes (sequential tests) for failure counts, in deterministic fixed-point logarithms.
+ *
+ * An ordinary significance test gives false alarms if it is repeated after every new report. An
+ * e-process may be checked at any time. Its value E is like the wealth of a gambler who starts with
+ * 1 and bets that the next failure is a canary's. If the release is no worse, the bets are at best
+ * fair, so E ever reaches 100 with a chance of at most 1%. If the release is worse, E grows.
+ *
+ * The best bet depends on the factor ρ by which canaries fail more often, which is unknown. E is
+ * therefore a mixture: the mean over several values of ρ.
+ */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../evidence/fixed-point.ts'
 
 /** Counts of one block: `x` of `nT` canaries and `y` of `nC` baseline nodes failed. */
@@ -130,9 +140,10 @@ export function absolute(x: number, n: number, tolerance: Ratio): Lg {
 }
 
 /**
- * The number of failures discounted as possibly false: the budget's share of n, at least 1 and at
- * most x. The operator cap is the same size, so one operator alone cannot raise the evidence.
- * Rounding up would cost a first stage of 150 nodes an eighth of its sensitivity.
+ * The number of failures that are discounted as possibly false: the budget's share of n, at least 1
+ * and at most x. One operator's failures are capped at the same number, so one operator alone
+ * cannot raise the evidence. The share is rounded down, because rounding up would cost a first
+ * stage of 150 nodes an eighth of its sensitivity.
  */
 export function liarBudget(x: number, n: number, budgetPpm: number): number {
   if (budgetPpm === 0) return 0

@@ -1,4 +1,11 @@
-/** Evaluates a rollout's aggregated reports against the halt, hold and safety thresholds. */
+/**
+ * The gate: evaluates a rollout's aggregated reports against the halt, hold and safety thresholds.
+ *
+ * Crashes, each of the app's metrics, and silent nodes each give an e-value, which measures the
+ * evidence that the release is worse (see `e-process.ts`). Their weighted mean is Ē. By default, Ē
+ * ≥ 10 holds the rollout and Ē ≥ 100 halts it. A lack of evidence for harm is not enough to widen,
+ * so a separate test must show that the next step is safe. Names ending in `Lg` are logarithms.
+ */
 import type { Policy } from '../../records/authority/policy.ts'
 import { log2q, mixq, thresholdq, meanq, type Lg } from '../../evidence/fixed-point.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
@@ -91,7 +98,7 @@ function compareArms(
 
 const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
 
-/** Ē including silent nodes. It can hold a rollout locally but never halt it. */
+/** The logarithm of Ē, including silent nodes. This value can hold a rollout but never halt it. */
 export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): Lg {
   const { parts, haltLg } = evaluateGate(aggregate, rollout)
   const silent = aggregate.silence(nowMs)

@@ -25,7 +25,10 @@ export interface CompletedRelease {
   readonly seq: number
 }
 
-/** A node on an older release than this is behind; one that waits for its turn is not. */
+/**
+ * The channel's newest completed release. A node on an older release counts as behind, unlike a
+ * node that is only waiting for its turn in a live rollout.
+ */
 export function newestCompleted(input: FleetKnowledge, channel: string): CompletedRelease | null {
   const found = channelReleases(input.trustState, channel).findLast(
     (facts) => outcomeOf('behind', input, facts) === 'completed'
@@ -35,7 +38,10 @@ export function newestCompleted(input: FleetKnowledge, channel: string): Complet
   return { release: found.id, epoch, seq }
 }
 
-/** What a new statement says about one channel, or about all. */
+/**
+ * The outcomes that a new statement should name: the release in service, and the newest halted
+ * release after it. They cover the channel `only`, or else every channel.
+ */
 export function outcomesToName(input: FleetKnowledge, only?: string): NamedOutcomes {
   const channels = new Set(input.trustState.releases.map(({ body }) => only ?? body.channel))
   const completed: Bytes[] = []

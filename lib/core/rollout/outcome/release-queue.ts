@@ -8,8 +8,8 @@ import { rolloutStatus } from './outcome.ts'
 import { followersOf } from '../state/liveness.ts'
 
 /**
- * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
- * then starts and the others are skipped permanently.
+ * The release whose rollout is live in the channel, or null. Newer releases wait until that rollout
+ * ends. The newest of them then starts, and the others are skipped permanently.
  */
 export function findLiveRelease(
   input: DecideInput,

@@ -13,8 +13,9 @@ interface Meaning {
 }
 
 /**
- * Narrows releases of one label to the live one, or else the one in service. Several remain if
- * none is either, or if channels tie. Releases of `preferred` hide those of other channels.
+ * Narrows the releases that share a label to the release that is rolling out, or else the release
+ * in service. Several releases remain if none is rolling out or in service, or if several channels
+ * have such a release. Releases of the channel `preferred` hide those of other channels.
  */
 export function narrowToCurrent(
   fleet: FleetKnowledge,

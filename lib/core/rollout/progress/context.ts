@@ -44,7 +44,9 @@ export interface RolloutContext {
   readonly wakeup: NextWakeup
 }
 
-/** The initial run. It waits until two anti-entropy rounds have finished. */
+/**
+ * The initial state of a rollout on this node, which waits for two rounds of syncing with peers.
+ */
 export function newRun(resume: number, nowMs: number): Run {
   return {
     resume,
@@ -74,7 +76,10 @@ export function checkpointMs({ facts }: RolloutContext, at: Checkpoint): number 
   return facts.rollout.policy.gate.checkpointsMs[at] ?? Infinity
 }
 
-/** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
+/**
+ * Up to this expected size, a stage may well have no node. At this size that happens in one of 150
+ * fleets.
+ */
 export const tinyNodes = 5
 
 /** Whether evidence was synced with peers since `sinceMs`. A node on its own has nobody to ask. */
@@ -89,14 +94,20 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   return hasWitness || scheduleRecheck(context)
 }
 
-/** Whether a node knows enough to take its turn. An immediate one waits for no dead peer. */
+/**
+ * Whether the node has synced enough to take its turn. In an immediate rollout, a sync with any one
+ * peer is enough, so that a dead peer causes no delay.
+ */
 export function isInformed(context: RolloutContext, sinceMs: number): boolean {
   const { input, facts, wakeup } = context
   if (isSettled(context, sinceMs)) return true
   return facts.rollout.isImmediate && wakeup.synced(input.network, sinceMs, { anyPeer: true })
 }
 
-/** Whether a rollout may start. A plan for one node may be outdated, so its node asks any peer. */
+/**
+ * Whether a rollout may start on this node. A plan for a single node may be outdated, because the
+ * fleet may have grown, so a node that knows of other members first syncs with any one peer.
+ */
 export function mayStart(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { seenMs } = run
@@ -312,9 +323,10 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
 }
 
 /**
- * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort. In
- * a small plan one canary can exceed the default limit, and a paced plan passes it within minutes,
- * so there only a lowered limit applies.
+ * Whether a halt also rolls nodes back. It does so only while few nodes have the release; beyond
+ * `undoUpTo`, a rollback takes an abort. In a small plan, one canary can exceed the default limit,
+ * and a paced plan passes that limit within minutes. In those plans, the limit applies only if the
+ * signers have lowered it.
  */
 export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
   const { policy, stagePlan } = facts.rollout

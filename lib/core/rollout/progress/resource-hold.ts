@@ -5,7 +5,10 @@ import { toShortZ32 } from '../../trust/z32.ts'
 import { type RolloutContext, canariesOf } from './context.ts'
 import { nodeNames } from '../state/node-names.ts'
 
-/** A `widen` that only approves a stage does not accept what that stage has yet to show. */
+/**
+ * Whether a `widen` has accepted a rise in resource use. If the plan needs a `widen` anyway to open
+ * a stage, that `widen` does not accept a rise that the stage shows later.
+ */
 export function isResourceHoldOverridden({ facts }: RolloutContext, stage: number): boolean {
   const target = facts.rollout.stagePlan.list[facts.widenTo - 1]
   if (target === undefined) return false

@@ -145,8 +145,8 @@ function queueOf(
 }
 
 /**
- * The nodes whose report at the closing checkpoint is awaited: the last to succeed, or any other once that
- * one is overdue.
+ * The nodes whose report at the closing checkpoint is still needed to complete the rollout. That is
+ * the last node to succeed. Once that node's report is overdue, any other node's report will do.
  */
 export function finalReportsAwaited(
   context: RolloutContext,

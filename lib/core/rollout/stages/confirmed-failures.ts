@@ -9,8 +9,9 @@ import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { haltsLate } from '../state/modes.ts'
 
 /**
- * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small
- * plan; elsewhere one in a hundred, and at least one, may be a false report.
+ * Whether enough nodes failed twice, which rules out chance and outages. In a small plan, one such
+ * node suffices. In other plans, one node in a hundred, and at least one, is discounted as a
+ * possibly false report.
  */
 export function hasConfirmedFailures(context: RolloutContext): boolean {
   const { input, facts } = context
@@ -30,8 +31,8 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
 }
 
 /**
- * Halts a completed rollout whose nodes have failed since. They judge for an hour and then need
- * time to confirm a regression, so this is checked for four hours.
+ * Halts a completed rollout whose nodes have failed since. Nodes watch a release for an hour, and
+ * then need time to confirm a regression, so this check continues for four hours.
  */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context

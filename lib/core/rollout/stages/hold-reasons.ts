@@ -23,7 +23,7 @@ import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentHold } from './intermittent-plan.ts'
 import { hasOpenHoldEnded, isHeldForSigners } from './open-hold.ts'
 
-/** Soft reasons, which block the next stage while the current one keeps filling. */
+/** Reasons that block the next stage, while nodes of the current stage may still upgrade. */
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
@@ -74,7 +74,10 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   return reasons
 }
 
-/** A stolen invite must not vote a release through, so an older node must confirm it if one can. */
+/**
+ * Whether the stage still needs a success from a node that joined long ago. A stolen invite can
+ * create new nodes, and those alone must not be able to pass a release.
+ */
 export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { rollout } = facts
@@ -101,7 +104,9 @@ function nextStepPpm(context: RolloutContext, { stage }: Run): number {
   return planned === undefined ? 0 : Math.round(armsAt(context, planned).baselinePpm)
 }
 
-/** Hard reasons: time, trust, clock, pause, the evidence and resource use. */
+/**
+ * Reasons that hold the whole rollout: time, trust, clock, pause, the evidence and resource use.
+ */
 export function reasonsToHold(context: RolloutContext, run: Run): readonly string[] {
   const suspension = suspensionReason(context)
   return [
@@ -125,7 +130,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
   return [...reasons, ...exceededStops(context)]
 }
 
-/** After that, each node of an open network relies on its local checks. */
+/** Whether an open network's hold has ended. From then on, each node relies on its local checks. */
 export function isOpenHoldOver(context: RolloutContext, { stage, staged }: Run): boolean {
   // A widen may come before a node has begun to hold.
   const sinceMs = staged.openHeldMs ?? (isHeldForSigners(context) ? 0 : null)

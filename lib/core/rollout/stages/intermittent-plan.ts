@@ -26,7 +26,10 @@ import { applySuspension } from './suspension.ts'
 /** An installation that has no result by then may never run again, and another takes its place. */
 const abandonedMs = 2 * DAY
 
-/** Copies the derived state into the run, which keeps only an end for good. */
+/**
+ * Copies the state that `intermittentProgress` derives from the reports and the time into the run.
+ * The state can change in either direction until the rollout ends, and only that end is permanent.
+ */
 export function stepIntermittent(context: RolloutContext, before: Run): Run {
   const { input, facts, wakeup } = context
   if (!isUnderWay(before)) return before

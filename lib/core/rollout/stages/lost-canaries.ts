@@ -7,8 +7,9 @@ import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { hasSucceeded } from '../progress/small-plan-progress.ts'
 
 /**
- * The upgraded nodes that vanished, or none if that is no cause for concern: there is only one, or
- * as many others vanished too, as in a partition, or more nodes run the release well.
+ * The upgraded nodes that vanished. The list is empty if there is no cause for concern: only one
+ * node vanished, or as many other nodes vanished too, as in a partition, or more nodes run the
+ * release well.
  */
 export function lostCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
   const { pool } = context.input

@@ -3,7 +3,10 @@ import { hasLastingHold } from '../../records/authority/pace-extension.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { canariesOf, type RolloutContext } from '../progress/context.ts'
 
-/** Whether failures hold the rollout until the signers act. Earlier plans have a time limit. */
+/**
+ * Whether failures hold the rollout until the signers act. In a plan that lacks the extension for
+ * this, such as one signed before 0.17.0, the hold has a time limit.
+ */
 export function isHeldForSigners(context: RolloutContext): boolean {
   const { input, facts } = context
   if (!input.pool.isOpen || !hasLastingHold(facts.rollout.policy)) return false
@@ -20,7 +23,7 @@ export function hasOpenHoldEnded(context: RolloutContext, stage: number, sinceMs
   return wakeup.reached(sinceMs + facts.rollout.policy.gate.openHoldMs)
 }
 
-/** The commands that end such a hold, or nothing. */
+/** The commands that end a hold which waits for the signers. Empty if there is no such hold. */
 export function openHoldRemedy(context: RolloutContext, stage: number): readonly string[] {
   const { id, rollout, widenTo } = context.facts
   if (!isHeldForSigners(context) || widenTo >= Math.max(1, stage)) return []

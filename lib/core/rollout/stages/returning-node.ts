@@ -39,9 +39,10 @@ export function effectiveStartMs(context: RolloutContext, run: Run): number {
 }
 
 /**
- * Whether a quota or a solo canary needs this node's report. If so, it postpones its upgrade until
- * it may report; otherwise a fleet that was entirely offline would upgrade unreported and stall.
- * Other nodes, including those leaving a broken release, do not wait.
+ * Whether the rollout needs this node's report, for a stage's quota or as its only canary. If so,
+ * the node postpones its upgrade until it may report. Otherwise a fleet that was entirely offline
+ * would upgrade without reports, and stall. Other nodes, including those leaving a broken release,
+ * do not wait.
  */
 export function isReportNeeded(
   context: RolloutContext,

@@ -1,4 +1,9 @@
-/** The state machine of plan `small`, in which nodes upgrade in rank order without baseline nodes. */
+/**
+ * The state machine of plan `small`, for fleets that are too small for a statistical comparison
+ * with baseline nodes. The nodes form a queue in the rollout order, and each success lets more
+ * nodes start. A node that fails tries once more, and a second failure halts the rollout.
+ * `../progress/small-plan-progress.ts` sorts the nodes by what they have reported.
+ */
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
@@ -59,7 +64,7 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
   }
 }
 
-/** The reasons why no node may start even though there is capacity. */
+/** The reasons why no further node may start, even though the plan would allow more at a time. */
 export function smallReasons(context: RolloutContext, run: Run): readonly string[] {
   const progress = smallPlanProgress(context, run)
   const suspension = suspensionReason(context)
@@ -76,7 +81,10 @@ export function smallReasons(context: RolloutContext, run: Run): readonly string
   return [...reasons, ...resourceReasons(context)]
 }
 
-/** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
+/**
+ * Whether this node may upgrade. The node must still be next in the queue after two rounds of
+ * syncing with its peers, so that it does not overlook a node that has just started.
+ */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)

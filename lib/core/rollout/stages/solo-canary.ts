@@ -78,8 +78,9 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
 }
 
 /**
- * Whether this node is the next canary. The lowest position goes first: the bound doubles every
- * `settle` until a node falls below it.
+ * Whether this node is the next canary. The node with the lowest position should go first, but
+ * nobody knows which nodes are online. A bound on the position therefore doubles every `settle`
+ * period, until some node falls below it.
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { input, facts, wakeup } = context

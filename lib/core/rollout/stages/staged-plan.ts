@@ -1,4 +1,12 @@
-/** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
+/**
+ * The state machine of staged plans. Each stage goes through two phases. It fills until enough of
+ * its nodes have upgraded, and then bakes for a set time while their reports arrive. After the
+ * bake, the rollout widens to the next stage if the gate finds that safe, and is held otherwise.
+ *
+ * Strong evidence against the release leads to `pending-halt` at any time. The halt is confirmed
+ * only after the node has synced its reports with peers, because a subset of the reports can
+ * mislead.
+ */
 import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'

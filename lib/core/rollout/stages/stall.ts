@@ -1,6 +1,6 @@
 /**
- * Finds out whether an open rollout cannot go on unless someone acts. Such a stall is derived and
- * never stored, so it ends by itself with its cause, for example when a host is repaired.
+ * Finds out whether an open rollout cannot go on unless someone acts. Such a stall is computed each
+ * time and never stored, so it ends as soon as its cause does, for example when a host is repaired.
  */
 import { equal } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'

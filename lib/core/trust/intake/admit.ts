@@ -13,10 +13,13 @@ export type AdmissionVerdict =
   | ResultOf<'known' | 'refused'>
 
 /**
- * Validates one statement from any source: network, encoding, keys, signatures, then its relation
- * to the statements held. Permissions count under the current trust and refusals under the trust
- * they reference, by distinct key. An incomplete statement stays pending, and any that this one
- * completes are admitted with it. `nowMs` affects only the `TRUST_EXPIRED` alarm.
+ * Validates one statement from any source, and adds it to the trust state. The checks are, in
+ * order: network, encoding, keys, signatures, and the statement's relation to those already held.
+ *
+ * A permission, such as a release, needs enough distinct keys of the current trust. A refusal, such
+ * as an abort, needs enough keys of the trust that it names. A statement with too few signatures
+ * stays pending. Pending statements that this statement completes are admitted with it. `nowMs`
+ * affects only the `TRUST_EXPIRED` alarm.
  */
 export function admit(
   trustState: TrustState,

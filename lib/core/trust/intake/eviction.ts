@@ -87,14 +87,16 @@ export function exceedsQuota(ledger: Ledger, parsed: ParsedStatement): boolean {
   return others >= permanentStatementsMax
 }
 
-/** Hex ids of the revokes that `added` makes redundant, or its own if it is redundant itself. */
+/**
+ * Hex ids of the revokes that `added` makes redundant. If `added` is redundant itself, its own id.
+ */
 export function replacedRevokes({ revokes }: TrustState, added: KnownRevoke): readonly string[] {
   const others = revokes.filter(({ id }) => !equal(id, added.id))
   if (others.some((other) => replaces(other, added))) return [toHex(added.id)]
   return others.filter((other) => replaces(added, other)).map(({ id }) => toHex(id))
 }
 
-/** Hex ids of all revokes that another replaces. An older version stores both. */
+/** Hex ids of all revokes that a merged revoke replaces. Older versions of Upswell stored both. */
 export function redundantRevokes(trustState: TrustState): readonly string[] {
   const merged = trustState.revokes.filter(({ body }) => isMerged(body))
   return trustState.revokes

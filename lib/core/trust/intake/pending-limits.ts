@@ -7,9 +7,10 @@ import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
 import { issuedMs } from './eviction.ts'
 
 /**
- * Hex ids of the pending statements to discard: those now refused, not signed by any current key of
- * their role, or not among the 16 newest of any signer. Keeping the newest ensures that
- * abandoned drafts never block a new one. Trusts that may complete the chain are kept.
+ * Hex ids of the pending statements to discard. A pending statement is discarded if it is now
+ * refused, if no current key of its role has signed it, or if it is not among the 16 newest of any
+ * of its signers. Keeping the newest ensures that abandoned drafts never block a new draft. Trusts
+ * that may complete the chain are kept.
  */
 export function excessPending(ledger: Ledger): ReadonlySet<string> {
   const { trust } = ledger

@@ -25,9 +25,10 @@ import type { StatementItem, EvaluationContext } from './statement-status.ts'
 import { type Control, retirementOf } from '../../records/authority/control.ts'
 
 /**
- * A mutable trust state, updated incrementally with the same result as `deriveTrustState`. A change
- * of trusts or retirements recomputes everything. Otherwise there are only two dependencies: a widen depends on
- * its release, and a release on others with the same draw number. Only its methods change its fields.
+ * A mutable trust state. It gives the same result as `deriveTrustState`, but evaluates only what
+ * each new statement can affect. A change of trusts or retirements recomputes everything. Otherwise
+ * only two dependencies exist: a widen depends on its release, and a release depends on other
+ * releases with the same draw number. Change the fields only through the methods.
  */
 export class Ledger implements TrustState {
   readonly network: Bytes

@@ -8,7 +8,10 @@ import { retirementOf, type Control } from '../../records/authority/control.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>
 
-/** Compares by (epoch, seq). Two different releases that compare equal are equivocation. */
+/**
+ * Compares releases by (epoch, seq). If two different releases compare equal, their signers have
+ * used one number twice, which is called equivocation.
+ */
 export function compareOrder(a: Numbered, b: Numbered): number {
   return a.epoch - b.epoch || a.seq - b.seq
 }
@@ -56,7 +59,11 @@ export function byNumber(a: WithBody, b: WithBody): number {
 
 export const retiredMessage = 'its channel has been retired'
 
-/** Like any refusal, it spares releases of a later trust. A higher number opens the channel again. */
+/**
+ * Whether the control retires the release's channel up to this release. Like any refusal, a
+ * retirement does not affect releases of a later trust. A release with a higher number opens the
+ * channel again.
+ */
 export function retires(control: Control, release: Release): boolean {
   const last = retirementOf(control)
   if (last?.channel !== release.channel) return false

@@ -1,4 +1,14 @@
-/** The trust state: all signed statements a node holds, and which of them are in force. */
+/**
+ * The trust state: all signed statements a node holds, and which of them are in force.
+ *
+ * The design follows The Update Framework (TUF). A statement of the type "trust" lists the keys and
+ * the threshold of each role, and each trust is signed by the root keys of the trust before it. The
+ * newest trust of that chain decides whether any other statement has enough signatures. Where a
+ * statement came from never matters.
+ *
+ * The state is derived from the set of statements, so nodes with the same statements agree. Start
+ * at `../intake/admit.ts` for how a statement gets in, and `evaluate-statement.ts` for the rules.
+ */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from './chain.ts'
 import type {

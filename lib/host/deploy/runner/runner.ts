@@ -89,7 +89,10 @@ export interface CommandBounds extends Pick<
   readonly isLiteral?: boolean
 }
 
-/** Turns the commands of a release into processes. The supervisor does the rest. */
+/**
+ * Turns the commands of a release into processes. The supervisor adds app slots, proxies, probes
+ * and restarts.
+ */
 export interface Program extends ShadowSandbox, HookSandbox {
   /**
    * What the launcher spawns, given the `order` for a plain process. The launcher repeats the result
