@@ -30,9 +30,9 @@ export const pendingPerKeyMax = 16
 /** Statements above which obsolete ones are pruned. Refusals and trusts never are. */
 export const authoritySetMax = 256
 export const authoritySetBytesMax = 8 * MIB // Their total size.
-/** The newest releases of a channel are never pruned: live, queued and last completed. */
+/** Newest releases of a channel that are never pruned: live, queued and last completed. */
 export const releasesKeptMax = 8
-/** The newest releases of a channel are offered to new nodes, and older ones only if needed. */
+/** Newest releases of a channel that are offered to new nodes. Older ones only if needed. */
 export const releasesOfferedMin = 24
 /** Channels with a release. `ota-publish retire` ends one. */
 export const channelsMax = 8
@@ -49,7 +49,7 @@ export const trustStepsMax = 256
 export const feedsMax = 4
 /** One block of a feed. */
 export const feedBlockBytesMax = 64 * KIB
-/** A feed is read from its end, until this many blocks were useful. */
+/** Useful blocks after which a node stops reading a feed backwards from its end. */
 export const feedBlocksRead = 32
 /** Blocks of a feed that stay on disk. */
 export const feedBlocksKept = 256
@@ -86,7 +86,7 @@ export const openCoresMax = 3 // Static cores open at once.
 export const fetchPeersMax = 8 // Peers queried for one core.
 /** Inbound connections of members, and as many again of peers that prove no membership. */
 export const peersInMax = 32
-/** Inbound connections of members, if those above 32 have no alternative. */
+/** Inbound connections of members, including those admitted because they have few other peers. */
 export const membersInMax = 256
 export const peersPerMemberMax = 4 // Inbound connections of one member.
 /** Peers that prove no membership in one public /24 or /48. Members have no such limit. */
@@ -100,13 +100,13 @@ export const tcpIncompleteBytesMax = 32 * MIB
 /** Outbound connections. Configured peers are all dialled, even if there are more. */
 export const peersOutMax = 16
 export const verifyPerSecondMax = 500 // Evidence signature checks per second.
-export const verifyPerPeerPerSecondMax = 100 // The same for one connection. Twice as many at once.
+export const verifyPerPeerPerSecondMax = 100 // Evidence signature checks per second for one connection. A burst may have twice as many.
 
 // Files
 
 /** One journal line. */
 export const journalLineBytesMax = 4 * KIB
-/** The journal is compacted when idle and above this. */
+/** Size above which the journal is compacted, once no upgrade is in progress. */
 export const journalBytesMax = 256 * KIB
 /** `ota.json` or `params.json` at the top of a tree, or the recipe `ota-build.json`. */
 export const otaJsonBytesMax = 64 * KIB
@@ -124,8 +124,8 @@ export const diskMarginBytes = 64 * MIB
 export const envFileVariablesMax = 160 // Variables in an environment file, or of a channel.
 /** The names and values in one `ota-publish env` command, less 17 bytes for each earlier change. */
 export const variableChangeBytesMax = 11 * KIB
-export const localVariablesMax = 1_024 // Variables in that file and `app.env` together.
-/** Their names and values together. A placeholder counts as 256 bytes, and a single quote as 4. */
+export const localVariablesMax = 1_024 // Variables in a node's environment file and in the setting `app.env` together.
+/** All their names and values. A placeholder counts as 256 bytes, and a single quote as 4. */
 export const environmentBytesMax = 1_280 * KIB
 export const commandTextMax = 64 * KIB // One value, or one argument of a command.
 export const argumentsMax = 256 // Arguments of `app.command`, including the program.
@@ -135,7 +135,7 @@ export const commandBytesMax = 128 * KIB // All arguments of a command.
 
 /** Statements and evidence in one bundle or mirror. Fits several authority sets. */
 export const offlineRecordsMax = 8_192
-/** Their total size. They are held in memory during validation. */
+/** Total size of those statements and that evidence, which validation holds in memory. */
 export const offlineRecordsBytesMax = 24 * MIB
 /** Cores in one bundle or mirror. Fits ten releases for six platforms with room to spare. */
 export const offlineCoresMax = 256
