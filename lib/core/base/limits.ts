@@ -29,7 +29,8 @@ export const membershipBytesMax = 1_024
 export const pendingPerKeyMax = 16
 /** Statements above which obsolete ones are pruned. Refusals and trusts never are. */
 export const authoritySetMax = 256
-export const authoritySetBytesMax = 8 * MIB // Their total size.
+/** Total size of statements above which obsolete ones are pruned. */
+export const authoritySetBytesMax = 8 * MIB
 /** Newest releases of a channel that are never pruned: live, queued and last completed. */
 export const releasesKeptMax = 8
 /** Newest releases of a channel that are offered to new nodes. Older ones only if needed. */
@@ -100,7 +101,8 @@ export const tcpIncompleteBytesMax = 32 * MIB
 /** Outbound connections. Configured peers are all dialled, even if there are more. */
 export const peersOutMax = 16
 export const verifyPerSecondMax = 500 // Evidence signature checks per second.
-export const verifyPerPeerPerSecondMax = 100 // Evidence signature checks per second for one connection. A burst may have twice as many.
+/** Evidence signature checks per second for one connection. A burst may have twice as many. */
+export const verifyPerPeerPerSecondMax = 100
 
 // Files
 
@@ -124,7 +126,8 @@ export const diskMarginBytes = 64 * MIB
 export const envFileVariablesMax = 160 // Variables in an environment file, or of a channel.
 /** The names and values in one `ota-publish env` command, less 17 bytes for each earlier change. */
 export const variableChangeBytesMax = 11 * KIB
-export const localVariablesMax = 1_024 // Variables in a node's environment file and in the setting `app.env` together.
+/** Variables in a node's environment file and in the setting `app.env` together. */
+export const localVariablesMax = 1_024
 /** All their names and values. A placeholder counts as 256 bytes, and a single quote as 4. */
 export const environmentBytesMax = 1_280 * KIB
 export const commandTextMax = 64 * KIB // One value, or one argument of a command.
