@@ -16,6 +16,7 @@ import { currentGroup } from '../../lib/core/trust/private/current-group.ts'
 import { heldRecords } from '../../lib/core/trust/private/held-records.ts'
 import { cover, deriveSlotKeys, pathTo } from '../../lib/core/trust/private/key-tree.ts'
 import { Keyring } from '../../lib/core/trust/private/keyring.ts'
+import { keptGroups } from '../../lib/core/trust/private/next-record.ts'
 import { deriveReaderPair } from '../../lib/core/trust/private/readers.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
 import { openSealed, sealToSigners } from '../../lib/core/trust/private/signer-box.ts'
@@ -276,6 +277,17 @@ test('a message for the signers opens for each of them, external ones included',
   t.is(openSealed(sealed, boxPairOf(person(9))), null)
   t.is(openSealed(sealed.subarray(0, -1), external), null)
   t.is(openSealed(sealed.subarray(0, 50), external), null)
+})
+
+test("retired channels' variables never displace a key that a new server needs", (t) => {
+  const groups = Array.from({ length: 300 }, (_, age) => `g${age}`)
+  const retired = groups.slice(20, 280).map((group) => ({ group, isRetired: true }))
+  const kept = keptGroups(groups, [...retired, { group: 'g299', isRetired: false }], ['g290'])
+  t.is(kept.size, 128)
+  t.alike(
+    ['g0', 'g18', 'g20', 'g279', 'g290', 'g299'].filter((group) => kept.has(group)),
+    ['g0', 'g20', 'g290', 'g299']
+  )
 })
 
 test('a key record that nears its limit is reported before it overflows', async (t) => {

@@ -46,7 +46,7 @@ async function createFleet(t: TestContext) {
   const rogue = await dialAsRogue(t, network, { address: relay.gossip.address()!, greeting })
   const [publisher, server] = [await join(t, relay), await join(t, relay)]
   await waitFor('all peers', () => relay.gossip.peers().filter(({ ready }) => ready).length === 3)
-  const seen = { requests: 0, restarts: 0, refusal: null as string | null }
+  const seen = { requests: 0, restarts: 0, grants: [] as string[], refusal: null as string | null }
   const service = new RemoteService({
     clock: realClock(),
     random,
@@ -56,6 +56,7 @@ async function createFleet(t: TestContext) {
     exchange: server.gossip.remote,
     refusalOf: () => seen.refusal,
     restart: async () => seen.restarts++,
+    move: async (grant) => void seen.grants.push(toText(grant)),
     hide: (text) => text.replace('hunter22', '***'),
     read: async () => {
       seen.requests++
@@ -132,6 +133,22 @@ test('a restart crosses a relay, once', async (t) => {
   t.alike([state, seen.restarts], ['restarted', 1])
 })
 
+test('a move reaches its node, but no peer that could not decode it', async (t) => {
+  const { seen, linkOf, overheard } = await createFleet(t)
+  const replies: RemoteReply[] = []
+  const session = new RemoteSession(linkOf(network.enrol), (reply) => replies.push(reply))
+  await session.send({ action: 'move', node: null, grant: fromText('all') })
+  await session.send({ action: 'move', node: pair.key, grant: fromText('one') })
+  await session.send({ action: 'logs', node: keyOf(9) })
+  await waitFor('the answer', () => replies.length > 0 && overheard(FRAME.remoteRequest).length > 0)
+  t.alike([replies.map(({ state }) => state), seen.grants], [['moved'], ['one']])
+  const relayed = overheard(FRAME.remoteRequest).map((frame) => remoteRequestFrame.decode(frame))
+  t.alike(
+    relayed.map(({ action }) => action),
+    ['logs']
+  )
+})
+
 test('a ticket restarts once, and neither late nor in another process', async (t) => {
   const clock = new DrivenClock()
   let restarts = 0
@@ -161,13 +178,7 @@ test('an enrol key may read logs but not restart, and a brake key neither', (t) 
   })
   const allowed = (action: RemoteRequest['action']) =>
     [1, 2, 3, 4].filter((n) => maySend(trust, { action, signer: keyOf(n) }))
-  t.alike(
-    [allowed('logs'), allowed('restart')],
-    [
-      [1, 2, 3],
-      [1, 2]
-    ]
-  )
+  t.alike([allowed('logs'), allowed('restart'), allowed('move')], [[1, 2, 3], [1, 2], [3]])
 })
 
 test('an app that floods its log costs a fixed rate, until the signer stops asking', async (t) => {

@@ -60,7 +60,11 @@ export function checkInvite(
 export function claimSlot(
   file: InviteFile,
   random: Random,
-  options: { readonly pair: KeyPair; readonly slot: number | null; readonly nowMs: number }
+  options: {
+    readonly pair: Pick<KeyPair, 'key'>
+    readonly slot: number | null
+    readonly nowMs: number
+  }
 ): Bytes {
   checkInvite(file, options)
   const slot = options.slot ?? Math.floor(random.next() * file.invite.slots)

@@ -1,4 +1,4 @@
-/** Answers the signers' requests for this node's logs and for a restart. It runs no command of theirs. */
+/** Answers the signers' requests for logs, a restart or a move. It runs no command of theirs. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, orNull } from '../../core/base/errors.ts'
 import type { Clock, Random } from '../../core/base/ports.ts'
@@ -27,6 +27,7 @@ export interface RemoteServiceDeps extends Pick<LogStreamDeps, 'read' | 'hide'> 
   /** Why the operator's policy or the current trust forbids the request, or null. */
   readonly refusalOf: (request: RemoteRequest) => string | null
   readonly restart: () => Promise<unknown>
+  readonly move: (grant: Bytes) => Promise<void>
 }
 
 interface Session {
@@ -42,6 +43,8 @@ export class RemoteService {
   readonly #sessions = new Map<string, Session>()
   readonly #closing = new AbortController()
   #streams = 0
+  /** Moves write the same files, so they run in turn. */
+  #moves = Promise.resolve()
 
   constructor(deps: RemoteServiceDeps) {
     this.#deps = deps
@@ -74,8 +77,18 @@ export class RemoteService {
     const message = refusalOf(request)
     if (message !== null) send({ state: 'refused', message })
     else if (action === 'restart') send(this.#tickets.handle(request.ticket, send))
+    else if (request.grant !== undefined) this.#move(request.grant, send)
     else if (known === undefined || isOver)
       this.#stream(session, isOver ? { ...request, lines: 0 } : request)
+  }
+
+  #move(grant: Bytes, send: (reply: Reply) => void): void {
+    this.#moves = this.#moves
+      .then(async () => await this.#deps.move(grant))
+      .then(
+        () => send({ state: 'moved' }),
+        (error: unknown) => send({ state: 'failed', message: errorMessage(error) })
+      )
   }
 
   #stream(session: Session, request: RemoteRequest): void {

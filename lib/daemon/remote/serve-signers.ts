@@ -5,10 +5,14 @@ import type { Deployer } from '../../host/deploy/deployer.ts'
 import { readLogTail } from '../../host/deploy/diagnostics/log-tail.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import type { DaemonContext } from '../context.ts'
+import { acceptGrant } from '../identity/accept-grant.ts'
 import { sharesFailures } from '../status/publish-status.ts'
 import { RemoteService } from './remote-service.ts'
 
-/** Lets signers read the app's output and restart it, as far as the node's policy allows. */
+/**
+ * Lets signers read the app's output and restart it, as far as the node's policy allows. An enroller
+ * can always move the node to another invite, since that key could also revoke it.
+ */
 export function serveSigners(
   context: DaemonContext,
   gossip: Pick<GossipNetwork, 'remote'>,
@@ -18,7 +22,7 @@ export function serveSigners(
   const refusalOf = (request: RemoteRequest): string | null => {
     const trust = authority.trustState.trust?.body
     if (trust === undefined || !maySend(trust, request)) return 'its trust does not list this key'
-    if (sharesFailures(config.policy, trust)) return null
+    if (request.action === 'move' || sharesFailures(config.policy, trust)) return null
     return 'its operator can allow that with policy.shareFailures = "on"'
   }
   return new RemoteService({
@@ -29,6 +33,7 @@ export function serveSigners(
     exchange: gossip.remote,
     refusalOf,
     hide: deployer.hideVariables,
+    move: async (grant) => await acceptGrant(context, grant),
     read: async (cursor, bytesMax) => await readLogTail(home, cursor, bytesMax),
     restart: async () => {
       log('restart-requested', {})

@@ -40,8 +40,12 @@ export async function openSlotKeys(
   if (file === null || !equal(file.invite.invite, invite) || findInviteError(file) !== null)
     return stored
   const keys = deriveSlotKeys(file, slot)
+  await writeSlotKeys(disk, folder, keys)
+  return keys
+}
+
+export async function writeSlotKeys(disk: Disk, folder: string, keys: SlotKeys): Promise<void> {
   const path = `${folder}/slot-keys`
   await disk.remove(path)
   await disk.create(path, fromText(`${toZ32(encodeSlotKeys(keys))}\n`), 0o600)
-  return keys
 }

@@ -23,8 +23,7 @@ type Out = Pick<Operation, 'out'>
 const shownMax = 8
 const warnedShare = 0.6
 
-export const replaceInviteSteps =
-  'run "ota-publish invite", on each machine "ota-node reset-identity --keep-key --invite NEW", and then "ota-publish revoke OLD"'
+export const replaceInviteSteps = 'run "ota-publish revoke OLD --move-to new.invite"'
 
 export function nameInvites({ out }: Out, invites: readonly { readonly invite: Bytes }[]): string {
   const ids = invites.map(({ invite }) => out.id(invite))
@@ -77,7 +76,7 @@ export function warnOfRecordSize(
       : 'the key record overflows, which blocks releases'
   const remedy =
     largest.bytes > recordBytesMax / 10
-      ? `replace ${nameInvites(operation, [largest])}, which has ${pluralize(largest.revoked.length, 'revoked slot')}`
+      ? `replace ${nameInvites(operation, [largest])}, which has ${pluralize(largest.revoked.length, 'revoked slot')}: ota-publish revoke ${operation.out.id(largest.invite)} --move-to new.invite`
       : 'revoke the invites that are no longer used, as with "ota-publish revoke --departed 7d"'
   operation.out.warn(`${state}: ${remedy}`)
 }

@@ -13,7 +13,9 @@ import type { SigningKey } from '../keys/key-store.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 
 export type RemoteQuery = Pick<RemoteRequest, 'action'> &
-  Partial<Pick<RemoteRequest, 'node' | 'channel' | 'lines' | 'sinceMs' | 'follows' | 'ticket'>>
+  Partial<
+    Pick<RemoteRequest, 'node' | 'channel' | 'lines' | 'sinceMs' | 'follows' | 'ticket' | 'grant'>
+  >
 
 export interface RemoteLink extends Pick<PublisherContext, 'clock' | 'random'> {
   readonly network: Bytes

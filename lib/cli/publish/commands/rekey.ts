@@ -116,7 +116,7 @@ export async function shareKeyRecord<T>(
   })
 }
 
-async function readLiveInvite(
+export async function readLiveInvite(
   { disk }: PublisherContext,
   trustState: TrustState,
   path: string

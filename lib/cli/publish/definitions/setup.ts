@@ -221,18 +221,22 @@ private releases must be given once.`,
   },
   {
     name: 'revoke',
-    synopsis: ['(NODE | INVITE[:SLOT])...', '--departed DURATION'],
+    synopsis: ['(NODE | INVITE[:SLOT])...', 'INVITE --move-to FILE', '--departed DURATION'],
     description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is a name
 or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix of a
 locally issued invite. Certificates stay valid until they are revoked.`,
     flags: {
+      'move-to': option(
+        'FILE',
+        "first move the invite's servers to this invite, which is created if it does not exist"
+      ),
       departed: option(
         'DURATION',
         'the single-slot invites of machines that have been silent this long'
       ),
       ...decisionFlags
     },
-    examples: ['web-7', 'demo.invite:3 --alone'],
+    examples: ['web-7', 'demo.invite:3 --alone', 'demo.invite --move-to new.invite'],
     args: { min: 0, max: 64, what: 'a node or an invite' },
     run: async (context) => (await import('../commands/revoke.ts')).revoke(context)
   }

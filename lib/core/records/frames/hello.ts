@@ -25,7 +25,9 @@ export const HELLO_FEATURE = {
   /** Variables, their trials, and requests for logs and restarts. */
   remote: 64,
   /** Synchronises only the memberships of nodes that are seen, and serves statements quickly. */
-  recent: 512
+  recent: 512,
+  /** Requests that move a node to another invite. */
+  move: 1_024
 } as const
 
 /** The channel and order of the release that a node runs. */

@@ -1,7 +1,14 @@
 /** Frames for a signer's requests to nodes. Sent only to peers with `HELLO_FEATURE.remote`. */
-import type { Bytes } from '../../base/bytes.ts'
+import { alloc, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
-import { encodeAndDecode, encodeWhole, struct, tagged, type Infer } from '../codec/codec.ts'
+import {
+  encodeAndDecode,
+  encodeWhole,
+  struct,
+  tagged,
+  type Codec,
+  type Infer
+} from '../codec/codec.ts'
 import { inOrder, opt } from '../codec/collections.ts'
 import { blob, bool, fixed, id, key, ms, name, oneOf, uint } from '../codec/primitives.ts'
 import { clipped } from '../status-report.ts'
@@ -9,6 +16,8 @@ import { frameCodec } from './status.ts'
 
 /** The first version that answers and relays these requests. */
 export const remoteSince = '0.15.0'
+/** The first version that answers and relays the action `move`. */
+export const moveSince = '0.18.0'
 /** Longer lines of an app are cut into several. */
 export const logLineBytesMax = 8 * KIB
 const sealedBytesMax = 40 * KIB
@@ -22,7 +31,7 @@ const requestFields = {
   /** Null asks every node, or those of `channel`. */
   node: opt(key),
   channel: opt(name),
-  action: oneOf(['logs', 'restart']),
+  action: oneOf(['logs', 'restart', 'move']),
   /** For logs: at most this many earlier lines, no older than `sinceMs` unless that is 0. */
   lines: uint,
   sinceMs: ms,
@@ -32,8 +41,29 @@ const requestFields = {
   signer: key
 }
 export type RemoteRequest = Infer<typeof request>
-const request = struct({ ...requestFields, signature: fixed(64) })
-const signedRequest = tagged('upswell/remote-request/1', struct({ network: id, ...requestFields }))
+const request = withGrant(struct({ ...requestFields, signature: fixed(64) }))
+const signedRequest = tagged(
+  'upswell/remote-request/1',
+  withGrant(struct({ network: id, ...requestFields }))
+)
+
+/** A `move` ends with the node's new membership and keys, sealed for that node. */
+function withGrant<T extends { readonly action: string }>(
+  codec: Codec<T>
+): Codec<T & { readonly grant?: Bytes }> {
+  const grant = blob(2 * KIB)
+  return {
+    write(writer, value) {
+      codec.write(writer, value)
+      if (value.action === 'move') grant.write(writer, value.grant ?? alloc(0))
+    },
+    read(reader) {
+      const value = codec.read(reader)
+      if (value.action !== 'move') return value
+      return { ...value, grant: reader.field('grant', () => grant.read(reader)) }
+    }
+  }
+}
 
 const answerFields = { id: fixed(16), node: key, sealed: blob(sealedBytesMax) }
 export type RemoteAnswer = Infer<typeof answer>
@@ -66,7 +96,8 @@ const reply = struct({
     'restarting',
     'restarted',
     'unneeded',
-    'failed'
+    'failed',
+    'moved'
   ]),
   message: clipped(512),
   ticket: opt(fixed(16)),

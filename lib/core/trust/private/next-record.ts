@@ -14,6 +14,7 @@ import {
   type KeyPart,
   type KeyRecord
 } from '../../records/authority/key-record.ts'
+import { retirementOf } from '../../records/authority/control.ts'
 import { envelopeOf } from '../../records/authority/privacy.ts'
 import { encodeCanonical, type Statement } from '../../records/authority/statement.ts'
 import type { InviteFile } from '../../records/signer-exchange.ts'
@@ -218,21 +219,37 @@ export function needsFormerReader(trustState: TrustState, readers: readonly BoxP
   )
 }
 
-/** Keeps the newest groups, and those that variables and held releases use. `secrets` are newest first. */
+/** `secrets` are newest first. */
 function selectEarlier(trustState: TrustState, secrets: readonly Bytes[]): readonly Bytes[] {
-  const ofVariables = new Set(allChanges(trustState).map(({ body }) => toHex(body.group)))
-  const ofReleases = new Set(trustState.releases.flatMap(groupOf))
+  const { controls, releases } = trustState
+  const retired = new Set(controls.flatMap(({ body }) => retirementOf(body)?.channel ?? []))
+  for (const { body } of releases) retired.delete(body.channel)
+  const variables = allChanges(trustState).map(({ body }) => ({
+    group: toHex(body.group),
+    isRetired: retired.has(body.channel)
+  }))
   const byGroup = new Map(secrets.map((secret) => [toHex(boxPairFromSeed(secret).key), secret]))
-  const used = [...byGroup].filter(
-    ([group], index) => index < recentGroups || ofVariables.has(group) || ofReleases.has(group)
-  )
-  // Variables can be far older than any release that is still needed.
-  const others = used.filter(([group]) => !ofVariables.has(group))
-  const dropped = new Set(others.slice(Math.max(0, earlierGroupsMax - used.length + others.length)))
-  return used
-    .filter((entry) => !dropped.has(entry))
-    .slice(0, earlierGroupsMax)
-    .map(([, secret]) => secret)
+  const kept = keptGroups([...byGroup.keys()], variables, releases.flatMap(groupOf))
+  return [...byGroup].filter(([group]) => kept.has(group)).map(([, secret]) => secret)
+}
+
+/**
+ * Keeps the newest groups, and those that variables and held releases use. `groups` are newest first.
+ * If there are too many, variables come first, since they can be far older than any release that is
+ * still needed. The variables of retired channels come last.
+ */
+export function keptGroups(
+  groups: readonly string[],
+  variables: readonly { readonly group: string; readonly isRetired: boolean }[],
+  ofReleases: readonly string[]
+): ReadonlySet<string> {
+  const ranks = [
+    variables.filter(({ isRetired }) => !isRetired).map(({ group }) => group),
+    [...groups.slice(0, recentGroups), ...ofReleases],
+    variables.map(({ group }) => group)
+  ]
+  const wanted = new Set(ranks.flatMap((rank) => groups.filter((group) => rank.includes(group))))
+  return new Set([...wanted].slice(0, earlierGroupsMax))
 }
 
 /** A malformed envelope must not prevent a revocation. */
@@ -251,7 +268,7 @@ function toParts(
   const count = Math.ceil(whole.byteLength / keyPartBytes)
   if (count > keyPartsMax) {
     throw new OtaError('OVER_LIMIT', `the key record would have ${whole.byteLength} bytes`, {
-      hint: 'revoke invites that are unused or have many revoked slots, and replace them'
+      hint: 'revoke unused invites, or replace one with many revoked slots: ota-publish revoke OLD --move-to new.invite'
     })
   }
   return Array.from({ length: count }, (_, index) => {

@@ -1,4 +1,4 @@
-/** Decides which signers may ask nodes for logs or a restart. */
+/** Decides which signers may ask nodes for logs, a restart or a move to another invite. */
 import type { RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { RemoteRequest } from '../../records/frames/remote.ts'
@@ -7,10 +7,11 @@ import { hasKey } from '../state/quorum.ts'
 /** Logs are for those who can read failure reports. */
 export const remoteRoles: Readonly<Record<RemoteRequest['action'], readonly RoleName[]>> = {
   logs: ['root', 'release', 'enrol'],
-  restart: ['root', 'release']
+  restart: ['root', 'release'],
+  move: ['enrol']
 }
 
-/** One key is enough, because neither action changes what a node runs. */
+/** One key is enough, because no action changes what a node runs. */
 export function maySend(
   trust: Trust,
   { action, signer }: Pick<RemoteRequest, 'action' | 'signer'>

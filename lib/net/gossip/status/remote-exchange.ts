@@ -1,4 +1,4 @@
-/** Relays signers' requests for logs and restarts. See spec/node-status.md. */
+/** Relays signers' requests to nodes. See spec/node-status.md. */
 import { toHex } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { HOUR, KIB, MIB, SECOND } from '../../../core/base/units.ts'
@@ -37,7 +37,7 @@ interface Route {
 }
 
 /**
- * Carries a signer's requests for logs and restarts to the nodes, and their answers back. Every relay
+ * Carries a signer's requests, such as for logs, to the nodes, and their answers back. Every relay
  * verifies both, and stores nothing. Answers beyond a fixed rate are dropped.
  */
 export class RemoteExchange {
@@ -133,6 +133,8 @@ export class RemoteExchange {
 
   #flood(request: RemoteRequest, from: Peer | null): void {
     const frame = remoteRequestFrame.encode(request)
-    for (const peer of this.#links.keys()) if (peer !== from) peer.send(FRAME.remoteRequest, frame)
+    const feature = request.action === 'move' ? HELLO_FEATURE.move : HELLO_FEATURE.remote
+    for (const peer of this.#links.keys())
+      if (peer !== from && peer.hasFeature(feature)) peer.send(FRAME.remoteRequest, frame)
   }
 }
