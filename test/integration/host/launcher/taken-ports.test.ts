@@ -7,10 +7,15 @@ import test, { type TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { openRig } from '../../../support/host/launcher-rig.ts'
 import { RawClient } from '../../../support/host/proxies.ts'
+import { enterOwnNetwork } from '../../../support/own-network.ts'
+
+// These tests listen on ports that the launcher has just freed, which the kernel may also give to a
+// test that runs beside them.
+const isAlone = enterOwnNetwork(['ip'])
 
 const release = '1'.repeat(52)
 const visit = 'GET /visit HTTP/1.0\r\n\r\n'
-const options = { timeout: 120_000, skip: process.platform !== 'linux' }
+const options = { timeout: 120_000, skip: !isAlone }
 /** Binds its port only once the file `go` exists. */
 const slowApp = `const timer = setInterval(() => {
   if (!require('fs').existsSync('go')) return
