@@ -151,6 +151,12 @@ export function giteaProgram(): string {
   return join(folder, 'env/bin/gitea')
 }
 
+/** A `node_modules` folder with the PostgreSQL client. */
+export function pgModules(): string {
+  const folder = cached('pg', (root) => run('npm', ['install', '--prefix', root, 'pg@8']))
+  return join(folder, 'node_modules')
+}
+
 /** Node for arm64 with its libraries, unpacked. It is Debian 13's, because Debian 12 has Node 18. */
 export function arm64Debian(...extras: readonly string[]): string {
   return cached(['trixie-arm64', ...extras].join('-'), (root) => {

@@ -16,9 +16,11 @@ import {
   dailyDownloads,
   giteaProgram,
   installPrograms,
+  pgModules,
   prepareContainers,
   run
 } from './debian.ts'
+import { productionScenario } from './production-scenario.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
 import { setupScenario } from './setup-scenario.ts'
 
@@ -28,7 +30,8 @@ const scenarios = {
   archive: archiveScenario,
   arm64: arm64Scenario,
   activate: activateScenario,
-  daily: dailyScenario
+  daily: dailyScenario,
+  production: productionScenario
 }
 const { values: flags } = readFlags({
   options: {
@@ -56,6 +59,7 @@ function prepare(): void {
   if (names.every((name) => name === 'activate')) return
   installPrograms()
   if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
+  if (names.includes('production')) for (const fetch of [dailyDownloads, pgModules]) fetch()
   rmSync(work, { recursive: true, force: true })
   run('mkdir', ['-p', work])
   if (flags.packages === '') {
