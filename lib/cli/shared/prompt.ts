@@ -63,9 +63,11 @@ export async function askSecret(
   question: string,
   options: PromptOptions = {}
 ): Promise<Bytes> {
+  // Echo is off before the question appears, because a program may answer it at once.
+  const answer = readLine(input, true, options)
   err.write(question)
   try {
-    return await readLine(input, true, options)
+    return await answer
   } finally {
     err.write('\n')
   }

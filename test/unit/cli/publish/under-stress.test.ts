@@ -136,3 +136,13 @@ test('a timed prompt gives up only until the first key', async (t) => {
   input.emit('data', Buffer.from('ow\r'))
   t.is(toText(await typing), 'slow')
 })
+
+test('echo is off before a secret is asked for', async (t) => {
+  const steps: string[] = []
+  const setRawMode = (isOn: boolean) => steps.push(isOn ? 'echo off' : 'echo on')
+  const input = Object.assign(new PassThrough(), { isTTY: true, setRawMode })
+  const answer = askSecret(input, { write: (text) => steps.push(text) > 0 }, 'passphrase: ')
+  input.emit('data', Buffer.from('x\r'))
+  await answer
+  t.alike(steps, ['echo off', 'passphrase: ', 'echo on', '\n'])
+})
