@@ -1,7 +1,7 @@
 import Hypercore, { type InnerCore } from 'hypercore'
 import type Corestore from 'corestore'
 import { assert } from '../../core/base/assert.ts'
-import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { copy, equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { noop } from '../../core/base/noop.ts'
 import { KeyedMutex } from '../../core/base/queue.ts'
 import { translateStoreError, withStoreErrors } from './store-errors.ts'
@@ -73,22 +73,29 @@ export class CoreManager {
   /** Total block bytes of all static cores. Sparse cores are estimated by average block size. */
   async storedBytes(): Promise<number> {
     let bytes = 0
-    await withStoreErrors('measure the store', async () => {
-      for await (const discoveryKey of this.store.list())
-        bytes += (await this.#ifStatic(discoveryKey, estimateStoredBytes)) ?? 0
-    })
+    for (const key of await this.staticKeys()) {
+      bytes += await this.#locked(key, 'measure the store', async () => {
+        if (!(await this.#exists(key))) return 0
+        const core = await this.#session(key)
+        return await estimateStoredBytes(core).finally(() => core.close())
+      })
+    }
     return bytes
   }
 
-  /** The keys of the stored static cores. Those in `known` are left out without being opened. */
-  async staticKeysExcept(known: readonly Bytes[]): Promise<readonly Bytes[]> {
-    const skipped = new Set(known.map((key) => toHex(Hypercore.discoveryKey(key))))
+  /**
+   * The keys of the stored static cores, without those that have no data yet. A core that was built
+   * in batches is also listed under its temporary key, even after its deletion. Opening it by that
+   * key would give the same core a second time, or fail.
+   */
+  async staticKeys(): Promise<readonly Bytes[]> {
     const keys: Bytes[] = []
     await withStoreErrors('list the store', async () => {
       for await (const discoveryKey of this.store.list()) {
-        if (skipped.has(toHex(discoveryKey))) continue
-        const key = await this.#ifStatic(discoveryKey, async (core) => copy(core.key))
-        if (key !== null) keys.push(key)
+        const auth = await this.store.storage.getAuth(discoveryKey)
+        if (auth === null) await this.#unlist(discoveryKey)
+        else if (auth.manifest?.prologue && equal(auth.discoveryKey, discoveryKey))
+          keys.push(copy(auth.key))
       }
     })
     return keys
@@ -144,21 +151,22 @@ export class CoreManager {
     return this.store.cores.get(toHex(Hypercore.discoveryKey(key)))
   }
 
-  /** Null for a feed, and for a core that has no data yet or is gone. */
-  async #ifStatic<T>(
-    discoveryKey: Bytes,
-    read: (core: Hypercore) => Promise<T>
-  ): Promise<T | null> {
-    return await this.#mutex.run(toHex(discoveryKey), async () => {
-      if (!(await this.store.storage.hasCore(discoveryKey))) return null
-      const core = this.passiveStore.get({ discoveryKey, active: false })
+  /** Removes a key whose record is gone. The storage deletes only the key that a record names. */
+  async #unlist(discoveryKey: Bytes): Promise<void> {
+    const { storage } = this.store
+    await this.#mutex.run(toHex(discoveryKey), async () => {
+      // A core that was deleted during the listing may have been built again.
+      if ((await storage.getAuth(discoveryKey)) !== null) return
+      const record = await storage.resumeCore(discoveryKey)
+      if (record === null) return
       try {
-        await core.ready()
-        const isStatic = (core.core.header?.manifest?.prologue ?? null) !== null
-        return isStatic ? await read(core) : null
+        const batch = record.write()
+        batch.setAuth({ key: discoveryKey, discoveryKey, manifest: null })
+        await batch.flush()
       } finally {
-        await core.close()
+        await record.close()
       }
+      await storage.deleteCore(record.core)
     })
   }
 

@@ -197,7 +197,8 @@ export class StaticCores {
   }
 
   async dropAllExcept(kept: readonly Pick<CoreRef, 'key'>[]): Promise<number> {
-    const others = await this.#cores.staticKeysExcept(kept.map(({ key }) => key))
+    const wanted = new Set(kept.map(({ key }) => toHex(key)))
+    const others = (await this.#cores.staticKeys()).filter((key) => !wanted.has(toHex(key)))
     for (const key of others) await this.drop({ key })
     return others.length
   }

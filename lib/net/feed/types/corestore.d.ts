@@ -10,11 +10,24 @@ declare module 'corestore' {
     readonly allowFork?: boolean
     readonly active?: boolean
   }
+  /** What identifies a stored core. */
+  interface Auth {
+    readonly key: Uint8Array
+    readonly discoveryKey: Uint8Array
+    readonly manifest: Manifest | null
+  }
+  interface CoreStorage {
+    readonly core: object
+    write(): { setAuth(auth: Auth): void; flush(): Promise<unknown> }
+    close(): Promise<void>
+  }
   export default class Corestore {
     constructor(storage: string | object)
     /** Internal API, like `cores`. Covered by the contract tests. */
     readonly storage: {
       hasCore(discoveryKey: Uint8Array): Promise<boolean>
+      getAuth(discoveryKey: Uint8Array): Promise<Auth | null>
+      resumeCore(discoveryKey: Uint8Array): Promise<CoreStorage | null>
       deleteCore(record: object): Promise<void>
       close(): Promise<void>
     }

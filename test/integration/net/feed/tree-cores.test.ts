@@ -1,10 +1,12 @@
 /** Building, fetching and rebuilding tree cores. */
 import test from 'brittle'
+import Corestore from 'corestore'
 import { rename } from 'node:fs/promises'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { fromHex, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
+import { CoreManager } from '../../../../lib/net/feed/core-manager.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import { artifactOf, disk, noise, prose, writeTree } from '../../../support/core/artifact/trees.ts'
 import { link, openStore } from '../../../support/net/feed/stores.ts'
@@ -161,6 +163,37 @@ test('a core above 16 MiB is built in batches, a half-built one cleared', async 
   t.is(await disk.stat(`${root}/p/feeds/building`), null)
   await two.store.drop(pack.core)
   t.absent(await two.store.hasWhole(pack.core))
+})
+
+test('pruning keeps exactly the wanted cores, whichever way they were built', async (t) => {
+  const root = await t.tmp()
+  const one = await openStore(t, `${root}/p`)
+  const packs = []
+  for (const [seed, bytes] of [17 * MIB, 17 * MIB, KIB, KIB].entries()) {
+    const pack = await packTree(
+      disk,
+      await writeTree(`${root}/${seed}`, { app: noise(bytes, seed + 1) })
+    )
+    await one.store.buildTreeCore(pack)
+    packs.push(pack.core)
+  }
+  const kept = [packs[0]!, packs[2]!]
+  t.is(await one.store.dropAllExcept(packs), 0)
+  t.is(await one.store.dropAllExcept(kept), 2)
+  t.is(await one.store.dropAllExcept(kept), 0, 'nothing of a deleted core is opened')
+  t.alike(await Promise.all(packs.map((core) => one.store.hasWhole(core))), [
+    true,
+    false,
+    true,
+    false
+  ])
+  await one.store.close()
+  const cores = new CoreManager(new Corestore(`${root}/p/cores`))
+  t.teardown(() => cores.store.close())
+  t.is(await cores.storedBytes(), kept[0]!.bytes + kept[1]!.bytes, 'each core counts once')
+  const listed = []
+  for await (const discoveryKey of cores.store.list()) listed.push(discoveryKey)
+  t.is(listed.length, 3, 'the two cores, and the temporary name of the large one')
 })
 
 test('a fetch from a peer without the needed blocks fails with TIMEOUT and cleans up', async (t) => {
