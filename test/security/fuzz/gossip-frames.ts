@@ -80,7 +80,9 @@ export async function floodWire(
     const probe = item(1, 10_000 + connections)
     const count = Math.min(perConnection, messages - sent)
     const { framesIn } = node.gossip.traffic
-    sendMalformed(rogue, { seed, from: sent, count })
+    // Outside a batch, the channel drops some kinds of frame while the connection is busy.
+    const part = { seed, from: sent, count }
+    rogue.channel.batch(() => sendMalformed(rogue, part))
     sent += count
     const begun = performance.now()
     left.gossip.publish(probe)
