@@ -77,7 +77,11 @@ export class CoreManager {
       bytes += await this.#locked(key, 'measure the store', async () => {
         if (!(await this.#exists(key))) return 0
         const core = await this.#session(key)
-        return await estimateStoredBytes(core).finally(() => core.close())
+        try {
+          return await estimateStoredBytes(core)
+        } finally {
+          await core.close()
+        }
       })
     }
     return bytes

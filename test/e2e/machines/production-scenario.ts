@@ -39,6 +39,7 @@ const answers: readonly (readonly [RegExp, string])[] = [
   [/(passphrase.*|repeat it): (\(start typing.*\) )?$/, passphrase],
   [/\[y\/n\] $/i, 'y']
 ]
+const answer = (line: string) => answers.find(([prompt]) => prompt.test(line))?.[1] ?? null
 
 const migrate = `const db = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })
 db.query('create table if not exists visits (id serial)').then(() => db.end())`
@@ -75,7 +76,6 @@ class Guide {
 
   /** Every command and its output go to `terminal.log`. */
   start(machine: Container, command: string): Typed {
-    const answer = (line: string) => answers.find(([prompt]) => prompt.test(line))?.[1] ?? null
     const typed = machine.atTerminal(this.withDht(command), answer)
     const log = join(this.#context.folder, 'terminal.log')
     void typed.exit.then(() => appendFileSync(log, `$ ${command}\n${typed.output()}\n`))
