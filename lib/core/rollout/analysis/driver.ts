@@ -176,7 +176,8 @@ export function beginAnalysis(
 ): Analysis {
   const { isFirstStage = true, isFirstNode = true, resources = null } = start
   const retried = previous?.state === 'retrying' ? previous : null
-  const isContinued = previous !== null && previous.state !== 'failed'
+  // A node that accepted the release and then followed a halt has no regression to retry.
+  const isContinued = previous !== null && previous.state !== 'failed' && !isAccepted(previous)
   const analysis: Analysis = {
     state: 'measuring',
     method: 'split',

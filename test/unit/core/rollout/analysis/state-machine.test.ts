@@ -57,7 +57,8 @@ function start(baseline = http(30_000, 300), plan: object = {}) {
     serve,
     serveOld: (old: Sample) => serve(emptySample, old),
     rollBack: () => store(afterRollback(analysis)),
-    retry: () => store(beginAnalysis(analysis, baseline, settings))
+    retry: () => store(beginAnalysis(analysis, baseline, settings)),
+    attempt: () => analysis.attempt
   }
 }
 
@@ -115,6 +116,23 @@ test('a release fails when the old version recovers twice', (t) => {
     t.is(node.serveOld(normal), expected)
     node.retry()
   }
+})
+
+test('an upgrade counts as a retry only after a regression', (t) => {
+  const node = start()
+  node.serve(failing)
+  node.rollBack()
+  node.serveOld(normal)
+  node.retry()
+  t.is(node.attempt(), 2)
+  t.is(node.serve(normal), 'passed')
+  node.retry()
+  t.is(node.attempt(), 1, 'after a pass, as when a halted rollout is resumed')
+
+  const idle = start(emptySample)
+  t.is(idle.serve(emptySample), 'not-measured')
+  idle.retry()
+  t.is(idle.attempt(), 1, 'without traffic')
 })
 
 test('outages never blame the release, and retries end', (t) => {
