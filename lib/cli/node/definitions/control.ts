@@ -7,9 +7,10 @@ import type { Command, CommandContext, CommandResult } from '../../shared/progra
 const inspectCommands: readonly Command[] = [
   {
     name: 'quarantine ls',
-    description: `Lists quarantined releases and the cause: host (a local problem with disk, permissions, ports or
-other processes; retried, and never counted against the release), own (the release failed here),
-or fleet (halted or aborted until the signers resume it).`,
+    description: `Lists the releases that this node will not start, each with one of three causes.
+"own" means that the release failed here. "fleet" means that the release was halted or aborted.
+"host" means a problem of this machine, such as a full disk or a port in use; the node tries again
+later, and does not count the failure against the release.`,
     run: async (context) => (await import('../commands/inspect.ts')).quarantine(context)
   },
   {
@@ -20,8 +21,8 @@ Works without a running daemon.`,
   },
   {
     name: 'logs',
-    description: `Prints the app's stdout and stderr, also while no daemon runs. For the output of a failed shadow or
-hook, see ota-node why.`,
+    description: `Prints the app's stdout and stderr, also while no daemon runs. For the output of
+a failed shadow run or hook, see ota-node why.`,
     flags: {
       follow: {
         ...toggle('keep printing new output, across upgrades and log rotation'),
@@ -36,9 +37,9 @@ hook, see ota-node why.`,
   {
     name: 'exec',
     synopsis: ['[--] COMMAND [ARG]...'],
-    description: `Runs a command with the installed release's user, folder and environment, or in a new container
-of its image, and exits with the command's code. It gets a terminal if there is one, and an upgrade
-does not interrupt it.`,
+    description: `Runs a command with the installed release's user, folder and environment, or in
+a new container of its image, and exits with the command's code. The command can use your
+terminal, and an upgrade does not interrupt the command.`,
     examples: ['sh', 'bin/rails console'],
     args: { min: 0, max: Infinity, what: 'a command' },
     rest: true,
@@ -62,18 +63,19 @@ the 95 % margin of error. With --json, shares are in parts per million.`,
 export const controlCommands: readonly Command[] = [
   {
     name: 'status',
-    description: `Shows the running release, its rollout and any problem. --long adds the rollback target,
-isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0, or the
-code of the most severe condition: app stopped by an era (40), operator action required (22), app
-unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).`,
+    description: `Shows the running release, its rollout and any problem. --long adds the rollback
+target, isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0,
+or the code of the most severe condition: app stopped by an era (40), operator action required
+(22), app unhealthy (20), a problem with the trust (12), no recent beacon (13), a problem with the
+disk (30), held or halted (17).`,
     run: async (context) => (await import('../commands/control.ts')).status(context)
   },
   {
     name: 'why',
     synopsis: ['[RELEASE]'],
-    description: `Explains why a release is or is not installed, listing the unmet conditions. --long lists every
-condition, and this node's position in the rollout order with its proof, recomputed from the
-draw signers' values.`,
+    description: `Explains why a release is or is not installed, listing the unmet conditions.
+--long lists every condition. It also shows this node's position in the rollout order, and the
+signers' random values from which that position is computed.`,
     examples: ['r8qqpy5c'],
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('../commands/control.ts')).why(context)
@@ -106,15 +108,19 @@ app keeps running, and an upgrade already on trial finishes normally.`,
   }),
   daemonCommand('unskip', { description: 'Undoes a skip.', names: ['release'] }),
   daemonCommand('apply', {
-    description: `Approves a release when the level is stage or consent is required; it starts in its
-turn. No flag bypasses trust, release order, quarantine, pause, halt, abort, floor, attestations,
-requirements, shadow or trial.`,
+    description: `Approves a release that waits for this node's operator, as every release does
+with --level stage. The node then installs the release when its turn comes.
+
+No flag skips a safety check. The release must still be signed, attested if the trust requires
+that, and allowed by the release order and the floor. It must not be paused, halted, aborted or in
+quarantine. The node still checks the release's requirements, and does the shadow run and the
+trial.`,
     synopsis: '[RELEASE]',
     example: 'r8qqpy5c --now',
     maxArgs: 1,
     flags: {
       now: toggle(`start immediately on this node, ignoring rollout order, random delay, bake time and
-        earlier rollouts; its reports are then not counted`),
+        earlier rollouts; this node's reports are then not counted`),
       'skip-window': toggle('ignore maintenance windows')
     },
     args: ({ args, flags }) => ({
@@ -124,8 +130,9 @@ requirements, shadow or trial.`,
     })
   }),
   daemonCommand('vote', {
-    description: `Casts this node's vote on a release that requires one. No node starts the release until
-it is accepted. You can change the vote until voting closes; ota-node why shows the tally.`,
+    description: `Casts this node's vote on a release that requires one. No node starts the
+release until the vote has passed. You can change the vote until voting closes; ota-node why shows
+the tally.`,
     synopsis: 'RELEASE yes|no|abstain',
     names: ['release', 'choice'],
     example: 'r8qqpy5c no --reason "breaks arm64"',
@@ -140,8 +147,9 @@ it is accepted. You can change the vote until voting closes; ota-node why shows 
     description: 'Rolls back to the previous version and blocks the current one.',
     flags: {
       to: option('RELEASE', 'fail unless RELEASE is the previous version'),
-      'accept-loss': toggle(`if the previous version cannot read the current state, restore its old
-        state; newer data stays on disk in its own generation, unused`)
+      'accept-loss':
+        toggle(`if the previous version cannot read the app's current data, return to the data from
+        before the migration; the newer data stays on disk, unused`)
     },
     args: ({ flags }) => ({
       ...optionalArg('to', flags.text('to')),
@@ -150,12 +158,14 @@ it is accepted. You can change the vote until voting closes; ota-node why shows 
   }),
   {
     name: 'restart',
-    description: `Hands over to a fresh process of the app, as for an upgrade, for example after a file
-that it reads at its start has changed. If the new process fails, the old one serves on, and this exits 20.`,
+    description: `Starts a new process of the app and hands over to it, as in an upgrade. Use this
+after you change a file that the app reads when it starts. If the new process fails, the old
+process keeps serving, and the command exits with 20.`,
     run: async (context) => (await import('../commands/control.ts')).restart(context)
   },
   daemonCommand('keep', {
-    description: 'Resolves a stuck upgrade by keeping the running release.'
+    description: `Keeps the running release when the node cannot finish an upgrade or a rollback,
+and waits for your decision.`
   }),
   {
     name: 'quit',

@@ -16,9 +16,16 @@ const appFlags = {
     'COMMAND',
     'let releases run this "activate" command with the privileges of the node'
   ),
-  name: option('NAME', 'shown by "ota-publish nodes"; default the host name, if enrolled'),
-  channel: option('C', 'default stable'),
-  level: option('L', 'auto; stage: download, then wait for "apply"; notify: only report')
+  name: option(
+    'NAME',
+    `the node's name in "ota-publish nodes"; default the host name, if the node has an invite`
+  ),
+  channel: option('C', 'the channel; default stable'),
+  level: option(
+    'L',
+    `what to do with a new release: install it (auto), download it and wait for "apply" (stage),
+    or only report it (notify)`
+  )
 }
 
 const networkFlags = section('Network', {
@@ -28,7 +35,7 @@ const networkFlags = section('Network', {
   ),
   bootstrap: option(
     'HOST:PORT,...',
-    'use these instead of the public DHT; none: start from --peers'
+    'DHT nodes to use instead of the public DHT; with "none", find other nodes through --peers'
   ),
   rendezvous: toggle('let other nodes bootstrap from this one when there is no DHT'),
   relay: toggle('relay connections for peers behind symmetric NAT'),
@@ -36,7 +43,7 @@ const networkFlags = section('Network', {
   host: option('ADDRESS', 'the address on which to listen for peers'),
   port: option('N', 'the port on which to listen for peers'),
   tcp: option('PORT', 'also accept peers on this TCP port; "status" prints the address'),
-  mirror: repeatable('URL|DIR', 'fallback when no peer has the data')
+  mirror: repeatable('URL|DIR', 'a mirror to use when no peer has the data')
 })
 
 const runFlags = { ...memberFlags, ...appFlags, ...networkFlags }
@@ -46,9 +53,10 @@ export const longRunningCommands: readonly Command[] = [
   {
     name: 'run',
     synopsis: ['[--network JOIN | --invite FILE] [-- COMMAND [ARG]...]'],
-    description: `Runs a network's app and keeps it up to date. The launcher owns the public ports and
-starts a daemon that manages upgrades. COMMAND overrides the release's start command. Flags override
-the home's configuration. With --invite they are also saved, so that run alone starts the node again.`,
+    description: `Runs a network's app and keeps it up to date. The launcher owns the public ports
+and starts a daemon that manages upgrades. COMMAND overrides the release's start command. Flags
+override the home's configuration. With --invite the flags are also saved, so that "ota-node run"
+without flags starts the node again.`,
     flags: runFlags,
     examples: ['--invite demo.invite --listen http=tcp:127.0.0.1:8080'],
     rest: true,
@@ -65,8 +73,8 @@ the home's configuration. With --invite they are also saved, so that run alone s
   {
     name: 'seed',
     synopsis: ['[--network JOIN | --invite FILE]'],
-    description:
-      "Serves a network's statements, evidence and releases to peers without running the app.",
+    description: `Runs a seeder, which stores a network's releases and reports and serves them to
+peers. A seeder runs no app.`,
     flags: { ...memberFlags, ...hidden(appFlags), ...networkFlags },
     examples: ['--network JOIN --port 49737'],
     run: async (context) => (await import('../commands/run.ts')).seed(context)
@@ -77,14 +85,20 @@ the home's configuration. With --invite they are also saved, so that run alone s
 export const setupCommand: Command = {
   name: 'setup',
   synopsis: ['INVITE|JOIN', '--service NAME'],
-  description: `Makes this machine a node: creates the app's user, a home in /var/lib/upswell, its
-configuration and a systemd service, starts the service, and waits until the app serves or says why
-it does not. It needs root and asks no questions. The invite is not copied.
+  description: `Makes this machine a node. Creates a user for the app, a home in
+/var/lib/upswell and a systemd service. Then starts the service and waits until the app serves. If
+the app does not start, prints the cause. The command needs root and asks no questions. The invite
+is not copied.
 
-Run it again to change settings. Omitted flags keep their values. A changed environment is handed
-over like a release, and rolled back if the app fails with it. Each network and channel gets a service of its own.`,
+Run setup again to change settings. Omitted flags keep their values. If the environment changes,
+the node hands over to a new process of the app, and keeps the old settings if that process fails.
+Each network and channel gets a service of its own.`,
   flags: {
-    service: option('NAME', "default the invite's file name, and the channel unless it is stable"),
+    service: option(
+      'NAME',
+      `the name of the service; default the invite's file name, followed by the channel unless
+      that is stable`
+    ),
     'env-file': option(
       'FILE',
       "copy these NAME=value lines into the home, as the app's environment"

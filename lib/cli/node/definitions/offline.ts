@@ -6,12 +6,12 @@ export const offlineCommands: readonly Command[] = [
   {
     name: 'verify',
     synopsis: ['FILE|DIR'],
-    description: `Verifies signed records offline, without writing or importing anything. Accepts a statement, a
-request or answer (.req, .sig), a card, an invite, a bundle, a mirror, a dump of feed blocks (one
-per line), or a folder of these such as trusted/. For a bundle or mirror it also hashes every core
-and lists the included releases. Records are checked against each other in trust order, against
-the network given by --network, and against the trust state of --home. Exits with the code of the
-first invalid record.
+    description: `Verifies signed records offline, without writing or importing anything. Accepts
+a statement, a request or signature (.req, .sig), a card, an invite, a bundle, a mirror, a dump of
+feed blocks (one per line), or a folder of these such as trusted/. For a bundle or mirror it also
+hashes every core and lists the included releases. Records are checked against each other in trust
+order, against the network given by --network, and against the trust state of --home. Exits with
+the code of the first invalid record.
 
 A DIR that contains ota.json is treated as an installed version: its files are hashed and compared
 with the releases known to the home.`,
@@ -41,9 +41,10 @@ export const bundleCommands: readonly Command[] = [
   {
     name: 'import',
     synopsis: ['FILE'],
-    description: `Imports a bundle, validating it like data from a peer. Content is stored only if its release has a
-quorum and it matches the signed hash. The node's usual install rules apply. A damaged file is
-rejected entirely. If no daemon is running, the import takes effect at the next start.`,
+    description: `Imports a bundle, validating it like data from a peer. A release's files are
+stored only if the release has enough signatures and the files match the signed hash. The node's
+usual install rules apply. A damaged file is rejected entirely. If no daemon is running, the
+import takes effect at the next start.`,
     flags: { all: toggle('import content for all platforms, to seed it to other nodes') },
     examples: ['r8.bundle'],
     args: { min: 1, max: 1, what: 'a file' },
@@ -52,9 +53,9 @@ rejected entirely. If no daemon is running, the import takes effect at the next 
   {
     name: 'export',
     synopsis: ['[RELEASE] (-o FILE | --mirror DIR)'],
-    description: `Writes a bundle for an offline node: all statements, plus the content and available patches of
-RELEASE for this platform. RELEASE defaults to the latest release of this channel that is not
-known to be halted or aborted. Prints the latest join string with its checkpoint.`,
+    description: `Writes a bundle for an offline node: all statements, plus the content and
+available patches of RELEASE for this platform. RELEASE defaults to the latest release of this
+channel that is not known to be halted or aborted. Also prints the current join string.`,
     flags: {
       output: outputFlag('FILE', 'the bundle to write; an existing file is replaced'),
       mirror: option(

@@ -9,8 +9,8 @@ export const fleetCommands: readonly Command[] = [
   {
     name: 'seed',
     synopsis: ['[RELEASE]...'],
-    description: `Serves statements, trees and patches until it is stopped; default the last ten
-releases of each channel. The cores of older ones are dropped.`,
+    description: `Serves releases to peers until you stop the command. By default it serves the
+last ten releases of each channel, and deletes the stored downloads of older releases.`,
     flags: {
       mirror: option('DIR', 'also keep a mirror folder up to date; see "export --mirror"'),
       upload: option(
@@ -28,8 +28,9 @@ releases of each channel. The cores of older ones are dropped.`,
     name: 'export',
     synopsis: ['[RELEASE] (-o FILE | --mirror DIR)'],
     description: `Writes a bundle for offline nodes: all statements, plus the trees and patches of
-RELEASE for every platform (default: each channel's latest that is not aborted). "ota-node import
-FILE" verifies it like data from a peer. Prints the latest join string with its checkpoint.`,
+RELEASE for every platform (by default, each channel's latest release that is not aborted).
+"ota-node import FILE" verifies the bundle like data from a peer. Also prints the current join
+string.`,
     flags: {
       output: outputFlag('FILE', 'the bundle to write; replaces an existing file'),
       mirror: option(
@@ -45,18 +46,18 @@ FILE" verifies it like data from a peer. Prints the latest join string with its 
   },
   {
     name: 'status',
-    description: `Shows what is in service, what is rolling out and what that is waiting for. Exits 75
-if no peer answers, and otherwise 0. --json prints the data of the dashboard.`,
+    description: `Shows what is in service, what is rolling out and what the rollout is waiting
+for. Exits 75 if no peer answers, and otherwise 0. --json prints the data of the dashboard.`,
     flags: networkFlags,
     run: async (context) => (await import('../commands/status.ts')).status(context)
   },
   {
     name: 'watch',
     synopsis: ['[RELEASE]'],
-    description: `Shows each channel's rollout as a read-only peer: stage, evidence, brakes, disputes
-and freshness. After a halt, offers to draft and sign an abort on a terminal, and otherwise prints
-the command. Without peers the state is unknown. Exits 0 regardless of the state; use --json to read
-it.`,
+    description: `Shows each channel's rollout as a read-only peer: stage, evidence, brakes,
+disputes and freshness. After a halt, offers to draft and sign an abort on a terminal, and
+otherwise prints the command. Without peers the state is unknown. Exits 0 regardless of the state;
+a script can read the state with --json.`,
     flags: {
       once: toggle('print once, after syncing with peers'),
       // Signing the abort runs `sign`, which reads these.
@@ -84,9 +85,10 @@ waits or failed. Above 1,000 nodes the list is a random sample. Exits 75 if no p
   {
     name: 'why',
     synopsis: ['NODE'],
-    description: `Shows the last failures of a node, with their output and failing routes. NODE is a
-name or key that "nodes" shows. The node encrypts them for the signers, so this needs a key. Exits 16
-if the node does not share them, and 75 if it does not answer.`,
+    description: `Shows the last failures of a node, with their output and failing routes. NODE is
+a name or key that "nodes" shows. The node encrypts its answer for the signers, so you need a
+signing key. Exits with 16 if the node does not share its failures, and with 75 if the node does
+not answer.`,
     flags: {
       ...keyFlags,
       ...networkFlags

@@ -6,8 +6,8 @@ import { keyFlags, networkFlags } from './shared-flags.ts'
 const packFlags = {
   platform: option(
     'P',
-    `target platform, such as linux-x64, or any for a portable program; default any for a data
-    release, every platform of an image, else this machine's`
+    `the nodes' platform, such as linux-x64, or "any" for a portable program. The default is this
+    machine's platform for a program, "any" for a data release, and all of an image's platforms`
   ),
   exclude: repeatable(
     'PATTERN',
@@ -27,7 +27,8 @@ const packFlags = {
     'memory limit for patching, such as 512M; default up to 2G per core'
   ),
   'no-patches': toggle(
-    'skip patches and the solid stream; packing is faster, and nodes download the missing chunks'
+    `create neither patches nor the compressed archive for first installs; packing is faster, and
+    nodes download the missing chunks`
   ),
   signatures: option(
     'DIR',
@@ -44,16 +45,18 @@ const sourceFlags = section('Source', {
 })
 
 const draftFlags = {
-  channel: option('C', 'default stable'),
+  channel: option('C', 'the channel; default stable'),
   plan: option(
     'P',
     'auto (default), fast (for trials and staging), urgent, small, short, standard, intermittent, or a policy file (JSON or TOML)'
   ),
-  label: option('VERSION', 'default the version in ota.json'),
+  label: option('VERSION', 'the name of the release; default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),
   supersedes: option('RELEASE', 'end the rollout of RELEASE instead of queueing behind it'),
   fixes: option('RELEASE', 'end the rollout of RELEASE and upgrade its nodes first'),
-  force: toggle(`accept another app than the channel's, and binaries for another platform`),
+  force: toggle(
+    `allow an app whose name differs from the channel's app, and binaries for another platform`
+  ),
   output: outputFlag('REQ', 'the request for other signers; default CHANNEL-SEQ.req'),
   ...section('Advanced', {
     kind: option(
@@ -68,7 +71,11 @@ const draftFlags = {
     ),
     floor: option('RELEASE|self', 'the oldest release that nodes may run'),
     draw: option('LABEL,...', 'signers whose one-time values randomise the rollout order'),
-    seq: option('N', 'sequence number, above the last; default the next not signed locally')
+    seq: option(
+      'N',
+      `the release number, which must exceed the previous one; default the next that this home has
+      not signed`
+    )
   })
 }
 
@@ -89,21 +96,26 @@ const publishFlags = {
 const republishFlags = {
   ...publishFlags,
   force: toggle(
-    `accept a release that failed or was halted, paused, aborted or rolled back, another app than
-    the channel's, and binaries for another platform`
+    `allow a release that failed or was halted, paused, aborted or rolled back; also allow an app
+    with another name, and binaries for another platform`
   ),
-  label: option('VERSION', 'default the label of the earlier release')
+  label: option('VERSION', 'the name of the release; default that of the earlier release')
 }
 
 export const releaseCommands: readonly Command[] = [
   {
     name: 'release',
     synopsis: ['DIR|IMAGE', 'DIR|IMAGE|REQ SIG...', 'ID'],
-    description: `Packs DIR, shows the review, signs, commits, and seeds until it is stopped, showing
-the rollout. If another command is seeding this home, it exits when the rollout ends. If others must
-sign, it writes a request and exits 10; the second form continues. Repeating the command never
-publishes twice, unless another release has the same number: then it publishes the files under the
-next one, and so does the third form.
+    description: `Packs DIR, shows what you are about to sign, and then signs and publishes the
+release. The command then serves the files and shows the rollout until you stop it. If another
+command already serves this home's files, "release" exits when the rollout ends.
+
+If others must sign too, the command writes a request and exits with 10. Continue with "release
+REQ SIG..." once you have their signatures.
+
+Repeating the command is safe, and does not publish the release twice. If another publisher has
+used the same release number, repeat the command or run "release ID" to publish the files under
+the next number.
 
 IMAGE is an OCI layout or an archive of "docker save", as PATH or PATH:TAG; docker-daemon:NAME for
 an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`,
@@ -126,7 +138,7 @@ an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`
     description: `Publishes the files of RELEASE, or of the newest release of CHANNEL, on another
 channel. It needs the usual signatures and continues like "release".`,
     flags: {
-      to: option('CHANNEL', 'default stable'),
+      to: option('CHANNEL', 'the channel; default stable'),
       ...republishFlags,
       channel: option('C', 'the same as --to')
     },
@@ -137,12 +149,19 @@ channel. It needs the usual signatures and continues like "release".`,
   {
     name: 'rollback',
     synopsis: ['[RELEASE]'],
-    description: `Publishes the files of an earlier release as a new one, which ends the current
-rollout. It needs the usual signatures and continues like "release". Files that were in service in the
-last 30 days go to half of the nodes at a time, without stages. Others, and any with --plan, go in
-stages: by default urgent, or fast or intermittent if the current release used that. To roll back a state migration, use "abort".`,
+    description: `Returns the fleet to an earlier release, by publishing its files as a new
+release. This ends the current rollout. The command needs the usual signatures and continues like
+"release".
+
+If the files were in service in the last 30 days, half of the nodes install them at a time,
+without stages. Otherwise, or with --plan, the files roll out in stages. The default plan is then
+urgent, unless the current release used fast or intermittent, in which case that plan is kept. To
+roll back a state migration, use "abort".`,
     flags: {
-      to: option('RELEASE', 'default the last good release before the current one'),
+      to: option(
+        'RELEASE',
+        'the release to return to; default the last good release before the current one'
+      ),
       ...republishFlags
     },
     examples: ['--wait'],
@@ -153,13 +172,13 @@ stages: by default urgent, or fast or intermittent if the current release used t
     name: 'pack',
     synopsis: ['TREE', '(--git REPO | --source DIR)'],
     description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one
-program or image (see "release") with an ota.json next to it. Validates it, prints its tree digest and core key, creates
-patches from earlier releases and a solid stream, and reports download sizes. Commit from this
-home, whose cache holds the packed files. Warns about possible secrets,
-and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
+program or image (see "release") with an ota.json next to it. The command validates and compresses
+the files, creates patches from earlier releases, and prints the hashes and download sizes. The
+packed files stay in this home's cache, so run "commit" in the same home. Warns about possible
+secrets, and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
 
-The second form bundles and validates source code for "propose". The source must have ota-build.json
-at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,
+The second form bundles and validates source code for "propose". The source must have
+ota-build.json at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,
     flags: {
       ...packFlags,
       output: outputFlag('FILE', 'default NAME-PLATFORM.pack, or source-COMMIT.source'),
@@ -175,9 +194,9 @@ at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,
   {
     name: 'propose',
     synopsis: ['PACK... [SOURCE]'],
-    description: `Drafts the next release of a channel and writes a signing request. Pass one pack per
-platform; each node downloads only its own. With SOURCE, builders can attest with --recipe. With
-network flags it first syncs with peers, so that the number is unused.`,
+    description: `Drafts the next release of a channel and writes a signing request. Pass one pack
+per platform; each node downloads only its own. With SOURCE, builders can attest with --recipe.
+With a network flag such as --peers, the command first asks peers which release numbers are taken.`,
     flags: { ...draftFlags, ...networkFlags },
     examples: ['app.pack --notes NOTES.md -o r1.req'],
     args: { min: 1, max: 32, what: 'a pack file' },

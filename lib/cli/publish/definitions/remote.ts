@@ -3,7 +3,7 @@ import { option, outputFlag, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
 import { decisionFlags, decisionHelp, keyFlags, networkFlags } from './shared-flags.ts'
 
-const channel = option('C', 'default stable')
+const channel = option('C', 'the channel; default stable')
 const changeFlags = {
   channel,
   wait: toggle(
@@ -12,8 +12,8 @@ const changeFlags = {
   output: outputFlag('REQ', 'default env-CHANNEL-N.req'),
   ...decisionFlags
 }
-const changeHelp = ` One server tries the change first. If the app fails with it, every server keeps the
-previous values. Needs a private network and the release quorum.${decisionHelp}`
+const changeHelp = `One server tries the change first. If the app fails with the new values, every
+server keeps the previous values. Needs a private network and the release quorum.${decisionHelp}`
 
 export const remoteCommands: readonly Command[] = [
   {
@@ -55,8 +55,8 @@ they are.${changeHelp}`,
   {
     name: 'logs',
     synopsis: ['[NODE]'],
-    description: `Prints the app's output on one server or on all, in the order of time. Needs a
-signer's key. Exits 16 if no server shares its output, and 75 if none answers.`,
+    description: `Prints the app's output on one server or on all, oldest first. Needs a signer's
+key. Exits 16 if no server shares its output, and 75 if none answers.`,
     flags: {
       follow: { ...toggle('keep printing new output'), short: 'f' },
       lines: {
@@ -75,8 +75,9 @@ signer's key. Exits 16 if no server shares its output, and 75 if none answers.`,
   {
     name: 'restart',
     synopsis: ['[NODE]...'],
-    description: `Hands the app over to a fresh process on these servers, or on all, one at a time.
-Needs one release or root key. Stops with 20 at the first server on which the new process fails.`,
+    description: `Hands the app over to a fresh process on these servers, or on all, one at a
+time. Needs one release or root key. If the new process fails on a server, the remaining servers
+are not restarted, and the command exits with 20.`,
     flags: { channel: option('C', 'only servers of this channel'), ...keyFlags, ...networkFlags },
     examples: ['web-2'],
     args: { min: 0, max: 1_024, what: 'the names or keys of nodes' },

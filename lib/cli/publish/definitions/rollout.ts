@@ -32,7 +32,9 @@ export const rolloutCommands: readonly Command[] = [
   {
     name: 'abort',
     synopsis: ['RELEASE'],
-    description: `Ends a rollout permanently; nodes roll back over ten minutes.${decisionHelp}`,
+    description: `Ends a rollout permanently, and returns the upgraded nodes to their previous
+version. The default plan spreads those rollbacks over ten seconds for each node of the fleet, up
+to ten minutes.${decisionHelp}`,
     flags: {
       floor: option('RELEASE|self', 'the oldest release that nodes may run'),
       ...controlFlags
@@ -44,8 +46,9 @@ export const rolloutCommands: readonly Command[] = [
   {
     name: 'resume',
     synopsis: ['RELEASE'],
-    description: `Lifts blocks on a release, or tries it again after a halt. Lists the locally stored
-brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decisionHelp}`,
+    description: `Continues a rollout after a pause, a brake or a builder's dispute, or tries a
+halted release again. Lists the brakes and disputes that this home knows. With --peers or
+--bootstrap, asks peers for them first.${decisionHelp}`,
     flags: {
       lift: repeatable('ID', 'the block to lift; by default, prompts for each'),
       exclude: repeatable('KEY', 'ignore reports from this key'),
@@ -58,8 +61,8 @@ brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decis
   {
     name: 'retire',
     synopsis: ['CHANNEL'],
-    description: `Ends a channel, to make room for another. Its nodes keep their app, and its releases are
-deleted. A new release opens it again.${decisionHelp}`,
+    description: `Ends a channel, to make room for another. The channel's releases are deleted,
+and its nodes keep running their app. A new release opens the channel again.${decisionHelp}`,
     flags: { ...controlFlags, output: outputFlag('REQ', 'default retire-CHANNEL.req') },
     examples: ['pr-12'],
     args: { min: 1, max: 1, what: 'a channel' },
@@ -68,16 +71,18 @@ deleted. A new release opens it again.${decisionHelp}`,
   {
     name: 'widen',
     synopsis: ['RELEASE [--to STAGE | --all]'],
-    description: `Advances a rollout to a later stage of its signed plan, and accepts a rise in resource
-use that holds it. With --all, every node upgrades now. Requires a quorum. Never overrides a halt,
-a brake or a pause.${decisionHelp}`,
+    description: `Advances a rollout to a later stage of its plan. Also continues a rollout that
+is held because the release uses more resources. With --all, every node upgrades now. Requires a
+quorum. Never overrides a halt, a brake or a pause.${decisionHelp}`,
     flags: {
       to: option(
         'STAGE',
-        'stage number as shown by "watch", 2 or higher; not for a rollout node by node'
+        `stage number as shown by "watch", 2 or higher; not available in a small fleet's plan,
+        which upgrades node by node`
       ),
       all: toggle(
-        'finish the rollout now, half of the nodes at a time; they still roll back if it fails'
+        `finish the rollout now, half of the nodes at a time; nodes still roll back if the release
+        fails`
       ),
       ...controlFlags
     },
@@ -88,9 +93,9 @@ a brake or a pause.${decisionHelp}`,
   {
     name: 'brake',
     synopsis: ['RELEASE --reason TEXT'],
-    description: `Holds a rollout immediately with one brake key: nodes do not start, widen or roll
-back the release. When the brake expires, the stage bakes again. Each key may have one active brake
-per release and issue three per epoch.`,
+    description: `Holds a rollout immediately with one brake key: nodes do not start, widen or
+roll back the release. When the brake expires, the current stage's observation period starts
+again. Each key may have one active brake per release and issue three per epoch.`,
     flags: {
       reason: option(
         'TEXT',
@@ -118,8 +123,8 @@ or sent; the same seed gives the same result.`,
       nodes: option('N', '1 to 1000000, default 10000'),
       base: option(
         'SHARE',
-        `baseline failure rate per bake, on either version; default 1%, or 0 with traffic unless the
-        effect is crash`
+        `share of nodes that fail by chance while a stage is observed, on either version; default
+        1%. With traffic the default is 0, unless the effect is crash`
       ),
       traffic: option(
         'N',
@@ -138,14 +143,15 @@ or sent; the same seed gives the same result.`,
       offline: option('SHARE', 'share of nodes that are offline for half of each day'),
       liars: option(
         '2%[:failed|ok|controls|silent|lost]',
-        `share of nodes that misreport: "failed" (default) or "ok" for the new version, "failed" as
-        controls, no reports at all (silent), or no reports on the new version (lost)`
+        `share of nodes that misreport: "failed" (default) or "ok" for the new version, "failed"
+        for the old version (controls), no reports at all (silent), or no reports on the new
+        version (lost)`
       ),
       tiers: option('30%,10%', 'shares of normal and critical nodes, which upgrade later'),
       shadows: option(
         '30%[:failed|unable]',
-        `share of nodes where the release fails (in shadows and in production) or shadows cannot
-        run; by default all shadows pass, as they get no load`
+        `share of nodes on which the release fails both its shadow run and in production (failed),
+        or which cannot do a shadow run (unable); by default every shadow run passes`
       ),
       runs: option('R', '1 to 10000 runs with seeds N, N+1, ...; default 1'),
       seed: option('N', 'random seed, a non-negative integer; default 1'),
@@ -157,8 +163,9 @@ or sent; the same seed gives the same result.`,
   {
     name: 'era announce',
     synopsis: ['NAME'],
-    description: `Announces an era. Once that is published, each node reports whether its
-release supports the era ("eras" in ota.json) and warns if it does not. Nothing switches yet.${decisionHelp}`,
+    description: `Announces an era, a named switch that all nodes will make at the same time. Once
+the announcement is published, each node reports whether its release supports the era ("eras" in
+ota.json) and warns if it does not. Nothing switches yet.${decisionHelp}`,
     flags: {
       share: option('S', 'fleet support required before a date can be set; default 95%'),
       censuses: option('N', 'consecutive hourly censuses with that support, 1 to 4; default 3'),
@@ -197,7 +204,9 @@ whose release does not support the era stops its app. Exits 40 if peers report t
     synopsis: ['NAME'],
     description: `Cancels an era that has not begun yet.${decisionHelp}`,
     flags: {
-      force: toggle('allow in the last 48 hours; disconnected nodes will still begin it'),
+      force: toggle(
+        'cancel even in the last 48 hours; nodes that are disconnected will still begin the era'
+      ),
       ...eraFlags
     },
     examples: ['mesh-2 -o cancel.req'],

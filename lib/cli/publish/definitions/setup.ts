@@ -28,9 +28,14 @@ const trustFlags = {
 const nextTrustFlags = {
   need: repeatable('ROLE=K', 'set the threshold of a role'),
   feed: repeatable('KEY', 'replace the feed list with these feeds'),
-  'raise-epoch': toggle('reset sequence numbers after a fast-forward attack with stolen keys'),
+  'raise-epoch': toggle(
+    'invalidate all earlier releases and restart their numbering, after release keys were stolen'
+  ),
   protocol: option('N', 'minimum gossip version; older nodes stop updating'),
-  number: option('N', 'the version; default the next one not seen or signed locally'),
+  number: option(
+    'N',
+    'the version of the new trust; default the next that this home has not seen or signed'
+  ),
   ...trustFlags,
   output: outputFlag('REQ', 'default tN.req'),
   ...decisionFlags
@@ -40,12 +45,20 @@ export const setupCommands: readonly Command[] = [
   {
     name: 'keys new',
     synopsis: ['--label L', '--label L --sign-with CMD|ssh-agent --public KEY'],
-    description: `Creates an encrypted signing key and its feed, and writes a public card to share.
-The feed key has no authority and is stored unencrypted in the home, mode 0600. With --sign-with the
-signing key is external and the key file holds only the draw secret.`,
+    description: `Creates a signing key, encrypted with a passphrase. Also writes a card, a file
+with the public key, which you send to whoever adds you to a network.
+
+Each signer has a feed, a log of published statements. The feed's own key cannot authorize
+anything, and is stored unencrypted in the home with mode 0600. With --sign-with, the signing key
+stays in the external program, and the key file holds only the secret that randomises the rollout
+order.`,
     flags: {
-      label: option('L', '1 to 32 of a-z 0-9 . -'),
-      public: option('KEY', 'FILE.pub of ssh-keygen -t ed25519, or the key in z32'),
+      label: option('L', `the key's name: 1 to 32 lower-case letters, digits, dots or hyphens`),
+      public: option(
+        'KEY',
+        `the external signer's public key: a .pub file from "ssh-keygen -t ed25519", or the key in
+        z-base-32`
+      ),
       memory,
       output: outputFlag('CARD', 'default L.card'),
       ...signerFlags
@@ -62,8 +75,8 @@ signing key is external and the key file holds only the draw secret.`,
   {
     name: 'keys card',
     synopsis: ['--label L'],
-    description: `Writes a key's public card again. For an external key it adds the reader key that
-a private network needs.`,
+    description: `Writes a key's public card again. For an external key, the card also gets the
+reader key, with which that signer decrypts private releases.`,
     flags: {
       label: option('L', 'the key'),
       output: outputFlag('CARD', 'default L.card'),
@@ -95,20 +108,23 @@ journal are not included, so sign with the key on one machine only.`,
       '--name NAME --card CARD... (--enroller CARD... | --open)',
       '--name NAME --solo [--slots N | --open]'
     ],
-    description: `Creates a network: writes a request for trust 1, which every listed key must sign.
+    description: `Creates a network. With --solo you are the only signer, and the network is ready
+at once. Otherwise the command writes a request for the first trust, which is the list of the
+network's keys and their roles. Every listed key must sign that request.
+
 Addresses are saved in the home, as defaults for later commands and for invites.`,
     flags: {
       name: option('NAME', 'the name of the network'),
       card: repeatable('CARD', 'a signer, in roles root, release and brake'),
       root: option('K', 'signatures required to change the trust; default a majority'),
       release: option('K', 'signatures required for a release; default a majority'),
-      brake: option('K', 'the threshold of role brake; default 1'),
+      brake: option('K', 'signatures required for a brake; default 1'),
       enroller: repeatable('CARD', 'a key that may invite nodes'),
       private: toggle('encrypt releases for signers, builders and enrolled nodes'),
       open: toggle('let anyone join without an invite'),
       beacon: repeatable(
         'CARD',
-        'an online key that announces the latest state; can only delay nodes'
+        'a key for "beacon run", which lets nodes detect withheld updates'
       ),
       draw: repeatable('CARD', 'a key that may randomise the rollout order'),
       builder: repeatable('ORG=CARD', 'a builder that attests releases for an organisation'),
@@ -130,8 +146,8 @@ Addresses are saved in the home, as defaults for later commands and for invites.
   {
     name: 'join',
     synopsis: ['[JOIN]'],
-    description: `Joins a network: saves the join string and syncs with peers. Without JOIN, prints
-the latest join string with its checkpoint.`,
+    description: `Joins a network: saves the join string and syncs with peers. Without JOIN,
+prints the current join string, with which others can join.`,
     flags: { timeout: option('D', 'how long to wait for peers; default 10s'), ...networkFlags },
     args: { min: 0, max: 1, what: 'one join string' },
     run: async (context) => (await import('../commands/join-seed.ts')).join(context)
@@ -159,8 +175,9 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.${decision
   {
     name: 'trust rotate',
     synopsis: ['--drop LABEL --add CARD'],
-    description: `Replaces a signer in all of their roles. Their invites stay valid, and the new signer signs the live releases.
-If that key is on another machine, run "sign REQ" there and pass the signatures to "trust commit".${decisionHelp}`,
+    description: `Replaces a signer in all of their roles. The old signer's invites stay valid,
+and the new signer signs the live releases. If the new key is on another machine, run "sign REQ"
+there and pass the signatures to "trust commit".${decisionHelp}`,
     flags: {
       drop: option('LABEL', 'the signer to remove'),
       add: option('CARD', 'the signer to add'),
@@ -181,8 +198,9 @@ If that key is on another machine, run "sign REQ" there and pass the signatures 
   },
   {
     name: 'invite',
-    description: `Writes an invite, signed by a key of role enrol. The file is a secret. It carries
-the addresses saved by "init", unless others are given.`,
+    description: `Writes an invite, a secret file with which machines join the network. Needs a
+key with the role enrol. The invite contains the addresses saved by "init", unless others are
+given.`,
     flags: {
       slots: option('N', 'the number of nodes that may use it; default 1'),
       count: option('N', 'write N invites, one for each machine, numbered as in NAME-1.invite'),
@@ -207,9 +225,9 @@ the addresses saved by "init", unless others are given.`,
   {
     name: 'rekey',
     synopsis: ['[INVITE...]'],
-    description: `Updates who can read a private network's releases, with one enrol key. Run it after
-a trust change; "invite" and "revoke" do it themselves. Invite files that predate the switch to
-private releases must be given once.`,
+    description: `Updates who can read a private network's releases, with one enrol key. Run this
+command after you add or remove a signer; "invite" and "revoke" update the readers by themselves.
+If you have just made the network private, pass every invite file that is in use.`,
     flags: {
       alone: toggle('stay offline; "seed" or "release" publishes it later'),
       ...keyFlags,
@@ -222,9 +240,10 @@ private releases must be given once.`,
   {
     name: 'revoke',
     synopsis: ['(NODE | INVITE[:SLOT])...', 'INVITE --move-to FILE', '--departed DURATION'],
-    description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is a name
-or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix of a
-locally issued invite. Certificates stay valid until they are revoked.`,
+    description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is
+a name or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix
+of a locally issued invite. A node stays a member until it is revoked, even after its invite has
+expired.`,
     flags: {
       'move-to': option(
         'FILE',
@@ -232,7 +251,7 @@ locally issued invite. Certificates stay valid until they are revoked.`,
       ),
       departed: option(
         'DURATION',
-        'the single-slot invites of machines that have been silent this long'
+        'revoke the single-slot invites of machines that have been silent this long'
       ),
       ...decisionFlags
     },

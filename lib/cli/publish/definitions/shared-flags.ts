@@ -11,12 +11,13 @@ export const swarmFlags = {
   ),
   bootstrap: option(
     'HOST:PORT,...',
-    'DHT nodes to use instead of the public DHT; "none" starts from --peers'
+    'DHT nodes to use instead of the public DHT; with "none", find nodes through --peers'
   ),
   host: option('ADDRESS', 'the address on which this home listens for peers'),
   port: option(
     'N',
-    'the port on which it listens; by default, one that this home always tries first'
+    `the port on which this home listens; by default it uses the same port each time, if that port
+    is free`
   )
 }
 
@@ -50,22 +51,24 @@ export const keyFlags = section('Signing', {
 export const decisionFlags = {
   seeds: option('N', 'wait until N peers have it; default 1'),
   alone: toggle('stay offline; "seed" or "release" sends it later'),
-  timeout: option('D', 'default 10m'),
+  timeout: option('D', 'how long to wait for peers; default 10m'),
   ...keyFlags,
   ...networkFlags
 }
 
 /** The closing paragraph in the help of those commands. */
-export const decisionHelp = `
-
-Writes a request, then signs and publishes it if this home has enough keys. With -o, --json or no
-terminal, it does so only if a signing flag such as --passphrase-fd is given.`
+export const decisionHelp = `Writes a request, then signs and publishes it if this home has enough keys. In a script, pass a
+signing flag such as --passphrase-fd: with -o, --json or no terminal, the command otherwise only
+writes the request.`
 
 /** Flags of commands that publish with a single signature. */
 export const reachFlags = {
   reach: option('N', 'wait until N peers have it, 1 to 8; default 1'),
   alone: toggle('stay offline; "seed" or "watch" publishes it later'),
-  timeout: option('D', 'default 60s; after that it is stored and published later')
+  timeout: option(
+    'D',
+    'how long to wait for peers before leaving the record to be published later; default 60s'
+  )
 }
 
 /** Flags that describe the signer's own build, given with `--build`. */

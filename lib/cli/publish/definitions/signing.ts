@@ -18,8 +18,9 @@ export const signingCommands: readonly Command[] = [
   {
     name: 'review',
     synopsis: ['REQ|ID'],
-    description: `Shows a request, decoded from the bytes that will be signed, and the changes since
-the last release: files, hooks, state, egress, policy, plan, attestations and roles.`,
+    description: `Shows a request, decoded from the bytes that will be signed, and the changes
+since the last release: files, hooks, state, outbound connections, policy, plan, attestations and
+roles.`,
     flags: {
       build: repeatable(
         '[P=]DIR',
@@ -53,15 +54,16 @@ its signature when committing that trust.`,
   {
     name: 'commit',
     synopsis: ['REQ|ID [SIG]...'],
-    description: `Validates the signed request, builds tree and patch cores from the local packs,
-appends to every live local feed, and waits until peers have all trees. When committing a trust, you
-can also pass signatures for stored releases: they count under that trust and are published after
-it.`,
+    description: `Publishes a request that has enough signatures, and waits until peers have a
+copy. For a release, run this command in the home that packed the files.
+
+When you commit a trust, you can also pass the new signers' signatures on existing releases. Those
+signatures count under the new trust, and are published after it.`,
     flags: {
       seeds: option('N', 'the number of peers to wait for; default 2'),
       alone: toggle('do not wait for peers, as for the first release'),
       drop: repeatable('RELEASE', 'allow a new trust to leave RELEASE without a quorum'),
-      timeout: option('D', 'default 10m'),
+      timeout: option('D', 'how long to wait for peers; default 10m'),
       ...networkFlags
     },
     examples: ['r1.req r1.a.sig r1.b.sig --alone'],
@@ -108,8 +110,9 @@ local key is needed.`,
   {
     name: 'beacon run',
     synopsis: ['--key LABEL'],
-    description: `Follows the network and publishes its state at intervals, so that a node missing
-updates notices. A beacon can only make nodes wait. Runs until it is stopped.`,
+    description: `Publishes a beacon at intervals, until you stop the command. A beacon is a
+signed summary of the network's current statements, from which a node can tell that it is missing
+an update. A beacon can make nodes wait, but cannot make them install anything.`,
     flags: {
       key: option('LABEL', 'a key of role beacon'),
       every: option('D', '1m to 30m, with 10% jitter; default 10m'),
