@@ -29,9 +29,10 @@ test('one statement more than the limit prunes the oldest release', slow, async 
   t.alike(await kept(), numbers.slice(1), 'the oldest release is pruned')
 })
 
-test('permanent statements have a quota, and leave the newest releases', slow, async (t) => {
+test('permanent statements have a quota, and leave room for releases', slow, async (t) => {
   const network = await ScriptedNetwork.start(t)
-  await network.importStatements(upTo(limits.releasesKeptMax + 1).map((n) => network.release(n)))
+  const room = limits.authoritySetMax / 2
+  await network.importStatements(upTo(room + 1).map((n) => network.release(n)))
   const pauses = upTo(limits.permanentStatementsMax + 1).map((n) => {
     const control = build.makeControl(network.id, build.idOf(n), { head: network.head(n) })
     return build.signControl(network.id, control)
@@ -41,7 +42,7 @@ test('permanent statements have a quota, and leave the newest releases', slow, a
   await network.node.stop()
   await network.node.start()
   t.is((await network.held()).controls.length, limits.permanentStatementsMax)
-  t.is(await releaseCount(network), limits.releasesKeptMax)
+  t.is(await releaseCount(network), room)
 })
 
 for (const steps of [limits.trustStepsMax, limits.trustStepsMax + 1]) {
