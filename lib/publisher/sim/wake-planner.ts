@@ -15,7 +15,7 @@ import {
 } from '../../core/evidence/draws.ts'
 import { stageLag, type Rollout } from '../../core/evidence/rollouts.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
-import type { Run, OwnEnrolment } from '../../core/rollout/state/memory.ts'
+import { withStaged, type Run, type OwnEnrolment } from '../../core/rollout/state/memory.ts'
 import { shadowTicks } from '../../core/rollout/stages/shadow-phase.ts'
 import type { Agent } from './agent.ts'
 import { tierOf, type SimFleet } from './fleet.ts'
@@ -201,14 +201,13 @@ export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent[
   if (observed === undefined) return memory
   const own = memory.runs[hex]
   const { enrolments = [], failedMs = null, failedTries = 0 } = own ?? {}
-  const shadowFlag = own?.staged.isShadowReported === true ? { isShadowReported: true } : {}
+  const isShadowReported = own?.staged.isShadowReported === true
   // A node with no state of its own can share the watcher's object.
   const isPlain =
-    enrolments.length === 0 && failedTries === 0 && own?.staged.isShadowReported !== true
+    enrolments.length === 0 && failedTries === 0 && !isShadowReported
   const isShared = isPlain && observed.enrolments.length === 0 && observed.failedTries === 0
   if (isShared && own === observed) return memory
-  const run: Run = isShared
-    ? observed
-    : { ...observed, enrolments, failedMs, failedTries, ...shadowFlag }
+  const progress = isShadowReported ? withStaged(observed, { isShadowReported }) : observed
+  const run: Run = isShared ? observed : { ...progress, enrolments, failedMs, failedTries }
   return { ...memory, runs: { ...memory.runs, [hex]: run } }
 }
