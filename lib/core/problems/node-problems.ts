@@ -148,6 +148,11 @@ function runsRegression({ state, reason }: NodeFacts): boolean {
   return state === 'unhealthy' && reason?.text.startsWith('regression') === true
 }
 
+/** A node's reason is about its target, which can be older than the rollout that it follows. */
+function saysRolledBack({ target, reason }: NodeFacts, release: string): boolean {
+  return (target ?? release) === release && reason?.text.startsWith('rolled back after') === true
+}
+
 /** A canary that measures worse, has rolled back or is trying again, but has no final result. */
 function regression(subject: Subject): Finding | null {
   const { node, channel } = subject
@@ -162,9 +167,7 @@ function regression(subject: Subject): Finding | null {
   const { figure, text } = errorRates(node, release)
   // An older node shows a rollback only by its reason, or by the rates of a release that it has left.
   const hasLeft =
-    !isRunning &&
-    rollout?.outcome === null &&
-    (figure !== null || node.reason?.text.startsWith('rolled back after') === true)
+    !isRunning && rollout?.outcome === null && (figure !== null || saysRolledBack(node, release))
   if (measured === undefined && !isRetrying && !hasLeft && !runsRegression(node)) return null
   const label = labelOf(channel, release)
   const isWorse = isRunning && (measured?.state === 'regressed' || runsRegression(node))

@@ -92,6 +92,18 @@ test('a canary is listed from its regression until the release is aborted', (t) 
   t.alike(list('halted', makeRow('a', { rates })), [], 'the halt has rolled it back')
 })
 
+test('a rollback from an earlier release is not blamed on the one that is rolling out', (t) => {
+  const waiting = {
+    reason: plainReason('gate', 'rolled back after a regression'),
+    rollout: { release: 'two', phase: 'filling' }
+  }
+  const [own] = list(null, makeRow('a', { ...waiting, target: 'two' }))
+  t.ok(own?.startsWith('a: rolled back from 2.0.0'), own)
+  t.alike(list(null, makeRow('a', { ...waiting, release: 'zero', target: 'one' })), [
+    'a: stays on zero instead of 1.0.0: rolled back after a regression | ota-node why'
+  ])
+})
+
 test('a node that stays behind is listed with its reason', (t) => {
   const disk = { disk: { code: 'NO_SPACE', freeBytes: 0 } }
   const unaware = { state: 'running', target: 'one' }
