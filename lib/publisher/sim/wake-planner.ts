@@ -203,8 +203,7 @@ export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent[
   const { enrolments = [], failedMs = null, failedTries = 0 } = own ?? {}
   const isShadowReported = own?.staged.isShadowReported === true
   // A node with no state of its own can share the watcher's object.
-  const isPlain =
-    enrolments.length === 0 && failedTries === 0 && !isShadowReported
+  const isPlain = enrolments.length === 0 && failedTries === 0 && !isShadowReported
   const isShared = isPlain && observed.enrolments.length === 0 && observed.failedTries === 0
   if (isShared && own === observed) return memory
   const progress = isShadowReported ? withStaged(observed, { isShadowReported }) : observed
