@@ -109,7 +109,19 @@ function licenceOf(name: string): string {
   return `Includes ${name}:\n${readFileSync(join(folder, file), 'utf8')}`
 }
 
-for (const { path, contents } of [...outputFiles, ...updater.outputFiles]) {
+/**
+ * V8 keeps a bundle's text in memory, and one character outside Latin-1 doubles its size there.
+ * esbuild escapes such characters in strings, but not in comments and regular expressions.
+ */
+function toAscii(code: string): string {
+  return code.replaceAll(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  )
+}
+
+const programs = outputFiles.map(({ path, text }) => ({ path, contents: toAscii(text) }))
+for (const { path, contents } of [...programs, ...updater.outputFiles]) {
   // Programs may be starting from this folder.
   writeFileSync(`${path}.${process.pid}`, contents)
   renameSync(`${path}.${process.pid}`, path)

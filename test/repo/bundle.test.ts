@@ -56,3 +56,15 @@ test('a bundle loads a package only for the commands that use it', async (t) => 
   const args = ['--no-addons', distPath('bin/ota-publish.js'), 'version', '--home', await t.tmp()]
   t.is(spawnSync(process.execPath, args).status, 0)
 })
+
+test('the bundles are ASCII, and still recognise other characters', async (t) => {
+  for (const program of ['ota-node', 'ota-publish']) {
+    const code = fs.readFileSync(distPath(`bin/${program}.bundle.mjs`), 'utf8')
+    t.absent(/\P{ASCII}/u.test(code), program)
+  }
+  const home = await t.tmp()
+  fs.writeFileSync(join(home, 'ota-node.toml'), 'channel = “stable”\n')
+  const args = [distPath('bin/ota-node.js'), 'config', 'check', '--home', home]
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  t.ok(/typographic|U\+201C/.test(stdout + stderr), stdout + stderr)
+})
