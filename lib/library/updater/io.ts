@@ -4,8 +4,11 @@ import type { UpdaterState } from './state.ts'
 import type { CheckResult, UpdaterEvent, UpdaterOptions } from './types.ts'
 import type { VersionStore } from './version-store.ts'
 
-/** How a process ends, as far as it can tell itself. `error` is an exit code other than 0. */
-export type ProcessEnd = 'ok' | 'error' | 'crash'
+/**
+ * How a process ends, as far as it can tell itself. `error` is an exit code other than 0, and
+ * `closed-output` an uncaught EPIPE after the reader of its output has left.
+ */
+export type ProcessEnd = 'ok' | 'error' | 'crash' | 'closed-output'
 
 /** What the updater needs from its machine besides a disk. A simulation replaces it. */
 export interface UpdaterIo {

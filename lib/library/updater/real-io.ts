@@ -1,7 +1,7 @@
 /** The updater's I/O on a real machine, including the start of a detached check. */
 import type * as childProcess from 'node:child_process'
 import { createRequire } from 'node:module'
-import { appendFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, fstatSync, renameSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
@@ -64,15 +64,38 @@ const exitListeners = new Map<string, (end: ProcessEnd) => void>()
 
 function onExit(key: string, listener: (end: ProcessEnd) => void): void {
   if (exitListeners.size === 0) {
-    let hasThrown = false
+    let failure: Exclude<ProcessEnd, 'ok'> = 'error'
     // Unlike `uncaughtException`, this event does not change what the process does next.
-    process.on('uncaughtExceptionMonitor', () => (hasThrown = true))
+    process.on('uncaughtExceptionMonitor', (error) => {
+      if (failure !== 'crash') failure = isClosedOutput(error) ? 'closed-output' : 'crash'
+    })
     process.on('exit', (code) => {
-      const end = Number(process.exitCode ?? code) === 0 ? 'ok' : hasThrown ? 'crash' : 'error'
+      const end = Number(process.exitCode ?? code) === 0 ? 'ok' : failure
       for (const notify of exitListeners.values()) notify(end)
     })
   }
   exitListeners.set(key, listener)
+}
+
+/** Whether the reader of the program's output has left, as in `tool | head`. */
+function isClosedOutput(error: unknown): boolean {
+  const causes = error instanceof Error ? [error, error.cause] : []
+  // The error does not name its stream, and an unhandled EPIPE of a connection is a crash.
+  return causes.some(isEpipe) && [1, 2].some(mayBeClosed)
+}
+
+function isEpipe(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'EPIPE'
+}
+
+/** An empty write fails on a socket without a reader, but tells nothing about a pipe. */
+function mayBeClosed(fd: number): boolean {
+  try {
+    writeSync(fd, '')
+    return fstatSync(fd).isFIFO()
+  } catch {
+    return true
+  }
 }
 
 /** A signal that the app does not handle itself is raised again, so that it still ends the process. */

@@ -66,8 +66,11 @@ export class RunWatch {
     this.#end(this.#isConfirmed ? 'ok' : 'unconfirmed')
   }
 
-  #onExit(end: ProcessEnd): void {
+  #onExit(cause: ProcessEnd): void {
     this.#beforeExit()
+    // Closed output neither fails a trial nor confirms it, as `ok` would for a detached program.
+    const harmless = this.#schedule === null ? 'ok' : 'interrupted'
+    const end = cause === 'closed-output' ? harmless : cause
     if (!this.#isClosed) this.#end(end)
     // A program may close the updater long before it crashes.
     else if (end === 'crash') this.#end(end)

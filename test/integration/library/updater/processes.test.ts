@@ -1,5 +1,6 @@
 // The published entry point in real processes, which end in every way that a program can.
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -45,6 +46,7 @@ const endings = [
   ['staged', `${confirm} await updater.close(); throw new Error()`, '2 2 2 1'],
   ['confirmed', `${confirm} ${signal('SIGKILL')}`, '2 2 2 1'],
   ['confirmed', `${confirm} ${signal('SIGINT')}`, '2 2 2 2'],
+  ['confirmed', `throw Object.assign(new Error('of a socket'), { code: 'EPIPE' })`, '2 2 2 1'],
   ['confirmed', `${confirm} process.exit(2)`, '2 2 2 2']
 ] as const
 
@@ -59,6 +61,44 @@ test('crashes fail a version, and ordinary exits do not', socketTimeout, async (
   })
   await Promise.all(results)
 })
+
+const stream = "setInterval(() => process.stdout.write('row\\n'), 5)"
+const blocking = "for (const { writeSync } = await import('node:fs'); ; ) writeSync(1, 'row\\n')"
+
+/** Runs a program whose reader leaves after the first output, and returns its error output. */
+async function readBriefly(via: 'pipe' | 'socket', program: string): Promise<string> {
+  const script = `"$0" --input-type=module -e "$1" ${via === 'pipe' ? '| head -n 1' : ''}`
+  const child = spawn('sh', ['-c', script, process.execPath, program])
+  let errors = ''
+  child.stdout.once('data', () => child.stdout.destroy())
+  child.stderr.on('data', (chunk) => (errors += chunk))
+  await once(child, 'close')
+  return errors
+}
+
+test(
+  'a reader that leaves early neither fails nor confirms a version',
+  socketTimeout,
+  async (t) => {
+    const runs = [
+      ['confirmed', false, 'pipe', `${confirm} ${stream}`],
+      ['confirmed', false, 'socket', stream],
+      ['staged', false, 'pipe', blocking],
+      ['staged', 'detached', 'pipe', stream]
+    ] as const
+    const results = runs.map(async ([second, background, via, code]) => {
+      const folder = await t.tmp()
+      installVersions(folder, second)
+      const options = { folder, background, intervalMs: 3_600_000 }
+      for (let run = 0; run < 3; run++)
+        t.ok((await readBriefly(via, launcher(options, code))).includes('EPIPE'))
+      t.is((await launch(options, 'process.exit(1)')).out, '2.0.0', `${second}, ${via}: ${code}`)
+      t.is(storedState(folder).current?.confirmedMs === null, second === 'staged')
+      if (background) await waitFor('the check', () => existsSync(join(folder, 'last-check.json')))
+    })
+    await Promise.all(results)
+  }
+)
 
 test('a tool checks in another process, once per interval', socketTimeout, async (t) => {
   const folder = await t.tmp()
