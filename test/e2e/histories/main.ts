@@ -15,6 +15,7 @@ const { values } = readFlags({
     hashes: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
     variables: { type: 'boolean', default: false },
+    open: { type: 'boolean', default: false },
     updaters: { type: 'boolean', default: false },
     whole: { type: 'boolean', default: false }
   }
@@ -25,13 +26,15 @@ const variablesEvery = 10
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
+const draw = (seed: number) => ({ ...drawHistory(seed), ...(values.open && { isOpen: true }) })
+
 async function replay(seed: number): Promise<number> {
   if (values.variables || values.updaters) {
     const { violation, trace } = await (values.updaters ? playUpdaters : playVariables)(seed)
     print([...trace, violation ?? 'no violation'].join('\n'))
     return violation === null ? 0 : 1
   }
-  const drawn = drawHistory(seed)
+  const drawn = draw(seed)
   const rule = (await play(drawn)).violation?.rule
   const history =
     rule === undefined || values.whole
@@ -50,19 +53,21 @@ async function search(from: number, runs: number): Promise<number> {
     if (values.updaters || (seed % variablesEvery === 0 && !values.hashes && !values.variables)) {
       // Consecutive seeds, because their parity chooses the kind of network.
       const own = values.updaters ? seed : seed / variablesEvery
-      const { violation } = await playUpdaters(own)
+      const { violation, trace } = await playUpdaters(own)
+      if (hashOf !== null) print(`--updaters --seed ${own}: ${hashOf(trace)}`)
       if (violation !== null) print(`--updaters --seed ${own}: ${violation}`)
       failed += Number(violation !== null)
       if (values.updaters) continue
     }
     if (values.variables || (seed % variablesEvery === 0 && !values.hashes)) {
-      const { violation } = await playVariables(seed)
+      const { violation, trace } = await playVariables(seed)
+      if (hashOf !== null) print(`--variables --seed ${seed}: ${hashOf(trace)}`)
       if (violation !== null) print(`--variables --seed ${seed}: ${violation}`)
       failed += Number(violation !== null)
       if (values.variables) continue
     }
     const { user } = process.cpuUsage()
-    const { violation, reached, trace } = await play(drawHistory(seed))
+    const { violation, reached, trace } = await play(draw(seed))
     if (values.times)
       print(`seed ${seed}: ${((process.cpuUsage().user - user) / 1e6).toFixed(1)} CPU s`)
     if (hashOf !== null) print(`seed ${seed}: ${hashOf(trace)}`)
@@ -75,7 +80,7 @@ async function search(from: number, runs: number): Promise<number> {
   print(`histories with: ${states.toSorted().join(', ')}`)
   // So many histories that never reach these would prove nothing about them.
   const missed =
-    runs < fullRuns || values.variables || values.updaters
+    runs < fullRuns || values.variables || values.updaters || values.open
       ? []
       : requiredStates.filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)

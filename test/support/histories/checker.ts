@@ -81,6 +81,7 @@ export class Checker {
   }
 
   fail(rule: string, text: string): void {
+    if (this.#network.founded.trust.membership === 'open' && rule !== 'crash') return
     this.violation ??= new Violation(rule, text)
   }
 

@@ -43,6 +43,8 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly hasSmallLimits?: boolean
   /** Whether the plan has no other rule for a halt than the statistical gate. */
   readonly reliesOnGate?: boolean
+  /** Whether anyone may join. The checkers' rules assume members, so only a crash fails it. */
+  readonly isOpen?: boolean
   readonly steps: readonly HardStep[]
 }
 

@@ -25,6 +25,7 @@ import { MemoryDisk } from '../core/memory-disk.ts'
 import { foundNetwork, testNowMs } from '../core/statements.ts'
 
 export const founded = foundNetwork()
+const foundedOpen = foundNetwork({ membership: 'open' })
 const latencyMs = 200
 /** Timers fire at multiples of this, so that a node decides once on all that arrives together. */
 const tickMs = 1_000
@@ -43,13 +44,15 @@ export class Network {
   /** While positive, timers fire only at multiples of it, so that days pass quickly. */
   gridMs = 0
 
+  readonly founded: typeof founded
   readonly isStar: boolean
   readonly limits: Partial<typeof smallLimits>
   /** When messages were last lost. */
   lossEndMs = -Infinity
   #lossShare = 0
 
-  constructor({ seed, isStar = false, hasSmallLimits = false }: HardHistory) {
+  constructor({ seed, isStar = false, hasSmallLimits = false, isOpen = false }: HardHistory) {
+    this.founded = isOpen ? foundedOpen : founded
     this.random = new SeededRandom(seed)
     this.isStar = isStar
     this.limits = hasSmallLimits ? smallLimits : {}
@@ -131,9 +134,10 @@ export class Host {
   }
 
   protected async spawn(): Promise<Process> {
+    const { id } = this.network.founded
     const authority = await Authority.open(this.disk, noop, {
       folder: 'home/statements',
-      join: formatJoin(founded.id, { version: 1, id: founded.id }),
+      join: formatJoin(id, { version: 1, id }),
       nowMs: () => this.network.nowMs + this.clockOffsetMs,
       statementsMax: this.network.limits.statementsMax
     })
@@ -246,7 +250,11 @@ export class Process {
       acceptsEvidence: true
     }))
     const nowMs = this.clock.steadyMs()
-    return hasSettled(peers, this.#rounds, { sinceSteadyMs, nowMs, isOpen: anyPeer })
+    return hasSettled(peers, this.#rounds, {
+      sinceSteadyMs,
+      nowMs,
+      isOpen: anyPeer || this.pool.isOpen
+    })
   }
 
   peers(): readonly PeerView[] {
@@ -345,7 +353,7 @@ export class Process {
 
   #offer(wire: Bytes): OfferResult {
     const nowMs = this.clock.wallMs()
-    const decode = (): Evidence => decodeEvidence(wire, founded.id)
+    const decode = (): Evidence => decodeEvidence(wire, this.host.network.founded.id)
     const offer =
       wire[0] === membershipPrefix
         ? this.pool.offer(wire, nowMs)

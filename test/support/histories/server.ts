@@ -13,7 +13,7 @@ import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { FakeStore } from '../daemon/fake-store.ts'
 import { makeMembership, nodePair } from '../core/statements.ts'
 import { App, type AppWorld } from './app.ts'
-import { founded, Host, type Process } from './network.ts'
+import { Host, type Process } from './network.ts'
 import type { NodeDeps, NodeOptions } from '../../../lib/daemon/node/dependencies.ts'
 
 export interface ServerWorld extends AppWorld<Server> {
@@ -47,7 +47,7 @@ export class Server extends Host {
     this.key = this.#pair.key
     this.app = world.createApp?.(this) ?? new App(this, world)
     this.#membership = makeMembership({
-      network: founded.id,
+      network: this.network.founded.id,
       slot: this.id,
       node: number,
       inviteFields: { slots: 256 },
@@ -65,7 +65,7 @@ export class Server extends Host {
     const process = await this.spawn()
     const { authority, pool, clock } = process
     const { disk, app } = this
-    const identity = { network: founded.id, pair: this.#pair }
+    const identity = { network: this.network.founded.id, pair: this.#pair }
     app.boot(clock)
     const extra = await this.#world.equip?.(this, process)
     const node = new Node(
@@ -84,7 +84,7 @@ export class Server extends Host {
       },
       {
         ...identity,
-        membership: this.#membership,
+        membership: pool.isOpen ? null : this.#membership,
         platform: 'linux-x64',
         channel: 'stable',
         tier: 0,
@@ -97,7 +97,7 @@ export class Server extends Host {
     )
     node.onEvent((event, facts) => this.#world.onEvent(this, event, facts))
     await node.ready()
-    const announce = () => process.publish(this.#membership)
+    const announce = () => pool.isOpen || process.publish(this.#membership)
     announce()
     authority.onChange(announce)
     if (!this.isHeld) await node.unhold()

@@ -25,7 +25,7 @@ import type { Checker } from './checker.ts'
 import type { Flaw, HardHistory, Hardship } from './hardships.ts'
 import type { ActionOf } from './history.ts'
 import { Published } from './published.ts'
-import { founded, type Network } from './network.ts'
+import type { Network } from './network.ts'
 import { Publisher } from './publisher.ts'
 import type { Server } from './server.ts'
 import { outcomesToName } from '../../../lib/core/rollout/outcome/in-service.ts'
@@ -50,7 +50,8 @@ export class Team {
   readonly laptop: Publisher
   readonly #world: TeamWorld
   readonly #history: HardHistory
-  readonly #statements: Statement[] = [founded.first]
+  readonly #networkId: Bytes
+  readonly #statements: Statement[]
   readonly #pauses = new Map<Published, Bytes>()
   #builds = 0
 
@@ -58,6 +59,8 @@ export class Team {
     this.laptop = new Publisher(world.network, 'publisher')
     this.#world = world
     this.#history = history
+    this.#networkId = world.network.founded.id
+    this.#statements = [world.network.founded.first]
   }
 
   async found(): Promise<void> {
@@ -87,9 +90,12 @@ export class Team {
     const last = checker.releases.at(-1)
     let artifacts: Release['artifacts'] = [made.artifact]
     if (via === 'promote') {
-      const head = build.headUnder(1, founded.id, network.nowMs)
+      const head = build.headUnder(1, this.#networkId, network.nowMs)
       const fields = { head, channel: 'beta', seq: this.#builds, artifacts }
-      await this.#commit(home, build.signRelease(founded.id, build.makeRelease(founded.id, fields)))
+      await this.#commit(
+        home,
+        build.signRelease(this.#networkId, build.makeRelease(this.#networkId, fields))
+      )
       artifacts = selectPromotion(home.process!.authority.trustState, 'beta', 'stable').body
         .artifacts
     }
@@ -193,11 +199,15 @@ export class Team {
   async revoke(servers: readonly Server[]): Promise<void> {
     if (servers.length === 0) return
     await this.openLaptop()
-    const head = build.headUnder(1, founded.id, this.#world.network.nowMs)
+    const head = build.headUnder(1, this.#networkId, this.#world.network.nowMs)
     const ext = inServiceExtension(outcomesToName(this.#knowledge(this.laptop)))
     const slots = servers.map(({ id }) => id)
-    const revoke = build.makeRevoke(founded.id, build.nodePair(1_000_001).key, { head, slots, ext })
-    await this.#commit(this.laptop, build.signRevoke(founded.id, revoke))
+    const revoke = build.makeRevoke(this.#networkId, build.nodePair(1_000_001).key, {
+      head,
+      slots,
+      ext
+    })
+    await this.#commit(this.laptop, build.signRevoke(this.#networkId, revoke))
   }
 
   wait(id: Bytes, onEnd: () => void, home = this.laptop): void {
@@ -233,11 +243,11 @@ export class Team {
     onSign = (): unknown => null
   ): Promise<Bytes> {
     await this.openLaptop()
-    const head = build.headUnder(1, founded.id, this.#world.network.nowMs)
+    const head = build.headUnder(1, this.#networkId, this.#world.network.nowMs)
     const all = { head, resume: release.resumes, ...fields }
     const statement = build.signControl(
-      founded.id,
-      build.makeControl(founded.id, fromZ32(release.name), all)
+      this.#networkId,
+      build.makeControl(this.#networkId, fromZ32(release.name), all)
     )
     onSign()
     await this.#commit(this.laptop, statement)
@@ -271,9 +281,16 @@ export class Team {
     const { isStaged, reliesOnGate = false } = this.#history
     const hasStages = (isStaged || reliesOnGate) && preset === 'auto' && nodes >= 4
     const policy = hasStages ? stagedPlan(nodes, reliesOnGate) : compilePlan(preset, { nodes })
-    const head = build.headUnder(1, founded.id, network.nowMs)
+    const head = build.headUnder(1, this.#networkId, network.nowMs)
     const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))
-    return build.makeRelease(founded.id, { head, seq, label: `${seq}.0.0`, policy, ext, ...fields })
+    return build.makeRelease(this.#networkId, {
+      head,
+      seq,
+      label: `${seq}.0.0`,
+      policy,
+      ext,
+      ...fields
+    })
   }
 
   async #publish(home: Publisher, made: Build, body: Release): Promise<Published> {
@@ -285,7 +302,7 @@ export class Team {
 
   async #sign(home: Publisher, made: Build, body: Release): Promise<Published> {
     const { network, checker } = this.#world
-    const statement = build.signRelease(founded.id, body)
+    const statement = build.signRelease(this.#networkId, body)
     const { seq, policy } = body
     const name = toZ32(build.idOfStatement(statement))
     const isStaged = !policy.plan.small

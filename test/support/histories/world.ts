@@ -39,7 +39,7 @@ export async function play(history: HardHistory): Promise<Result> {
     await world.pass(step.afterMs)
     if (world.checker.violation === null) await world.apply(step)
   }
-  await world.finish()
+  await (history.isOpen === true ? world.pass(convergenceMs) : world.finish())
   return { violation: world.checker.violation, reached: world.reached, trace: world.trace }
 }
 
