@@ -7,6 +7,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease, KnownTrust } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { isLifted, refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { translateFormerStage } from './former-stages.ts'
 import { createDraft, type Draft } from './request.ts'
 import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
 import { withImmediate } from '../../core/records/authority/pace-extension.ts'
@@ -151,6 +152,8 @@ function widenStage({ id, body }: KnownRelease, stage: WidenTarget): number {
   const last = plan.stages.length
   if (stage === 'all') return last
   if (plan.small ? stage <= 1 : stage >= 2 && stage <= last) return Math.max(1, stage)
+  const translated = stage > last ? translateFormerStage(body.policy, stage) : null
+  if (translated !== null) return translated
   const what = `release ${toShortZ32(id)}`
   const finish = 'to finish the rollout now, pass --all'
   if (plan.small || last < 2) {

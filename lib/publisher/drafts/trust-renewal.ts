@@ -8,16 +8,18 @@ import { createDraft, type Draft } from './request.ts'
 export const trustLifetimeMs = 365 * DAY
 
 /**
- * Null if no renewal is due. The dates follow from the current trust, so that homes which renew it
- * at the same time sign the same statement. Two different ones would be a fork.
+ * Null if no renewal is due. It lasts as long as the current trust, from which its dates follow, so
+ * that homes which renew at the same time sign the same statement. Two different ones would be a fork.
  */
 export function draftRenewal(trustState: TrustState, nowMs: number): Draft | null {
   const before = currentTrust(trustState).body
-  if (before.expiresMs - nowMs > renewalPeriodMs) return null
-  const lifetimeMs = Math.max(trustLifetimeMs, before.expiresMs - before.issuedMs)
-  const dueMs = Math.max(before.issuedMs, before.expiresMs - renewalPeriodMs)
-  const everyMs = lifetimeMs - renewalPeriodMs
-  const issuedMs = dueMs + everyMs * Math.max(0, Math.floor((nowMs - dueMs) / everyMs))
+  const lifetimeMs = before.expiresMs - before.issuedMs
+  // A short trust would otherwise be due from its first day.
+  const periodMs = Math.min(renewalPeriodMs, Math.floor(lifetimeMs / 3))
+  const dueMs = before.expiresMs - periodMs
+  if (nowMs < dueMs || lifetimeMs <= 0) return null
+  const everyMs = lifetimeMs - periodMs
+  const issuedMs = dueMs + everyMs * Math.floor((nowMs - dueMs) / everyMs)
   const trust = {
     ...before,
     version: before.version + 1,

@@ -137,7 +137,11 @@ async function control(
   const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
   const effect = isForAll ? 'every node upgrades now' : EFFECTS[action]
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}`
-  if (action === 'widen') await warnOfIdleWiden(context, home, release, request.stage ?? 0)
+  if (typeof request.stage === 'number' && request.stage > stage) {
+    const stages = release.body.policy.plan.stages.length
+    out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
+  }
+  if (action === 'widen') await warnOfIdleWiden(context, home, release, isForAll ? 'all' : stage)
   return await decide(context, publisher, {
     draft,
     file: `${action}-${out.id(release.id)}.req`,

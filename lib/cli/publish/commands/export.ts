@@ -13,6 +13,8 @@ import {
 } from '../../../publisher/network/release-cores.ts'
 import { createExportDeps } from '../../../publisher/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
+import { unreportedSpreadMs } from '../../../core/rollout/progress/mirror-only.ts'
 import { reportersOf } from '../../../core/records/authority/reporters-extension.ts'
 import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
 import type { BundleStorage } from '../../../net/offline/bundle-storage.ts'
@@ -59,8 +61,13 @@ function noteMissingOutcomes({ out }: CommandContext, storage: BundleStorage): v
     const facts = channelReleases(trustState, body.channel).at(-1)
     if (facts === undefined || facts.first || facts.aborted || decided.has(facts.hex)) continue
     if (body.policy.plan.nodes <= 1 && (reportersOf(body)?.length ?? 0) === 0) continue
+    const limit = formatDuration(2 * unreportedSpreadMs(body.policy))
+    const otherwise =
+      body.policy.plan.nodes <= 1
+        ? `otherwise they install it within ${limit}, even if it has failed`
+        : 'if no server can report, release with --nodes 1'
     out.warn(
-      `servers that have only this mirror wait until it says that the fleet has completed ${releaseName(facts.known)}: then run ota-publish status and export again; if no server can report, release with --nodes 1`
+      `servers that have only this mirror wait until it says that the fleet has completed ${releaseName(facts.known)}: then run ota-publish status and export again; ${otherwise}`
     )
   }
 }

@@ -22,6 +22,7 @@ import { formatJoin } from '../../../core/trust/join-string.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
+import { saveProposedTrust } from '../../../publisher/home/proposed-trust.ts'
 import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
@@ -118,6 +119,7 @@ async function writeTrustDraft(
   })
   if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'expected a trust draft')
   const next = request.body.trust
+  if (!context.dryRun) await saveProposedTrust(publisher, next)
   const data = { trust: request.id, version: next.version, ...diffRoleMembers(before, next) }
   const text = [...trustChanges(out, before, next), ...explainTrust(next)]
   // Imported lazily because it loads the network stack.

@@ -10,6 +10,7 @@ import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
 import { commitWithPeer, verifySigned } from '../../../publisher/operations/commit.ts'
 import { loadTrusts, signWithKey } from '../../../publisher/operations/sign.ts'
+import { openTrustProposal } from '../../../publisher/home/proposed-trust.ts'
 import { isUnsynced } from '../../../publisher/home/restored-home.ts'
 import { listKeys } from '../../../publisher/keys/key-store.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -39,6 +40,11 @@ export async function offerRenewal(
   )
   const { need } = countSigners(trust, 'root', { signers: [] })
   if (roots.length < need || !(await knowsNewestTrust(session))) return
+  const proposed = await openTrustProposal(publisher, trust.version)
+  if (proposed !== null) {
+    context.out.warn(`the trust was not renewed: trust ${proposed} is drafted, but not published`)
+    return
+  }
   const until = day(draft.body.trust.expiresMs)
   const result = await attempt(async () => {
     const question = `trust ${trust.version} is valid until ${day(trust.expiresMs)}; renew it until ${until}?`

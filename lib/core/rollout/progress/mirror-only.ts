@@ -19,14 +19,24 @@ export function unreportedSpreadMs(policy: Policy): number {
   return isFastPlan(policy) ? 10 * MINUTE : HOUR
 }
 
+/** Whether other nodes try the release first. */
+function followsOthers({ self }: DecideInput, { known, rollout }: ReleaseFacts): boolean {
+  if (rollout.policy.plan.nodes > 1) return true
+  const reporters = reportersOf(known.body) ?? []
+  return reporters.length > 0 && !includesId(self.nodeKey, reporters)
+}
+
 /** How long such a node waits before it starts on its own. Infinity: until the fleet has completed it. */
-export function mirrorDelayMs({ self }: DecideInput, { known, rollout }: ReleaseFacts): number {
-  const { draw, policy } = rollout
+export function mirrorDelayMs(input: DecideInput, facts: ReleaseFacts): number {
+  const { draw, policy } = facts.rollout
+  const { nodeKey } = input.self
   if (policy.plan.nodes > 1) return Infinity
-  const reporters = reportersOf(known.body)
-  if (reporters === null || includesId(self.nodeKey, reporters)) return 0
-  if (reporters.length > 0) return Infinity
-  return jitterMs({ draw, stage: 0, nodeKey: self.nodeKey }, unreportedSpreadMs(policy))
+  const reporters = reportersOf(facts.known.body)
+  if (reporters === null || includesId(nodeKey, reporters)) return 0
+  const spreadMs = unreportedSpreadMs(policy)
+  // The wait for a verdict ends, because a mirror that is exported once for each release has none.
+  const verdictWaitMs = followsOthers(input, facts) ? spreadMs : 0
+  return verdictWaitMs + jitterMs({ draw, stage: 0, nodeKey }, spreadMs)
 }
 
 /** Whether the node stops waiting for this release, because it may start a newer one on its own. */
@@ -39,7 +49,7 @@ export function skipsAtMirror(
   const newest = queued.at(-1)
   if (!isAtMirror(input, run) || newest === undefined || facts.rollout.policy.plan.nodes > 1)
     return false
-  return mirrorDelayMs(input, facts) > 0 && mirrorDelayMs(input, newest) < Infinity
+  return mirrorDelayMs(input, facts) > 0 && !followsOthers(input, newest)
 }
 
 export function describeMirrorWait(
@@ -49,8 +59,10 @@ export function describeMirrorWait(
 ): string | null {
   const delayMs = isAtMirror(input, run) ? mirrorDelayMs(input, facts) : 0
   if (delayMs === 0) return null
-  if (delayMs === Infinity)
-    return 'without peers, waiting for the mirror to say that the fleet has completed it'
-  const leftMs = Math.max(0, run.seenMs + delayMs - input.nowMs)
-  return `no node reports on it, so this one installs it at a random time, in ${formatTimeSpan(leftMs)}`
+  const waiting = 'without peers, waiting for the mirror to say that the fleet has completed it'
+  if (delayMs === Infinity) return waiting
+  const left = formatTimeSpan(Math.max(0, run.seenMs + delayMs - input.nowMs))
+  return followsOthers(input, facts)
+    ? `${waiting}; without a verdict, this node installs it in ${left}`
+    : `no node reports on it, so this one installs it at a random time, in ${left}`
 }

@@ -1,6 +1,6 @@
 // Tests the remedies for limits that a network reaches with age.
 import { cpSync, readdirSync, writeFileSync } from 'node:fs'
-import test from 'brittle'
+import test, { type TestContext } from 'brittle'
 import { DAY } from '../../../../lib/core/base/units.ts'
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { revokedSlotsOf } from '../../../../lib/core/trust/revocations.ts'
@@ -35,17 +35,63 @@ function release(signers: InProcessSigners, label: string, ...flags: readonly st
   return signers.run(label, 'release', 'file:build', '--nodes', '1', '--again', ...now, ...flags)
 }
 
-test('a release renews a trust that is due, if the home has its root keys', async (t) => {
+/** A network whose trust of 30 days has nine left. */
+async function dueNetwork(t: TestContext): Promise<InProcessSigners> {
   const signers = new InProcessSigners(await t.tmp())
-  await signers.createNetwork(['a'], '--expires', '10d')
+  await signers.createNetwork(['a'], '--expires', '30d')
   signers.writeBuild('build', '1.0.0')
+  t.absent((await release(signers, 'a')).stdout.includes('renewed'), 'not due on its first day')
+  const realNow = Date.now
+  Date.now = () => realNow() + 21 * DAY
+  t.teardown(() => (Date.now = realNow))
+  return signers
+}
+
+test('a release renews a trust that is due, for as long as its owner chose', async (t) => {
+  const signers = await dueNetwork(t)
   t.ok((await release(signers, 'a')).stdout.includes('renewed the trust until'))
-  const { trust, releases } = await stateOf(signers, 'a')
+  const { trust } = await stateOf(signers, 'a')
   t.is(trust?.body.version, 2)
-  t.ok(trust!.body.expiresMs > Date.now() + 360 * DAY)
-  t.is(releases.length, 1)
-  const { stdout, stderr } = await release(signers, 'a')
-  t.absent(/renew/.test(stdout + stderr))
+  t.is(Math.round((trust!.body.expiresMs - Date.now()) / DAY), 29)
+  t.absent((await release(signers, 'a')).stdout.includes('renewed'))
+})
+
+test('a renewal leaves its number to a drafted trust', async (t) => {
+  const signers = await dueNetwork(t)
+  await signers.must('a', 'trust', 'propose', '--expires', '90d', '-o', 'file:t2.req')
+  const { exit, stderr } = await release(signers, 'a')
+  t.is(exit, 0)
+  t.ok(stderr.includes('not renewed: trust 2 is drafted'))
+  await signers.must('a', 'sign', 'file:t2.req', '-o', 'file:t2.sig')
+  await signers.must('a', 'commit', 'file:t2.req', 'file:t2.sig', '--alone')
+  const { trust, fork } = await stateOf(signers, 'a')
+  t.alike([trust?.body.version, trust!.body.expiresMs - trust!.body.issuedMs], [2, 90 * DAY])
+  t.is(fork.length, 0)
+})
+
+test('widen accepts the stage numbers of the plan with eight stages', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  signers.writeBuild('build', '1.0.0')
+  await release(signers, 'a')
+  const stagesOf = async (version: string, flags: string[], targets: number[]) => {
+    signers.writeBuild('build', version)
+    await signers.must('a', 'release', 'file:build', '--alone', ...flags)
+    const stages: unknown[] = []
+    for (const to of targets) {
+      const args = [version, '--to', String(to), '-o', 'file:w.req', '--json']
+      const { exit, lines } = await signers.run('a', 'widen', ...args)
+      stages.push(exit === 0 ? lines.at(-1)?.data?.['stage'] : `exit ${exit}`)
+    }
+    return stages
+  }
+  const hundred = ['--nodes', '100']
+  t.alike(await stagesOf('2.0.0', hundred, [5, 6, 7, 8, 9]), [5, 4, 4, 5, 'exit 3'])
+  const { stderr } = await signers.run('a', 'widen', '2.0.0', '--to', '8', '-o', 'file:w.req')
+  t.ok(stderr.includes('this plan has 5 stages, so --to 8 widens to stage 5'))
+  t.alike(await stagesOf('3.0.0', [...hundred, '--fixes', '2.0.0'], [8, 10, 11]), [6, 7, 'exit 3'])
+  t.alike(await stagesOf('4.0.0', [...hundred, '--plan', 'urgent'], [8]), [5])
+  t.alike(await stagesOf('5.0.0', ['--nodes', '300'], [5, 8]), [5, 'exit 3'])
 })
 
 test('otherwise the warning is its last line', async (t) => {

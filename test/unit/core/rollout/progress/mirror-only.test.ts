@@ -106,6 +106,25 @@ test('mirror nodes follow what the fleet has completed, and nothing else', (t) =
   }
 })
 
+test('a mirror that is exported once for each release updates the nodes beside one reporter', (t) => {
+  const fleet = new MirroredFleet(1, 4)
+  const ext = reportersExtension([fleet.nodes[0]!.key])
+  for (let round = 0; round < 2; round++) {
+    const release = fleet.publish(1, { ext })
+    fleet.exportMirror()
+    fleet.run(HOUR)
+    t.alike([fleet.running(release), fleet.tried(release)], [1, 0], 'a verdict may still come')
+    fleet.run(HOUR + 15 * MINUTE)
+    t.is(fleet.running(release), 5)
+  }
+  const bad = fleet.publish(1, { ext })
+  fleet.bad.add(toHex(bad))
+  fleet.run(50 * MINUTE)
+  fleet.exportMirror()
+  fleet.run(3 * HOUR)
+  t.is(fleet.tried(bad), 0, 'a halt that arrives in time is obeyed')
+})
+
 test('if nobody reports, mirror nodes install a release at different times', (t) => {
   const fleet = new MirroredFleet(0, 8)
   const unreported = fleet.publish(1, { ext: reportersExtension([]) })
