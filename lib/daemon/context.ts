@@ -15,7 +15,7 @@ import { realDisk } from '../host/system/disk.ts'
 import { compileLess } from '../host/system/v8-flags.ts'
 import { threadedTreeWork, type TreeWorkerOptions } from '../host/workers/tree-worker.ts'
 import { windowBits } from '../host/workers/decoder-window.ts'
-import type { Running } from '../core/records/frames/hello.ts'
+import type { GossipOptions } from '../net/gossip/options.ts'
 import { openKeyPair, type Identity } from '../net/replica/identity.ts'
 import { openPeerCache } from '../net/replica/peer-cache.ts'
 import { createNetwork } from '../net/replica/network.ts'
@@ -87,14 +87,18 @@ export async function openDaemonContext(
   return { ...ports, home, config, join: networkJoin, identity, authority, pool, mirrors }
 }
 
-/** Creates the core store. It is only a cache, and is deleted if it fails to open. */
-export function createNodeStore(context: DaemonContext, work?: TreeWorkerOptions): ReleaseStore {
+/** Creates the core store. It is only a cache, and is deleted if it is damaged. */
+export function createNodeStore(
+  context: DaemonContext,
+  { opensLate = false, ...work }: TreeWorkerOptions & { readonly opensLate?: boolean } = {}
+): ReleaseStore {
   const { clock, random, disk, log, home, config, identity, mirrors, authority } = context
   const { upload, seeds } = config.limits
   return new ReleaseStore(clock, random, log, {
     disk,
     folder: join(home, 'daemon'),
     cache: true,
+    opensLate,
     movable: true,
     mirrors,
     work: threadedTreeWork(disk, work),
@@ -110,7 +114,7 @@ export function createNodeStore(context: DaemonContext, work?: TreeWorkerOptions
 /** Creates the gossip network without opening it. */
 export async function createNodeNetwork(
   context: DaemonContext,
-  { running }: { readonly running: () => Running | null }
+  options: Pick<GossipOptions, 'running' | 'retriesPorts' | 'servesBytes'>
 ): Promise<GossipNetwork> {
   const { random, disk, log, home } = context
   const { swarm, channel } = context.config
@@ -134,8 +138,8 @@ export async function createNodeNetwork(
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,
     passive,
-    running,
-    servesBytes: swarm.seed !== 'off'
+    servesBytes: swarm.seed !== 'off',
+    ...options
   })
 }
 

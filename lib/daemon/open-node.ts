@@ -74,7 +74,10 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const { own, local, onFatal } = options
   const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
-  const store = createNodeStore(context, { onVerified: (tree) => deployer.noteVerified(tree) })
+  const store = createNodeStore(context, {
+    opensLate: true,
+    onVerified: (tree) => deployer.noteVerified(tree)
+  })
   let onOpened = noop
   const opened = new Promise<void>((resolve) => (onOpened = resolve))
   // A daemon release runs on the daemon's Node.
@@ -89,7 +92,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     pair: identity.pair
   })
   const running = () => describeRunningRelease(authority.trustState, node.runs())
-  const gossip = await createNodeNetwork(context, { running })
+  const gossip = await createNodeNetwork(context, { running, retriesPorts: true })
   const node: Node = new Node(
     { clock, disk, log },
     {

@@ -41,11 +41,13 @@ export async function runSeeder(
   }: { log: Log; signal: AbortSignal; onOpen: (address: string | null, tcp: string | null) => void }
 ): Promise<void> {
   const context = await openDaemonContext(home, config, log)
+  // At the first start, a port that is taken is a mistake in the command.
+  const retriesPorts = context.authority.trustState.trust !== null
   await withResources(async (own) => {
     const options = {
       evidencePath: join(home, 'evidence'),
       createStore: () => createNodeStore(context),
-      createGossip: () => createNodeNetwork(context, { running: () => null })
+      createGossip: () => createNodeNetwork(context, { running: () => null, retriesPorts })
     }
     const { evidence, store, gossip } = await openReplica(context, options, own)
     const downloader = own(new ReleaseDownloader(context, store))

@@ -1,3 +1,13 @@
+/** An optional part that does not work. The node runs without it, and keeps trying it. */
+export type PartFault = {
+  /** `tcp`, `udp`, `cache` or `mirror`. */
+  readonly part: string
+  /** The port, or the mirror's position in the configuration from 1; else 0. */
+  readonly number: number
+  /** An error code or errno name. */
+  readonly code: string
+}
+
 /**
  * What a node finds wrong with itself, whatever its state. It is for display only. The browser code
  * shares this file, so it has no imports.

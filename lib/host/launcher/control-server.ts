@@ -1,6 +1,8 @@
+import { once } from 'node:events'
 import { chmodSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { errorCode } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import type { LauncherEvent, LauncherEventDraft } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 
@@ -9,6 +11,9 @@ const eventsMax = 1_000
 
 /** Protocol versions this launcher speaks. */
 const PROTOCOL = { low: 1, high: 1 } as const
+
+/** Only the controlling connection may send other commands. */
+const openCommands = new Set(['list', 'fall-back'])
 
 /** Handles a request. A thrown error becomes the response's `error` and `errno`. */
 export type LauncherRequestHandler = (
@@ -31,15 +36,19 @@ export class ControlServer {
 
   constructor(handler: LauncherRequestHandler) {
     this.#handler = handler
-    this.#server = createServer((socket) => this.#serve(socket))
+    // A failed `accept` must not end the launcher.
+    this.#server = createServer((socket) => this.#serve(socket)).on('error', noop)
   }
 
+  get isListening(): boolean {
+    return this.#server.listening
+  }
+
+  /** Can be called again after a failure. */
   async listen(path: string): Promise<void> {
+    if (this.isListening) return
     rmSync(path, { force: true })
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen(path, resolve)
-    })
+    await once(this.#server.listen(path), 'listening')
     // The folder has mode 0700, so no other user could connect before the chmod.
     chmodSync(path, 0o600)
   }
@@ -75,8 +84,7 @@ export class ControlServer {
   ): Promise<void> {
     const { id } = request
     if (command === 'hello') this.#takeControl(socket, request)
-    // Only the controlling connection may send commands other than `list`.
-    if (command !== 'list' && this.#controller !== socket) {
+    if (!openCommands.has(command) && this.#controller !== socket) {
       sendLine(socket, { id, ok: false, error: 'say hello first', errno: 'NOT_IN_CONTROL' })
       return
     }

@@ -1,117 +1,93 @@
-import { readFile, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { Log } from '../../core/base/ports.ts'
-import { SerialQueue } from '../../core/base/queue.ts'
-import type { SpawnOrder } from './types.ts'
-import type { Request } from './requests.ts'
-import { readPointer } from './self-update/home-files.ts'
-import { isSystemError } from '../system/system-errors.ts'
-import type { ShutdownOptions } from './slot.ts'
-import { decodeAppFile, encodeAppFile, type SavedApp } from './app-file.ts'
-import { withFile } from '../system/files.ts'
+import type { SavedApp } from './app-file.ts'
+import type { SavedApps } from './saved-apps.ts'
 
-/** How long to wait for a daemon to take control. */
+/** How long to wait for a daemon to take control, and then for it to start the app. */
 const daemonWaitMs = 60_000
 /** Consecutive daemon exits before the launcher starts the app itself. */
 const daemonExitsMax = 3
+const retryMs = 5_000
 
 export interface FallbackStarterDeps {
-  readonly home: string
+  readonly apps: Pick<SavedApps, 'installed'>
   readonly log: Log
+  /** Opens the app's public addresses. */
+  readonly listen: (app: SavedApp) => Promise<void>
   readonly start: (app: SavedApp) => Promise<void>
 }
 
 /**
- * Starts the last app if no daemon does, for example after a reboot with a damaged key. It starts
- * only the committed release, and only before any daemon has taken control.
+ * Starts the installed release if no daemon does, for example after a reboot with a damaged key or
+ * a read-only disk. It never acts once a daemon has started the app, or has chosen not to.
  */
 export class FallbackStarter {
   readonly #deps: FallbackStarterDeps
-  readonly #path: string
-  readonly #listens = new Map<string, Request>()
   #isDisabled = false
+  #hasDaemon = false
   #daemonExits = 0
   #timer: NodeJS.Timeout | null = null
-  #written = ''
-  readonly #queue = new SerialQueue()
+  #starting: Promise<boolean> | null = null
+  #lastError = ''
 
   constructor(deps: FallbackStarterDeps) {
     this.#deps = deps
-    this.#path = join(deps.home, 'run', 'app.json')
   }
 
   /** Gives a starting daemon one minute to take control. */
   wait(): void {
-    this.#timer = setTimeout(() => void this.start(), daemonWaitMs).unref()
+    this.#after(daemonWaitMs, () => void this.start())
+  }
+
+  /** A daemon that stays in control without starting the app has a reason, such as an era. */
+  onHello(): void {
+    this.#hasDaemon = true
+    this.#after(daemonWaitMs, () => this.disable())
   }
 
   /** Counts an unexpected daemon exit. */
   onDaemonExit(): void {
+    if (this.#hasDaemon) this.wait()
+    this.#hasDaemon = false
     this.#daemonExits++
     if (this.#daemonExits >= daemonExitsMax) void this.start()
   }
 
-  /** Called when a daemon takes control or the launcher stops. */
+  /** Called when the app is started or the launcher stops. */
   disable(): void {
     this.#isDisabled = true
     if (this.#timer !== null) clearTimeout(this.#timer)
   }
 
-  /** Starts the app at most once. False if there is none or a daemon is in control. */
+  /** Call it when no daemon is in control. False if there is no app that it may start. */
   async start(): Promise<boolean> {
-    if (this.#isDisabled) return false
-    this.disable()
-    const { home, log, start } = this.#deps
-    // A file that is truncated, or was written by another version, counts as missing.
-    const app = await readFile(this.#path, 'utf8')
-      .then(decodeAppFile)
-      .catch(() => null)
-    const pointer = readPointer(home)
-    const isInstalled = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
-    if (app === null || pointer?.phase !== 'committed' || !isInstalled) return false
-    log('no-daemon', { release: app.order.release, text: 'the launcher starts the app by itself' })
-    await start(app)
+    this.#hasDaemon = false
+    this.#starting ??= this.#start().finally(() => (this.#starting = null))
+    return await this.#starting
+  }
+
+  async #start(): Promise<boolean> {
+    const { apps, log, listen, start } = this.#deps
+    const app = this.#isDisabled ? null : await apps.installed()
+    if (app === null) return false
+    const { release } = app.order
+    if (this.#lastError === '')
+      log('no-daemon', { release, text: 'the launcher starts the app by itself' })
+    try {
+      await listen(app)
+      if (this.#isDisabled || this.#hasDaemon) return true
+      await start(app)
+      this.disable()
+    } catch (error) {
+      if (!(error instanceof Error)) throw error
+      if (error.message !== this.#lastError) log('not-started', { release, message: error.message })
+      this.#lastError = error.message
+      if (!this.#hasDaemon) this.#after(retryMs, () => void this.start())
+    }
     return true
   }
 
-  listens(name: string, request: Request): void {
-    this.#listens.set(name, request)
+  #after(delayMs: number, action: () => void): void {
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    if (!this.#isDisabled) this.#timer = setTimeout(action, delayMs).unref()
   }
-
-  forgetListener(name: string): void {
-    this.#listens.delete(name)
-  }
-
-  /** Saves the app in the background. */
-  save(order: SpawnOrder, ending: ShutdownOptions): void {
-    // A process first started in `wait` mode must restart live.
-    const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
-    const text = encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
-    if (text === this.#written) return
-    this.#written = text
-    this.#write(async () => await replace(this.#path, text))
-  }
-
-  /** Forgets a committed release that was stopped on purpose; only a daemon restarts it. */
-  ended(release: string): void {
-    const pointer = readPointer(this.#deps.home)
-    if (pointer?.phase !== 'committed' || pointer.release !== release) return
-    this.#written = ''
-    this.#write(async () => await rm(this.#path, { force: true }))
-  }
-
-  #write(action: () => Promise<void>): void {
-    this.#queue.run(action).catch((error: unknown) => {
-      // Without the file, starting the app just needs a daemon.
-      if (!isSystemError(error)) throw error
-    })
-  }
-}
-
-async function replace(path: string, text: string): Promise<void> {
-  await withFile(`${path}.tmp`, 'w', async (file) => {
-    await file.writeFile(text)
-    await file.sync()
-  })
-  await rename(`${path}.tmp`, path)
 }

@@ -1,7 +1,7 @@
-import { constants, fsyncSync, readFileSync, writeSync, existsSync, statSync } from 'node:fs'
+import { constants, fsyncSync, writeSync, existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { bestEffort } from '../system/system-errors.ts'
-import { withFileSync, syncPathSync } from '../system/files.ts'
+import { readOrNull, withFileSync, syncPathSync } from '../system/files.ts'
 
 const digits = 16
 
@@ -56,7 +56,7 @@ function writeDurable(path: string, text: string): void {
 
 function read(path: string): number {
   if (statSync(path, { throwIfNoEntry: false }) === undefined) return 0
-  const text = readFileSync(path, 'utf8')
+  const text = readOrNull(path)?.toString() ?? ''
   // A damaged file must not cause reuse; the current time exceeds every earlier number.
   return /^\d{16}\n$/.test(text) ? Number(text) : Date.now()
 }

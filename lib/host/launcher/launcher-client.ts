@@ -36,6 +36,21 @@ export async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
   }
 }
 
+/**
+ * Asks the launcher to start the installed release by itself. False if it is too old for that. One
+ * without a socket has done so already.
+ */
+export async function requestFallback(folder: string): Promise<boolean> {
+  const socket = connect(socketPath(folder, 'launcher.sock'))
+  return await new Promise<boolean>((resolve) => {
+    socket.on('error', () => resolve(true)).on('close', () => resolve(false))
+    socket.setTimeout(requestTimeoutMs, () => resolve(false))
+    onLines(socket, ({ ok }) => resolve(ok === true))
+    // Without `hello`, which would keep an older launcher from ever starting the app.
+    sendLine(socket, { id: 1, do: 'fall-back' })
+  }).finally(() => socket.destroy())
+}
+
 /** The daemon's end of `run/launcher.sock`. */
 export class LauncherClient {
   readonly #socket: Socket

@@ -8,12 +8,12 @@
  * version when the new version exits. The daemon enables that last step, the armed rollback, in
  * advance.
  */
-import { writeFileSync, mkdirSync, realpathSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { join, isAbsolute } from 'node:path'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Log } from '../../core/base/ports.ts'
-import { errnoOf, bestEffort, isSystemError } from '../system/system-errors.ts'
+import { errnoOf, isSystemError } from '../system/system-errors.ts'
 import {
   containerViolation,
   listenViolation,
@@ -39,17 +39,17 @@ import {
 import { RouteMemory } from './measure/route-memory.ts'
 import { TimedOutputLog } from './output-times.ts'
 import { endStrays } from './process-group.ts'
-import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
 import { Confinement } from './confinement.ts'
 import { ControlServer } from './control-server.ts'
 import { AppSlot, type ShutdownOptions } from './slot.ts'
 import { socketPath } from './socket-path.ts'
 import { DaemonSelector } from './self-update/daemon-selector.ts'
 import { FallbackStarter } from './fallback-starter.ts'
-import type { SavedApp } from './app-file.ts'
-import { type FileLock, tryLockFile } from '../system/file-lock.ts'
+import { RunFolder } from './run-folder.ts'
+import { SavedApps } from './saved-apps.ts'
 
 const strayGraceMs = 1_000
+const socketRetryMs = 2_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */
 const stopMs = 55_000
 const defaultShutdown: ShutdownOptions = {
@@ -62,7 +62,7 @@ export class Launcher {
   readonly #config: LaunchConfig
   readonly #log: Log
   readonly #onOutput: OutputListener
-  readonly #run: string
+  readonly #run: RunFolder
   readonly #pids: string
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
   readonly #front: Frontend
@@ -74,7 +74,7 @@ export class Launcher {
   readonly #daemon: DaemonSupervisor
   readonly #selector: DaemonSelector | null
   readonly #fallback: FallbackStarter
-  #lock: FileLock | null = null
+  readonly #saved: SavedApps
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
   #ending: ShutdownOptions = defaultShutdown
   #stopped: Promise<void> | null = null
@@ -86,8 +86,8 @@ export class Launcher {
     this.#config = config
     this.#log = log
     this.#onOutput = onOutput
-    this.#run = join(config.home, 'run')
-    this.#pids = join(this.#run, 'pids')
+    this.#run = new RunFolder(config)
+    this.#pids = join(this.#run.path, 'pids')
     this.ended = new Promise((resolve) => {
       this.#end = resolve
     })
@@ -109,10 +109,18 @@ export class Launcher {
           isBusy: () => Object.values(this.#slots).every((slot) => !slot.isFree)
         })
       : null
+    this.#saved = new SavedApps(config.home)
     this.#fallback = new FallbackStarter({
-      home: config.home,
+      apps: this.#saved,
       log,
-      start: async (app) => await this.#startFallback(app)
+      listen: async ({ listens }) => {
+        for (const request of listens) await this.#listen(request)
+      },
+      start: async ({ order, ending }) => {
+        this.#ending = ending
+        await this.#spawn('a', order, true)
+        await this.#front.route('a')
+      }
     })
     this.#daemon = new DaemonSupervisor(config, {
       pids: this.#pids,
@@ -124,22 +132,20 @@ export class Launcher {
 
   /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
   async start(): Promise<void> {
-    this.#lock = lockHome(this.#config.home)
+    this.#run.take()
     const strays = await endStrays(this.#pids, strayGraceMs)
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new TimedOutputLog(join(this.#config.home, 'log'))
-    this.#routes.load(join(this.#run, 'routes'), performance.now())
+    this.#routes.load(join(this.#run.path, 'routes'), performance.now())
     this.#front.loadAssets(this.#config.home, this.#routes)
     await this.#confinement.init()
     if (this.#stopped !== null) return
-    const json = JSON.stringify({ ...this.#config, containers: true })
-    bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
-    await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
-    await this.#selector?.open()
-    if (this.#stopped !== null) return this.#selector?.close()
-    this.#fallback.wait()
+    await this.#openSockets(true)
+    if (this.#stopped !== null) return
+    if (this.#server.isListening) this.#fallback.wait()
+    else void this.#fallback.start()
     this.#daemon.start()
   }
 
@@ -166,8 +172,7 @@ export class Launcher {
     this.#front.stop()
     this.#routes.save()
     this.#output?.close()
-    removePidFile(this.#run, 'launcher.pid')
-    this.#lock?.close()
+    this.#run.release()
     this.#end(code)
   }
 
@@ -183,17 +188,25 @@ export class Launcher {
     }
   }
 
-  /** Starts the app without a daemon. */
-  async #startFallback({ order, listens, ending }: SavedApp): Promise<void> {
+  /**
+   * Opens the sockets for daemons. A home without a release has nothing to keep running, so there a
+   * failure is thrown. Otherwise it is repeated until the disk can be written.
+   */
+  async #openSockets(isFirst: boolean): Promise<void> {
     try {
-      for (const request of listens) await this.#listen(request)
-      this.#ending = ending
-      await this.#spawn('a', order, true)
-      await this.#front.route('a')
+      if (!isFirst) this.#run.take()
+      await this.#server.listen(socketPath(this.#run.path, 'launcher.sock'))
+      await this.#selector?.open()
     } catch (error) {
-      if (!(error instanceof Error)) throw error
-      this.#log('not-started', { release: order.release, message: error.message })
+      if (!isSystemError(error) && !isOtaError(error)) throw error
+      if (isFirst && !existsSync(join(this.#config.home, 'current'))) throw error
+      if (isFirst) this.#log('home-not-writable', { text: `${error.message}; trying again` })
+      const retry = () => void (this.#stopped ?? this.#openSockets(false))
+      setTimeout(retry, socketRetryMs).unref()
     }
+    if (this.#stopped === null) return
+    this.#server.close()
+    this.#selector?.close()
   }
 
   #slot(name: 'a' | 'b'): AppSlot {
@@ -248,9 +261,12 @@ export class Launcher {
     const { slot, restart } = request
     switch (command) {
       case 'hello':
-        this.#fallback.disable()
+        this.#fallback.onHello()
         this.#selector?.onHello()
         return this.#view()
+      case 'fall-back':
+        void this.#fallback.start()
+        return {}
       case 'list':
         return this.#view()
       case 'routes':
@@ -264,11 +280,10 @@ export class Launcher {
         return { addr: await this.#listen(request) }
       case 'unlisten':
         this.#front.unlisten(requireString(request, 'name'))
-        this.#fallback.forgetListener(requireString(request, 'name'))
+        this.#saved.forgetListener(requireString(request, 'name'))
         return {}
       case 'spawn':
-        await this.#spawn(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
-        this.#saveApp(parseSlot(slot))
+        await this.#startApp(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
         return {}
       case 'renew':
         this.#renew(parseSlot(slot), parseSpawnOrder(request['run']))
@@ -327,19 +342,26 @@ export class Launcher {
     const waitMs = waitOf(request['waitMs'])
     const name = requireString(request, 'name')
     const bound = await this.#front.listen(name, address, { how, backlog, waitMs })
-    this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
+    this.#saved.listens(name, { name, addr: address, how, backlog, waitMs })
     return bound
+  }
+
+  async #startApp(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
+    this.#fallback.disable()
+    await this.#spawn(name, order, restart)
+    if (!restart) this.#saved.saveTrial(order, this.#slots[name].ending)
+    this.#saveApp(name)
   }
 
   #saveApp(name: 'a' | 'b'): void {
     const { restartOrder, ending } = this.#slots[name]
-    if (restartOrder !== null) this.#fallback.save(restartOrder, ending)
+    if (restartOrder !== null) this.#saved.save(restartOrder, ending)
   }
 
   #endSlot(name: 'a' | 'b', how: ShutdownOptions): void {
     const slot = this.#slots[name]
     const release = slot.view()?.release
-    if (release !== undefined) this.#fallback.ended(release)
+    if (release !== undefined) this.#saved.ended(release)
     this.#saveApp(name === 'a' ? 'b' : 'a')
     this.#front.setSplit(null)
     void slot.end(how)
@@ -377,6 +399,7 @@ export class Launcher {
   #renew(name: 'a' | 'b', order: SpawnOrder): void {
     checkSpawn(this.#config, order)
     if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
+    this.#saved.saveTrial(order, this.#slots[name].ending)
   }
 
   /** Rolls back at once if the process has already exited. */
@@ -414,34 +437,6 @@ function detachBlocker(slots: readonly AppSlot[], pid: number | null): string | 
   if (pid === null) return 'no app is running'
   const isProxied = slots.some(({ serving }) => serving === 'relay' || serving === 'hold')
   return isProxied ? 'the app is served through the launcher and is unreachable without it' : null
-}
-
-/** Locks the home and writes the launcher's PID file. Throws `LOCKED` if it is in use. */
-function lockHome(home: string): FileLock {
-  const run = join(home, 'run')
-  mkdirSync(run, { recursive: true, mode: 0o700 })
-  const lock = takeLauncherLock(run)
-  const running = runningPid(run, 'launcher.pid')
-  if (lock === null || (running !== null && running !== process.pid)) {
-    lock?.close()
-    const by = running === null ? 'another launcher' : `process ${running}`
-    throw new OtaError('LOCKED', `"${home}" is run by ${by}`, {
-      hint: 'stop it first, or give this app a home of its own',
-      facts: { pid: running }
-    })
-  }
-  writePidFile(run, 'launcher.pid', process.pid)
-  return lock
-}
-
-/** Null if another launcher holds it. If the file cannot be created, only the PID file guards the home. */
-function takeLauncherLock(run: string): FileLock | null {
-  try {
-    return tryLockFile(join(run, 'launcher.lock'))
-  } catch (error) {
-    if (isOtaError(error) && isSystemError(error.cause)) return { close: noop }
-    throw error
-  }
 }
 
 /** Resolves symlinks anew for each request. */

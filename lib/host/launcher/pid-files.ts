@@ -7,7 +7,7 @@ import { isProcessTag } from '../system/process-tag.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { stopSignals } from './types.ts'
 import { parseObject } from './json-lines.ts'
-import { readOrNull } from '../system/files.ts'
+import { readOrNull, unlessUnreadable } from '../system/files.ts'
 
 export interface StopOptions {
   readonly signal: NodeJS.Signals
@@ -53,8 +53,8 @@ export function runningPid(folder: string, name: string): number | null {
 export function listPidFiles(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
-  return readdirSync(folder).map((name) => {
+  bestEffort(() => mkdirSync(folder, { recursive: true, mode: 0o700 }))
+  return (unlessUnreadable(() => readdirSync(folder)) ?? []).map((name) => {
     const { signal: recorded, graceMs, tag: noted } = readFields(join(folder, name))
     const signal = stopSignals.find((known) => known === recorded)
     // The tag of a copied home identifies processes of the original.

@@ -8,7 +8,7 @@
  *   content, so the signatures on the release cover every block.
  */
 import { assert } from '../../core/base/assert.ts'
-import { errorMessage, OtaError } from '../../core/base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { noop } from '../../core/base/noop.ts'
@@ -81,6 +81,7 @@ export class ReleaseStore extends Resource {
   #wasFull = false
   /** The session has been stopped, and its replacement is not open yet. */
   #isDown = false
+  #openError: OtaError | null = null
   #reopening: Promise<void> | null = null
   #cancelDiskCheck: () => void = noop
 
@@ -104,13 +105,16 @@ export class ReleaseStore extends Resource {
 
   /**
    * Throws `LOCKED` if another process has the store open, `STORE_MOVED` for a copied store that is
-   * not a cache, `NO_SPACE` or `INTERNAL`.
+   * not a cache, `NO_SPACE` or `INTERNAL`. With `opensLate` it throws only `LOCKED`.
    */
   protected override async start(): Promise<void> {
-    const { disk, folder } = this.#options
     this.own({ close: redirectHypercoreLogs(this.#deps.log) })
-    await disk.makeFolder(`${folder}/feeds`)
-    this.#session = await StoreSession.open(this.#deps, this.#options)
+    await this.#openSession().catch((error: unknown) => {
+      if (this.#options.opensLate !== true || !isOtaError(error) || error.code === 'LOCKED')
+        throw error
+      this.#isDown = true
+      this.#deps.log('store-error', { text: error.message })
+    })
     this.own({
       close: async () => {
         this.#cancelDiskCheck()
@@ -119,6 +123,25 @@ export class ReleaseStore extends Resource {
       }
     })
     if (this.#isCache) this.#scheduleDiskCheck()
+  }
+
+  /** Why the storage could not be opened; null once it is open. */
+  get openError(): OtaError | null {
+    return this.#openError
+  }
+
+  async #openSession(): Promise<StoreSession> {
+    const { disk, folder } = this.#options
+    try {
+      await disk.makeFolder(`${folder}/feeds`)
+      this.#session = await StoreSession.open(this.#deps, this.#options)
+    } catch (cause) {
+      const error = translateStoreError(cause, 'open the core store')
+      if (isOtaError(error)) this.#openError = error
+      throw error
+    }
+    this.#openError = null
+    return this.#session
   }
 
   get #isCache(): boolean {
@@ -158,21 +181,21 @@ export class ReleaseStore extends Resource {
 
   async #reopen(recovery: Recovery): Promise<void> {
     if (this.closing !== null) return
-    const previous = this.#requireSession()
+    const previous = this.#session
     this.#isDown = true
-    await previous.trees.stop(
+    await previous?.trees.stop(
       this.#wasFull
         ? new OtaError('NO_SPACE', 'the disk was full; reopening the store')
         : new OtaError('INCOMPLETE', 'the store failed; reopening it')
     )
     // Closing may fail to flush. The lost data can be fetched from peers.
-    await previous.close().catch(noop)
+    await previous?.close().catch(noop)
     if (recovery === 'recreate') await this.#options.disk.remove(`${this.#options.folder}/cores`)
-    this.#session = await StoreSession.open(this.#deps, this.#options)
+    const session = await this.#openSession()
     this.#isDown = false
     this.#wasFull = false
-    for (const stream of this.#streams) this.#session.replicate(stream, this.#isData(stream))
-    await this.#session.feedSet.openFeeds(this.#feedKeys)
+    for (const stream of this.#streams) session.replicate(stream, this.#isData(stream))
+    await session.feedSet.openFeeds(this.#feedKeys)
     this.#deps.log('store-opened-anew', { folder: this.#options.folder })
   }
 
@@ -239,13 +262,13 @@ export class ReleaseStore extends Resource {
   replicate(stream: object, peer?: StreamPeer): void {
     if (this.#streams.has(stream) || this.closing !== null) return
     if (peer !== undefined) this.#peers.set(unwrapNoise(stream), peer)
-    const session = this.#requireSession()
+    const session = this.#isDown ? null : this.#requireSession()
     this.#streams.add(stream)
     // Every swarm connection is a duplex with this event.
     const closing = stream as ClosingStream
     closing.once('close', () => this.#streams.delete(stream))
     closing.once('error', (error) => void this.#resetIfCorrupt(error))
-    if (!this.#isDown) session.replicate(stream, this.#isData(stream))
+    session?.replicate(stream, this.#isData(stream))
   }
 
   /**
@@ -253,9 +276,9 @@ export class ReleaseStore extends Resource {
    * feeds stay closed and raise an alarm after each start.
    */
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
-    await this.#reopening
+    await this.#reopening?.catch(noop)
     try {
-      await this.#requireSession().feedSet.openFeeds(keys)
+      if (!this.#isDown) await this.#requireSession().feedSet.openFeeds(keys)
     } catch (error) {
       if (!this.#resetIfCorrupt(error)) throw error
     }
@@ -279,7 +302,7 @@ export class ReleaseStore extends Resource {
   }
 
   feeds(): readonly FeedView[] {
-    return this.#requireSession().feedSet.feeds()
+    return this.#openError === null ? this.#requireSession().feedSet.feeds() : []
   }
 
   /** Checks for truncated feeds now. This also runs every 30 seconds. */
@@ -392,6 +415,7 @@ export class ReleaseStore extends Resource {
   }
 
   #requireSession(): StoreSession {
+    if (this.#openError !== null) throw this.#openError
     assert(this.#session !== null, 'the store is open')
     return this.#session
   }

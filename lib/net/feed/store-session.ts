@@ -25,6 +25,8 @@ export interface StoreOptions {
    * Never set it for a store that holds a signer's own feed.
    */
   readonly cache?: boolean
+  /** Lets a cache start although its storage cannot be opened yet, as on a full disk. */
+  readonly opensLate?: boolean
   /** Keeps the blocks of a cache that was copied or moved. It must have no writable feed. */
   readonly movable?: boolean
   /** Defaults to 4 MiB. With 1 MiB a download costs 20% more CPU, and 16 MiB gains little. */

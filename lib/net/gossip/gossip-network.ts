@@ -65,6 +65,7 @@ import { StatementSync } from './statement-sync.ts'
 import { VersionExchange } from './versions/version-exchange.ts'
 import { explainTcpFailure, type NoPeersCause } from './discovery/no-peers.ts'
 import { RemoteExchange } from './status/remote-exchange.ts'
+import { PeerPorts } from './peer-ports.ts'
 import { HELLO_FEATURE } from '../../core/records/frames/hello.ts'
 
 const membershipDelayMs = 50
@@ -99,6 +100,7 @@ export class GossipNetwork extends Resource {
   readonly names: NameGossip
   readonly failures: FailureExchange
   readonly remote: RemoteExchange
+  readonly ports: PeerPorts
   readonly #context: GossipContext
   readonly #options: GossipOptions
   readonly #swarm: SwarmAdapter
@@ -150,6 +152,7 @@ export class GossipNetwork extends Resource {
     this.names = new NameGossip(this.#context, { status: this.status, options, swarmPair })
     this.failures = new FailureExchange(this.#context)
     this.remote = new RemoteExchange(this.#context)
+    this.ports = new PeerPorts(this.#context)
     this.#handlers = this.#createHandlers()
     const store = withOwnPort(options.passive ?? noPeerStore, () => this.#swarm.port())
     this.#savePort = options.firstPair === undefined ? noop : store.savePort
@@ -187,13 +190,18 @@ export class GossipNetwork extends Resource {
     for (const handler of Object.values(this.#handlers)) this.own(handler)
   }
 
-  /** Binds the port and starts to listen and dial; throws `CONFIG_INVALID` if it is taken. */
+  /** Listens and dials. Throws `CONFIG_INVALID` if a port is taken, unless `retriesPorts` is set. */
   protected override async start(): Promise<void> {
     this.own({ close: this.#context.authority.onChange(() => this.#onAuthorityChange()) })
     // Listen first, because the data port is sent to each peer as it connects.
     await this.#handlers.data.listen()
-    await this.#swarm.open(this.#errorLogger('listen'))
-    await this.#tcp.open()
+    await this.own(this.ports).bind(this.#options, {
+      swarm: this.#swarm,
+      tcp: this.#tcp,
+      onError: this.#errorLogger('listen'),
+      onLeaving: () => this.#connections.leave(this.#connections.peers.filter((p) => !p.isTcp))
+    })
+    this.#tcp.dial()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
     this.#savePort()
@@ -314,7 +322,8 @@ export class GossipNetwork extends Resource {
       this.#handlers.data.close()
       throw error
     }
-    await this.#tcp.open()
+    await this.#tcp.listen()
+    this.#tcp.dial()
     this.#peerCache.dial(cachedPeerDials)
     this.#handlers.addresses.start()
     this.#lan.start()

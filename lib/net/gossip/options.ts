@@ -22,6 +22,8 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   readonly peers: readonly string[]
   /** The TCP port on which to accept peers; 0 is any. By default there is none. */
   readonly tcp?: number | null
+  /** Whether to open without a configured port that cannot be bound, and to keep trying it. */
+  readonly retriesPorts?: boolean
   /** Replaces the process's `HTTPS_PROXY` and `NO_PROXY` for TCP peers. */
   readonly proxyEnv?: Environment
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */

@@ -92,8 +92,8 @@ export class DaemonSelector {
 
   /** The command line of the next daemon, derived from the packaged one. */
   async program(packaged: readonly string[]): Promise<readonly string[]> {
-    // `open` has just done this for the first daemon.
-    if (this.#deps.starts() > 0) await this.#followPackage()
+    // `open` has just done this for the first daemon, unless it has failed.
+    if (this.#deps.starts() > 0 || this.#packaged === '') await this.#followPackage()
     const next = this.#next
     this.#next = null
     if (next !== null) this.#select(next.slot, next.release, next.gen)

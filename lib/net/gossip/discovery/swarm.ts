@@ -99,6 +99,11 @@ export interface SwarmAdapter {
    * changed. `onLeaving` is called before the old swarm is closed.
    */
   renew(onError: OnError, onLeaving: () => void): Promise<boolean>
+  /**
+   * Moves to another UDP port, or to any for null, with the same key. Throws like `open`, and then
+   * stays where it is. `onLeaving` is called before the old swarm is closed.
+   */
+  rebind?(port: number | null, onError: OnError, onLeaving: () => void): Promise<void>
   dial(key: Bytes): void
   /** Dials a peer at its last known address, without a DHT lookup. */
   dialAddress(peer: StaticPeer): void
@@ -232,6 +237,29 @@ export class OwnedSwarm implements SwarmAdapter {
     return true
   }
 
+  async rebind(port: number | null, onError: OnError, onLeaving: () => void): Promise<void> {
+    await this.#renewal?.catch(noop)
+    if (this.#isClosed) return
+    this.#renewal = this.#rebind(port, onError, onLeaving).then(() => false)
+    await this.#renewal.finally(() => (this.#renewal = null))
+    if (!this.#isClosed) this.#keepAlive.start()
+  }
+
+  async #rebind(port: number | null, onError: OnError, onLeaving: () => void): Promise<void> {
+    const fresh = this.#createInstance(this.pair, port)
+    try {
+      await fresh.dht.bind()
+    } catch (cause) {
+      await this.#destroy(fresh).catch(noop)
+      throw this.#bindError(cause)
+    }
+    onLeaving()
+    // The old swarm withdraws the announcement of the key, so it goes first.
+    await this.#destroy(this.#instance).catch(onError)
+    this.#instance = fresh
+    await this.#open(fresh, onError)
+  }
+
   /** Dials a key learned from a peer. It stays an explicit peer until `forget`. */
   dial(key: Bytes): void {
     this.#instance.swarm.joinPeer(key)
@@ -308,8 +336,8 @@ export class OwnedSwarm implements SwarmAdapter {
     await this.#destroy(this.#instance)
   }
 
-  #createInstance(keyPair: KeyPair): SwarmInstance {
-    const { host, port, bootstrap, rendezvous, relay = false } = this.#options
+  #createInstance(keyPair: KeyPair, port = this.#options.port): SwarmInstance {
+    const { host, bootstrap, rendezvous, relay = false } = this.#options
     const { network, isFoundByAddress, preferredPort } = this.#options
     const relayKeys = this.#relays.map(({ key }) => key)
     const Dht = rendezvous ? RendezvousDht : DirectDialDht

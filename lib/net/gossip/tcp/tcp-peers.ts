@@ -75,8 +75,8 @@ export class TcpPeers {
     return this.#deps.peers.some((peer) => equal(peer.key, key))
   }
 
-  /** Listens, if configured, and dials. Throws `CONFIG_INVALID` if the port is taken. */
-  async open(): Promise<void> {
+  /** Listens, if configured. Throws `CONFIG_INVALID` if the port is taken. */
+  async listen(): Promise<void> {
     const { host, tcp = null } = this.#options
     try {
       if (tcp !== null) await this.#listener.open(host, tcp)
@@ -86,10 +86,13 @@ export class TcpPeers {
         cause
       })
     }
+  }
+
+  dial(): void {
     this.#dialler.start()
   }
 
-  /** Closes all connections, and makes none until `open` is called again. */
+  /** Closes all connections, and makes none until `listen` or `dial` is called again. */
   close(): void {
     this.#dialler.close()
     this.#listener.close()
