@@ -61,7 +61,7 @@ export async function commitDraft(
   }
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await readNetworkOptions(context, publisher)
-  const committed = await publish(context, publisher, verified, online)
+  const committed = await publish(context, publisher, { ...verified, isAlone: alone }, online)
   await afterCommit?.()
   const { trustState } = afterCommit === undefined ? committed : await requireAuthority(publisher)
   return report(context, draft, counted, { ...committed, trustState })

@@ -1,6 +1,7 @@
 import type { CommandContext } from '../shared/program.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import type { PublisherNetworkOptions } from '../../publisher/network/publisher-peer.ts'
+import type { LastNetwork } from '../../publisher/home/last-network.ts'
 import { readReachedPeers } from '../../publisher/network/home-address.ts'
 import { readSeederRecord } from '../../publisher/network/seeder-record.ts'
 import {
@@ -13,17 +14,23 @@ import {
 } from '../../publisher/network/settings.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
 
-/** Reads network options from flags, `--config` and the home. Defaults to the public DHT. */
+/** Reads network options from flags, `--config`, the home and `last`. Defaults to the public DHT. */
 export async function readNetworkOptions(
   context: CommandContext,
-  publisher: PublisherContext
+  publisher: PublisherContext,
+  last: LastNetwork | null = null
 ): Promise<PublisherNetworkOptions> {
   const seeder = await readSeederRecord(publisher)
-  const settings = await resolveSettings(publisher, readSwarmFlags(context), context.config, seeder)
+  const given = await resolveSettings(publisher, readSwarmFlags(context), context.config, seeder)
+  const settings = {
+    ...given,
+    bootstrap: given.bootstrap ?? last?.bootstrap,
+    host: given.host ?? last?.host ?? undefined
+  }
   // A command that is told where to connect goes nowhere else.
   const dialsKnownNodes = !['peers', 'bootstrap', 'config'].some((name) => context.flags.has(name))
   const peers = settings.peers ?? (dialsKnownNodes ? await readReachedPeers(publisher) : [])
-  const invite = context.flags.text('invite')
+  const invite = context.flags.isGiven('invite') ? context.flags.text('invite') : null
   return { ...(await toNetworkOptions(publisher, { ...settings, peers }, invite)), dialsKnownNodes }
 }
 

@@ -2,13 +2,21 @@
 import { equal } from '../../core/base/bytes.ts'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import { escapeText } from '../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { findOrphans, type ReleaseAnswer } from '../../publisher/drafts/orphaned-releases.ts'
 import { draftFromStatement, draftName, type Draft } from '../../publisher/drafts/request.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
-import { warnOfTrustChange } from '../../publisher/operations/commit.ts'
+import { outdatedError } from '../../publisher/drafts/outdated-draft.ts'
+import { isUnsynced } from '../../publisher/home/restored-home.ts'
+import { hasOtherSigners, type SyncNeed, type SyncResult } from '../../publisher/home/sync-need.ts'
+import {
+  isUrgent,
+  syncNeedOf,
+  warnOfTrustChange,
+  type Commit
+} from '../../publisher/operations/commit.ts'
 import { loadTrusts, type LoadedDraft } from '../../publisher/operations/sign.ts'
 import { withEntries } from '../../publisher/operations/pending.ts'
 import { signDraft, candidateKeys } from '../../publisher/drafts/sign.ts'
@@ -20,6 +28,7 @@ import { shellJoin } from '../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../shared/program.ts'
 import { rekeyWith } from './commands/rekey.ts'
 import { commitDraft } from './commit-draft.ts'
+import { openHome, syncOpenHome } from './home.ts'
 import { wroteMessage, writeRequest } from './io.ts'
 import { Passphrases, openKey } from './open-key.ts'
 import { readSeedCount } from './signing-helpers.ts'
@@ -33,6 +42,8 @@ export interface Decision {
   readonly file: string
   /** Completes "sign and publish". */
   readonly subject: string
+  /** The result of the sync that came before the draft. */
+  readonly sync?: SyncResult
   /** As `--alone` does. */
   readonly staysOffline?: boolean
   /** Printed once the request is written. */
@@ -94,7 +105,7 @@ export async function decide(
 async function publishDraft(
   context: CommandContext,
   publisher: PublisherContext,
-  { draft, subject, staysOffline = false }: Decision,
+  { draft, subject, sync = 'synced', staysOffline = false }: Decision,
   path: string
 ): Promise<boolean> {
   const { flags, out, terminal } = context
@@ -106,7 +117,7 @@ async function publishDraft(
   const others = jobs.find((job) => job.others !== null)?.others ?? null
   out.note(wroteMessage(context, path))
   if (context.dryRun) return false
-  const signing = { loaded, jobs, others, subject, path, wait }
+  const signing = { loaded, jobs, others, subject, path, wait, sync }
   if (isAskedToPublish(context)) return await signAndPublish(context, signing)
   const canSign = others === null && !jobs.some(({ keys }) => keys.some((key) => key.isExternal))
   if (canSign && hasTerminal(context) && (await terminal.isInBackground?.()) !== true) {
@@ -150,15 +161,18 @@ interface Signing extends Pick<Decision, 'subject'>, Pick<SigningJob, 'others'> 
   /** The request file. */
   readonly path: string
   readonly wait: 'alone' | number
+  readonly sync: SyncResult
 }
 
 async function signAndPublish(
   context: CommandContext,
-  { loaded, jobs, others, subject, path, wait }: Signing
+  { loaded, jobs, others, subject, path, wait, sync }: Signing
 ): Promise<true> {
   const { publisher, draft } = loaded
   if (!(await context.confirm(`${others === null ? 'sign and publish' : 'sign'} ${subject}?`)))
     throw new OtaError('USAGE', 'nothing was published')
+  const needsPeer = others === null && wait !== 'alone' && !isUrgent(draft)
+  const checks = needsPeer ? await planSecondSync(context, draft, sync) : { isSynced: true }
   const keys: SigningKey[] = []
   try {
     const { entries, answers } = await signJobs(context, loaded, jobs, keys)
@@ -173,7 +187,7 @@ async function signAndPublish(
     const carryover = { dropped: [], answers }
     const commit = { draft, entries, requestName: path, wait, carryover, isReviewed: true }
     // Already confirmed, so skip the countdown.
-    await commitDraft({ ...context, yes: true }, publisher, commit, async () => {
+    await commitDraft({ ...context, yes: true }, publisher, { ...commit, ...checks }, async () => {
       if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
     })
     context.out.note(`published ${subject}`)
@@ -181,6 +195,27 @@ async function signAndPublish(
     for (const key of keys) wipeKey(key)
   }
   return true
+}
+
+/**
+ * The command cannot succeed without a peer. If none has answered and others may have signed
+ * something, it waits for one before it signs, and refuses if that peer has news.
+ */
+async function planSecondSync(
+  context: CommandContext,
+  draft: Draft,
+  first: SyncResult
+): Promise<Pick<Commit, 'need' | 'isSynced'>> {
+  const need: SyncNeed = { ...syncNeedOf(draft), refuses: 'if-shared' }
+  if (first === 'synced') return { need }
+  const home = await openHome(context)
+  if (!(await hasOtherSigners(home)) && !(await isUnsynced(home.publisher, 'statements')))
+    return { isSynced: first === 'unanswered' }
+  const known = new Set(home.authority.trustState.held.keys())
+  await syncOpenHome(context, home, { ...need, isOnline: true })
+  const arrived = [...home.authority.trustState.held.keys()].filter((id) => !known.has(id))
+  if (arrived.length === 0) return { need }
+  throw outdatedError(draft, `a peer has sent ${pluralize(arrived.length, 'statement')} since`)
 }
 
 function nextSteps(path: string, others: readonly string[] | null): string {

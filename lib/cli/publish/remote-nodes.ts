@@ -11,7 +11,7 @@ import { requireKeys, wipeKey } from '../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../publisher/keys/reader-key.ts'
 import type { RemoteLink } from '../../publisher/remote/remote-session.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { openHome, syncIfConfigured } from './home.ts'
+import { openHome, syncOpenHome } from './home.ts'
 import { online } from './network-options.ts'
 import { requirePeers } from './output/nodes.ts'
 import { openRoleKey } from './signing-helpers.ts'
@@ -32,7 +32,8 @@ export async function withRemoteNodes<T>(
   const { flags, args, signal } = context
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
-  if (authority.trustState.trust === null) await syncIfConfigured(context, home)
+  if (authority.trustState.trust === null)
+    await syncOpenHome(context, home, { subject: 'statements', isOnline: true })
   const trust = currentTrust(authority.trustState).body
   const keys = await requireKeys(publisher, flags.text('key'))
   const eligible = keys.filter(({ key }) => maySend(trust, { action, signer: key }))

@@ -25,6 +25,11 @@ export class Flags {
     return this.#value(name) !== undefined
   }
 
+  /** Like `has`, for code that also serves commands without this flag. */
+  isGiven(name: string): boolean {
+    return name in this.#table && this.has(name)
+  }
+
   text(name: string): string | null {
     const value = this.#value(name)
     return typeof value === 'string' ? value : null

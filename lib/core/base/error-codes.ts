@@ -40,6 +40,7 @@ export const EXIT = {
   WRONG_EPOCH: 12, // The release belongs to an ended epoch.
   BOOTSTRAP_MISMATCH: 12, // Stored data does not match the configured network.
   EQUIVOCATION: 12, // Two statements share a number. Publish a higher one.
+  OUTDATED_DRAFT: 12, // Something signed since the draft makes it wrong. Draft it again.
   FEED_FORK: 12, // A feed forked and was dropped.
   FEED_JUNK: 12, // A feed is ignored because of invalid blocks.
   FEED_DEAD: 12, // A feed has long been silent. List another in the trust.

@@ -244,7 +244,8 @@ async function commit(
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
   const network = isSeeded ? null : ((await home.network?.()) ?? null)
-  const checked = { ...verified, wait: seeds || ('alone' as const) }
+  const wait = seeds || ('alone' as const)
+  const checked = { ...verified, wait, isSynced: isSeeded, isAlone: home.network === null }
   const options = { network, openKey: keyOpener(publisher, signAgain) }
   const { copies, id } =
     draft.body.tag === 'release'

@@ -13,7 +13,8 @@ const timeoutMs = 10 * SECOND
 const quietMs = 2 * SECOND
 
 export interface ObserverOptions extends PublisherHome {
-  readonly network: PublisherNetworkOptions
+  /** Null stays offline. */
+  readonly network: PublisherNetworkOptions | null
   /** Lets a short command restore a lost evidence file from the feeds, if the store is free. */
   readonly mayOpenStore?: boolean
 }

@@ -10,6 +10,7 @@ import type { FileLock } from '../../host/system/file-lock.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'
 import { isLockWanted, requestHomeLock, tryHomeLock } from '../home/home-locks.ts'
+import { saveLastNetwork } from '../home/last-network.ts'
 import { reloadStatements, type PublisherHome } from '../trust-store.ts'
 import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
@@ -57,6 +58,7 @@ export class PeerSession {
   #observing: string | null = null
   #endpoint: HomeEndpoint | null = null
   #lastCause: NoPeersCause | null = null
+  #hasMetPeer = false
 
   constructor(
     operation: OperationOptions,
@@ -128,6 +130,7 @@ export class PeerSession {
       if (signal.aborted || this.#operation.signal.aborted) return
       try {
         await this.#update()
+        await this.#rememberNetwork()
         lastError = ''
       } catch (error) {
         const text = errorMessage(error)
@@ -219,9 +222,19 @@ export class PeerSession {
     await this.peer.connect({ network, feeds: true, endpoint })
   }
 
+  async #rememberNetwork(): Promise<void> {
+    const { network, peer } = this
+    if (this.#hasMetPeer || network === null) return
+    if (peer.gossip?.peers().some(({ ready }) => ready) !== true) return
+    this.#hasMetPeer = true
+    const last = { bootstrap: formatBootstrap(network.bootstrap), host: network.host }
+    await saveLastNetwork(this.publisher, last).catch(inBackground)
+  }
+
   async #disconnect(): Promise<void> {
     try {
       await this.#stopTask?.()
+      await this.#rememberNetwork()
       const connected = this.peer.gossip?.peers() ?? []
       if (this.peer.gossip !== null) this.#lastCause = this.peer.gossip.whyNoPeers()
       await this.peer.disconnect()

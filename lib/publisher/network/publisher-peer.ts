@@ -122,6 +122,11 @@ export class PublisherPeer extends Resource {
     return bootstrap !== 'none' || peers.length > 0 || isListening || this.#knowsNodes
   }
 
+  /** Whether it was told of a peer to dial. */
+  get hasStaticPeers(): boolean {
+    return (this.#network?.peers.length ?? 0) > 0
+  }
+
   protected override async start(): Promise<void> {
     await recoverRestoredHome(this.#publisher)
     this.own(trackAuthority(this.pool, this.#authority))

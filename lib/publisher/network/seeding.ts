@@ -19,7 +19,7 @@ import { treesKey } from '../../core/records/authority/release.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
 
-const WAIT_MS = 10 * MINUTE
+export const copiesWaitMs = 10 * MINUTE
 
 /** Must complete before the release is announced. */
 export async function buildCores(
@@ -84,7 +84,7 @@ export async function waitForCopies(
   if (wait === 'alone' || peer.gossip === null) return { whole: 0, patches: null, of: '' }
   const count = (): Copies => countCopies(peer, draft)
   const later = draft.body.tag === 'release' ? '; they wait for any earlier rollout' : ''
-  const withinMs = context.timeoutMs ?? WAIT_MS
+  const withinMs = context.timeoutMs ?? copiesWaitMs
   const isDone = (): boolean => {
     const { whole, of } = count()
     const peers = pluralize(peer.gossip?.peers().length ?? 0, 'peer')

@@ -1,21 +1,15 @@
-/** Brings a home's statements up to date before a number is chosen or published. */
+/** Waits until a home has the statements of its peers. */
 import type { Authority } from '../../core/authority/authority.ts'
-import { OtaError } from '../../core/base/errors.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'
-import type { Draft } from '../drafts/request.ts'
-import { refuseTakenNumber } from '../drafts/taken-number.ts'
-import { signingSlots } from '../keys/signing-journal.ts'
-import { isUnsynced, markSynced, markUnsynced } from '../home/restored-home.ts'
-import { warnOfExpiry } from '../home/trust-expiry.ts'
-import type { PublisherNetworkOptions, PublisherPeer } from './publisher-peer.ts'
-import { withPeer } from './peer-session.ts'
+import { markSynced } from '../home/restored-home.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
 import { hasStatementsOf } from '../../net/replica/network.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
-const SYNC_MS = 15 * SECOND
+export const syncMs = 15 * SECOND
 /**
  * For a home that cannot go on without a peer. Behind a symmetric NAT, each side attempts one hole
  * punch every 20 seconds, and not every attempt succeeds.
@@ -34,17 +28,15 @@ interface OpenHome {
 
 /**
  * Waits until the home has caught up with its peers. Returns false if it has caught up with none in
- * time. Each new statement restarts the timeout.
+ * time. Each new statement restarts the timeout. Without one, it waits for hole punching too.
  */
 export async function syncStatements(
   { out, signal, timeoutMs }: OperationOptions,
   publisher: PublisherContext,
-  { peer, authority }: OpenHome,
-  isRequired = false
+  { peer, authority }: OpenHome
 ): Promise<boolean> {
   const { clock } = publisher
   if (peer.gossip === null || !peer.canHavePeers) return false
-  const isPatient = isRequired || (await isUnsynced(publisher, 'statements'))
   const startMs = clock.steadyMs()
   let state = authority.trustState
   let changedMs = clock.steadyMs()
@@ -61,10 +53,9 @@ export async function syncStatements(
     const agreeing = countCaughtUp({ peer, authority })
     agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
     // A peer that arrives late still gets its time to answer.
-    const isPunching =
-      isPatient && timeoutMs === null && connected === 0 && peer.gossip?.reachesDht() === true
-    if (isPunching && nowMs - startMs < PUNCH_MS - SYNC_MS) changedMs = nowMs
-    const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)
+    const isPunching = timeoutMs === null && connected === 0 && peer.gossip?.reachesDht() === true
+    if (isPunching && nowMs - startMs < PUNCH_MS - syncMs) changedMs = nowMs
+    const isLate = nowMs - changedMs >= (timeoutMs ?? syncMs)
     const waitMs = agreeing < connected ? DISAGREEMENT_MS : MORE_PEERS_MS
     if (agreedMs !== null && (isLate || nowMs - agreedMs >= waitMs)) {
       await markSynced(publisher, 'statements')
@@ -88,53 +79,4 @@ function countCaughtUp({ peer, authority }: OpenHome): number {
     if (isSame(other)) return true
     return offers.length > 0 && authority.wants(offers).length === 0
   }).length
-}
-
-/** Connects and syncs. With `feeds` it also opens the store, which speeds up a long history. */
-export async function syncHome(
-  context: OperationOptions,
-  publisher: PublisherContext,
-  options: {
-    readonly authority: Authority
-    readonly network: PublisherNetworkOptions
-    readonly feeds?: boolean
-  }
-): Promise<boolean> {
-  const { authority, network, feeds = false } = options
-  if (authority.trustState.trust === null) await markUnsynced(publisher, 'statements')
-  return await withPeer(context, { publisher, authority, network, feeds }, (peer) =>
-    syncStatements(context, publisher, { peer, authority })
-  )
-}
-
-/**
- * Syncs if online, then throws `EQUIVOCATION` if the draft's number is taken. A home known to be
- * unsynced throws `NO_PEERS` if it cannot check. A pause or abort has no number and never waits.
- */
-export async function prepareCommit(
-  context: OperationOptions,
-  publisher: PublisherContext,
-  home: OpenHome,
-  draft: Draft
-): Promise<void> {
-  const [number] = signingSlots(draft.network, draft.body)
-  if (number === undefined) return
-  const isOnline = home.peer.gossip !== null
-  const wasUnsynced = await isUnsynced(publisher, 'statements')
-  const timeoutMs = wasUnsynced
-    ? context.timeoutMs
-    : Math.min(context.timeoutMs ?? SYNC_MS, SYNC_MS)
-  const isSynced = await syncStatements({ ...context, timeoutMs }, publisher, home)
-  refuseTakenNumber(home.authority.trustState, draft)
-  if (draft.body.tag !== 'trust') warnOfExpiry(context, publisher, home.authority.trustState)
-  if (isSynced) return
-  const unconfirmed = `no peer confirmed that ${number.text} is unused`
-  if (isOnline && wasUnsynced) {
-    throw new OtaError('NO_PEERS', `this home is new or restored, and ${unconfirmed}`, {
-      hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
-    })
-  }
-  if (isOnline || wasUnsynced) context.out.warn(unconfirmed)
-  // Committing offline declares the home up to date; it may never have peers to ask.
-  await markSynced(publisher, 'statements')
 }

@@ -27,7 +27,13 @@ import { encodeStatement, type Entry } from '../../core/records/authority/statem
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { prepareCommit } from '../network/sync.ts'
+import { syncHome, type ConnectedHome } from '../network/sync-home.ts'
+import { outdatedError, whyOutdated } from '../drafts/outdated-draft.ts'
+import { markSynced } from '../home/restored-home.ts'
+import type { SyncNeed } from '../home/sync-need.ts'
+import { warnOfExpiry } from '../home/trust-expiry.ts'
+import { signingSlots } from '../keys/signing-journal.ts'
+import { retirementOf } from '../../core/records/authority/control.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
 import { refuseStaleKey } from '../private/usable-record.ts'
 import { lapsingChanges } from '../drafts/kept-variables.ts'
@@ -46,8 +52,12 @@ export interface Commit {
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
   readonly carryover?: TrustCarryover
-  /** True if the caller has synced with peers and is still connected. */
+  /** True if another sync can add nothing: the caller is still connected, or has found no peer. */
   readonly isSynced?: boolean
+  /** True if the user chose to stay offline. An outdated draft is then only warned of. */
+  readonly isAlone?: boolean
+  /** Replaces what `syncNeedOf` says. */
+  readonly need?: SyncNeed
   /** True if the caller has called `warnOfTrustChange`. */
   readonly isReviewed?: boolean
 }
@@ -77,9 +87,9 @@ export async function verifyCommit(
     }
   }
   requireQuorum(draft, count, commit.requestName)
-  if (!isZero(draft.statement.network))
-    await validateCommit(operation, publisher, commit, count.entries)
-  return { ...commit, entries: count.entries }
+  const verified = { ...commit, entries: count.entries }
+  if (!isZero(draft.statement.network)) await validateCommit(operation, publisher, verified)
+  return verified
 }
 
 /** Like `verifyCommit`, for a draft that carries nothing over and waits for no copies. */
@@ -120,9 +130,7 @@ export async function commitWithPeer(
   const { draft, entries } = commit
   const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
-  if (commit.isSynced === true) refuseTakenNumber(authority.trustState, draft)
-  else await prepareCommit(operation, publisher, { peer, authority }, draft)
-  refuseStaleKey(authority.trustState, draft)
+  await checkAgain(operation, { publisher, authority, peer }, commit)
   requireAdmitted(draft, await authority.intake(bytes, 'commit'))
   // Releases must follow the trust that authorises their new signers.
   const updated = await addReleaseSignatures(operation, authority, commit)
@@ -137,6 +145,51 @@ export async function commitWithPeer(
   const copies = await waitForCopies(operation, publisher, peer, commit)
   if (draft.body.tag === 'release') await pruneOldCores(publisher, peer, authority.trustState)
   return { feeds, copies, trustState: authority.trustState }
+}
+
+const subjects = {
+  release: 'releases',
+  control: 'releases',
+  trust: 'trust',
+  variables: 'variables',
+  revoke: 'members',
+  era: 'eras'
+} as const
+
+/** A new home cannot know which numbers are taken. */
+export function syncNeedOf({ network, body }: Draft): SyncNeed {
+  const subject = subjects[body.tag]
+  return signingSlots(network, body).length > 0 ? { subject, refuses: 'if-new' } : { subject }
+}
+
+/** A pause or abort is right whatever else was signed, so it never waits. */
+export function isUrgent({ body }: Draft): boolean {
+  if (body.tag !== 'control' || retirementOf(body.control) !== null) return false
+  return body.control.action === 'pause' || body.control.action === 'abort'
+}
+
+/** Syncs once more, since signing takes time, and checks the draft against what has arrived. */
+async function checkAgain(
+  operation: Operation,
+  home: ConnectedHome,
+  commit: Commit
+): Promise<void> {
+  const { publisher, authority } = home
+  const { draft, need = syncNeedOf(draft) } = commit
+  if (isZero(draft.statement.network)) return
+  const isWaitless = commit.isSynced === true || (isUrgent(draft) && home.peer.gossip !== null)
+  if (!isWaitless) await syncHome(operation, home, need)
+  const { trustState } = authority
+  checkAgainstHome(publisher, trustState, commit)
+  const reason = whyOutdated(trustState, draft)
+  if (reason !== null) {
+    if (commit.isAlone !== true) throw outdatedError(draft, reason)
+    operation.out.warn(outdatedError(draft, reason).message)
+  }
+  if (signingSlots(draft.network, draft.body).length === 0) return
+  if (draft.body.tag !== 'trust') warnOfExpiry(operation, publisher, trustState)
+  // Committing offline declares the home up to date; it may never have peers to ask.
+  await markSynced(publisher, 'statements')
 }
 
 /** Stores release signatures submitted with a trust; returns the statements to append. */
@@ -166,22 +219,28 @@ async function addReleaseSignatures(
 async function validateCommit(
   operation: Operation,
   publisher: PublisherContext,
-  { draft, carryover = { dropped: [], answers: [] }, isReviewed }: Commit,
-  entries: readonly Entry[]
+  commit: Commit
 ): Promise<void> {
+  const { draft, isReviewed } = commit
   const { trustState } = await requireAuthority(publisher)
   if (!equal(trustState.network, draft.network)) {
     throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network`)
   }
-  if (draft.body.tag === 'trust') {
-    checkNoOrphans(trustState, draft.body.trust, carryover)
-    if (isReviewed !== true) warnOfTrustChange(operation, trustState, draft.body.trust)
-  }
+  checkAgainstHome(publisher, trustState, commit)
+  if (draft.body.tag === 'trust' && isReviewed !== true)
+    warnOfTrustChange(operation, trustState, draft.body.trust)
+}
+
+function checkAgainstHome(
+  { clock }: PublisherContext,
+  trustState: TrustState,
+  { draft, entries, carryover = { dropped: [], answers: [] } }: Commit
+): void {
+  if (draft.body.tag === 'trust') checkNoOrphans(trustState, draft.body.trust, carryover)
   if (draft.body.tag === 'release') requireRoomForChannel(trustState, draft.body.release.channel)
   refuseTakenNumber(trustState, draft)
   refuseStaleKey(trustState, draft)
-  const statement = { ...draft.statement, entries }
-  requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
+  requireAdmitted(draft, admit(trustState, { ...draft.statement, entries }, clock.wallMs()))
 }
 
 /** Warns of what a new trust ends. Commands that sign call it first. */

@@ -1,12 +1,10 @@
 /** Learns what a draft depends on from peers. */
-import { OtaError } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { ownsFeed } from '../network/local-feeds.ts'
 import type { PeerSession } from '../network/peer-session.ts'
-import { syncStatements } from '../network/sync.ts'
+import { syncHome } from '../network/sync-home.ts'
 import type { Operation } from '../context.ts'
-import { isUnsynced } from '../home/restored-home.ts'
-import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { isOnlySource, type SyncResult } from '../home/sync-need.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { ChannelCount } from '../members/fleet-size.ts'
@@ -14,35 +12,21 @@ import { mergeNodes, readKnownNodes } from '../members/known-nodes.ts'
 import { callRoll } from './roll-call.ts'
 import { countInstallations } from '../members/audience.ts'
 
-/** A sole signer's first release has nobody to wait for. */
-const FIRST_RELEASE_MS = SECOND
 const COUNT_MS = 10 * SECOND
 const STABLE_MS = 2 * SECOND
 
 /**
- * Syncs the statements. Throws `NO_PEERS` if nobody answers and the home is new, restored, or one
- * that does not normally publish.
+ * Syncs before a release is drafted. A release may come before the first server, so only a home
+ * that is new, or does not normally publish, refuses if no peer answers.
  */
-export async function syncFleet(operation: Operation, session: PeerSession): Promise<void> {
-  const { publisher, authority } = session
-  if (session.network === null) return
-  const { trust, releases } = authority.trustState
-  const isOutdated =
-    (await isUnsynced(publisher, 'statements')) ||
-    !(await ownsFeed(publisher, authority.trustState))
-  const isSolo = trust !== null && roleMembers(trust.body, 'release').length === 1
-  const isFirst = isSolo && !isOutdated && releases.length === 0
-  const options = { ...operation, timeoutMs: isFirst ? FIRST_RELEASE_MS : null }
-  if (await syncStatements(options, publisher, session, isOutdated)) return
-  if (isOutdated) {
-    throw new OtaError('NO_PEERS', 'no peer answered, and this home may lack the newest release', {
-      hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
-    })
-  }
-  if (!isFirst) {
-    operation.out.warn('no peer answered: continuing with the releases known to this home')
-    if (session.whyNoPeers !== null) operation.out.note(session.whyNoPeers)
-  }
+export async function syncFleet(operation: Operation, session: PeerSession): Promise<SyncResult> {
+  const isUsual = await ownsFeed(session.publisher, session.authority.trustState)
+  const need = { subject: 'releases', refuses: isUsual ? 'if-new' : 'always' } as const
+  // The operation's timeout is for the rollout.
+  const result = await syncHome({ ...operation, timeoutMs: null }, session, need)
+  if (result === 'unanswered' && session.whyNoPeers !== null && !(await isOnlySource(session)))
+    operation.out.note(session.whyNoPeers)
+  return result
 }
 
 /**

@@ -10,12 +10,17 @@ import { currentNames, judgedChanges, type FleetView } from '../../../core/varia
 import { formatTime } from '../../../host/system/date-time.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { readerPairOf, selectReaderKey } from '../../../publisher/keys/reader-key.ts'
-import { withSession } from '../../../publisher/network/peer-session.ts'
-import { syncStatements } from '../../../publisher/network/sync.ts'
+import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
+import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
 import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
 import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
 import { isUnsynced } from '../../../publisher/home/restored-home.ts'
+import {
+  describeMissed,
+  hasOtherSigners,
+  type SyncResult
+} from '../../../publisher/home/sync-need.ts'
 import { type PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
 import { withKeyboard, type CommandContext, type CommandResult } from '../../shared/program.ts'
@@ -24,6 +29,7 @@ import { readUserFile } from '../io.ts'
 import { online } from '../network-options.ts'
 import { openKeyEarly } from '../open-key.ts'
 import { decide } from '../publish-draft.ts'
+import { withSyncedView } from '../synced-view.ts'
 import {
   channelServers,
   fleetView,
@@ -111,7 +117,9 @@ async function change(
   if (flags.has('wait') && flags.has('alone'))
     throw new OtaError('USAGE', '--wait and --alone are mutually exclusive')
   const channel = channelOf(context)
-  const { fleet, servers } = await consultFleet(context, home, channel)
+  const { fleet, servers, sync, hasSeeder } = await consultFleet(context, home, channel)
+  const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
+  if (flags.has('wait') && !hasReleases && servers === null) await refuseUnknownFleet(home)
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', 'only a private network can keep variables secret', {
       hint: 'make it private with: ota-publish trust propose --private'
@@ -135,9 +143,8 @@ async function change(
     throw new OtaError('INTERNAL', 'expected a change of variables')
   const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
   warnOfExposure(context, authority.trustState)
-  const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
   // Before the first release there may be no peer, and the change then travels with that release.
-  const isEarly = !hasReleases && servers === null
+  const isEarly = !hasReleases && (servers === null || hasSeeder)
   const result = await decide(context, publisher, {
     draft,
     file: `env-${channel}-${data.seq}.req`,
@@ -145,8 +152,9 @@ async function change(
     result: {
       tag: 'env',
       data: { ...data, change: draft.id, older: servers?.older ?? [] },
-      text: [...lines, ...deliveryNotes(channel, servers?.older ?? [], hasReleases)]
+      text: [...lines, ...deliveryNotes(channel, servers, hasReleases)]
     },
+    sync,
     staysOffline: isEarly
   })
   if (!flags.has('wait') || !hasReleases || context.dryRun) return result
@@ -166,49 +174,62 @@ async function change(
   })
 }
 
-function deliveryNotes(channel: string, older: readonly string[], hasReleases: boolean): string[] {
+function deliveryNotes(
+  channel: string,
+  servers: ChannelServers | null,
+  hasReleases: boolean
+): string[] {
   const notes: string[] = []
-  if (older.length > 0)
+  if (servers !== null && servers.older.length > 0)
     notes.push(
-      `  too old to get it: ${listFirst(older, 8)}; upgrade Upswell there to ${variablesSince}`
+      `  too old to get it: ${listFirst(servers.older, 8)}; upgrade Upswell there to ${variablesSince}`
     )
   if (!hasReleases)
-    notes.push(`  nothing is released on ${channel} yet; its first release starts with it`)
+    notes.push(
+      servers === null
+        ? `  this home knows of no release on ${channel}; servers get the change from "release" or "seed"`
+        : `  nothing is released on ${channel} yet; its first release starts with it`
+    )
   return notes
 }
 
-/** `servers` is null if no peer was asked, or none answered. */
+/** No release in this home is not the same as no release, if there are servers or other signers. */
+async function refuseUnknownFleet(home: PublisherHome): Promise<void> {
+  const hasServers = (await readKnownNodes(home.publisher)).length > 0
+  if (!hasServers && !(await hasOtherSigners(home))) return
+  throw new OtaError('NO_PEERS', describeMissed('unanswered', { subject: 'variables' }), {
+    hint: 'nothing was published; name a node with --peers, or leave out --wait'
+  })
+}
+
+interface ConsultedFleet {
+  readonly fleet: FleetView
+  /** Null if no other machine was asked, or none answered. */
+  readonly servers: ChannelServers | null
+  readonly sync: SyncResult
+  /** Whether another command of this home is seeding. */
+  readonly hasSeeder: boolean
+}
+
 async function consultFleet(
   context: CommandContext,
   home: PublisherHome,
   channel: string
-): Promise<{ readonly fleet: FleetView; readonly servers: ChannelServers | null }> {
+): Promise<ConsultedFleet> {
   const { publisher, authority } = home
-  const isNew = await isUnsynced(publisher, 'statements')
-  const isUnused = !isNew && authority.trustState.releases.length === 0
-  if (context.flags.has('alone') || isUnused)
-    return await withSession(context, { ...home, network: null }, ({ peer }) =>
-      Promise.resolve({ fleet: fleetView(home, { peer }), servers: null })
-    )
+  const isOnline =
+    context.flags.isGiven('wait') ||
+    authority.trustState.releases.length > 0 ||
+    (await isUnsynced(publisher, 'statements'))
+  const request = { subject: 'variables', refuses: 'if-new', isOnline, needsFleet: true } as const
   // `--timeout` is for the verdict.
-  const operation = { ...context, timeoutMs: null }
-  return await withObserver(operation, await online(context, home), async (observation) => {
-    const isSynced = await syncStatements(operation, publisher, {
-      peer: observation.peer,
-      authority
-    })
-    if (isSynced) await observation.sync('rollouts')
-    else if (isNew)
-      throw new OtaError(
-        'NO_PEERS',
-        'this home is new or restored, and no peer has told it of earlier changes',
-        { hint: 'name a node with --peers' }
-      )
-    else context.out.warn('no peer answered, so this home may not know the newest changes')
-    return {
-      fleet: fleetView(home, observation),
-      servers: isSynced ? channelServers(home, observation, channel) : null
-    }
+  return await withSyncedView({ ...context, timeoutMs: null }, home, request, async (view) => {
+    const { result: sync, observer } = view
+    const hasSeeder = (await readSeederRecord(publisher)) !== null
+    // The home's own seeder answers whether or not it has a peer.
+    const isHeard = sync === 'synced' && (!hasSeeder || observer.nodes.read().nodes.length > 0)
+    const servers = isHeard ? channelServers(home, view, channel) : null
+    return { fleet: fleetView(home, view), servers, sync, hasSeeder }
   })
 }
 

@@ -14,9 +14,11 @@ import {
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
 import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
-import { syncHome } from '../../../publisher/network/sync.ts'
+import { markUnsynced } from '../../../publisher/home/restored-home.ts'
+import { withPeer } from '../../../publisher/network/peer-session.ts'
+import { syncStatements } from '../../../publisher/network/sync.ts'
 import { openSeeder, uploadBytesPerSecondMin } from '../../../publisher/api/seeder.ts'
-import { syncIfConfigured, openHome } from '../home.ts'
+import { openHome, syncOpenHome } from '../home.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -35,7 +37,7 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   await savePeerFlags(context, publisher)
   const authority = await openAuthorityFor(publisher, wanted)
   if (authority.trustState.trust === null) await fetchTrust(context, { publisher, authority })
-  else await syncIfConfigured(context, { publisher, authority })
+  else await syncOpenHome(context, { publisher, authority }, { subject: 'statements' })
   warnOfExpiry(context, publisher, authority.trustState)
   const { trust, network } = authority.trustState
   const data = { network, trust: trust?.body.version ?? null, join: text }
@@ -66,7 +68,11 @@ async function fetchTrust(context: CommandContext, home: PublisherHome): Promise
   const searchesLan = hasOnlyLan ? 'all' : 'known'
   const network = { ...given, dialsKnownNodes: true, searchesLan } as const
   const options = { ...context, timeoutMs: context.timeoutMs ?? (hasOnlyLan ? LAN_MS : JOIN_MS) }
-  const isSynced = await syncHome(options, publisher, { authority, network, feeds: true })
+  await markUnsynced(publisher, 'statements')
+  // The open store speeds up a long history.
+  const isSynced = await withPeer(options, { ...home, network }, (peer) =>
+    syncStatements(options, publisher, { peer, authority })
+  )
   if (!isSynced && authority.trustState.trust !== null) {
     context.out.warn('the sync did not finish, so releases may be missing: run join again')
   }

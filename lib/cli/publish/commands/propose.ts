@@ -21,7 +21,7 @@ import {
   type ReleaseContent,
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
-import { syncIfConfigured, openHome } from '../home.ts'
+import { openSyncedHome } from '../home.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 
 /** A sequence number is a u32. */
@@ -30,8 +30,7 @@ const SEQ_MAX = 0xffff_ffff
 /** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const { publisher, authority } = await openHome(context)
-  await syncIfConfigured(context, { publisher, authority })
+  const { publisher, authority } = await openSyncedHome(context, { subject: 'releases' })
   const { trustState } = authority
   const { draft, release, nodes, overrides } = await draftRelease(context, publisher, trustState, {
     ...(await readReleaseSettings(context, publisher)),

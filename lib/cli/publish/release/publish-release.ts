@@ -319,7 +319,7 @@ async function commitSigned(
 ): Promise<void> {
   const { publisher } = session
   const commit = await verifySigned(context, publisher, draft, draft.statement.entries)
-  const verified = { ...commit, isSynced: session.network !== null }
+  const verified = { ...commit, isSynced: true, isAlone: session.network === null }
   context.signal.throwIfAborted()
   await session.withStore('offline', () => commitWithPeer(context, publisher, session, verified))
   await removePending(publisher, draft)

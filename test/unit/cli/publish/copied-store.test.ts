@@ -21,7 +21,7 @@ test('a copied home commits offline without forking the feed', async (t) => {
   const commit = ['commit', signers.file('r1.req'), ...answers, '--alone', '-y']
   await copy.must('pack', signers.file('build'), '-o', signers.file('copy.pack'))
   const feedsOf = async (cli: InProcessCli) => (await cli.must(...commit))['feeds']
-  t.ok((await copy.run(...commit)).stderr.includes('no peer confirmed that stable epoch 1 seq 1'))
+  t.ok((await copy.run(...commit)).stderr.includes('no peer was asked, so this home may lack'))
   t.is(await feedsOf(copy), 0)
   t.is(await feedsOf(signers.person('a')), 1, 'the original is not touched')
 

@@ -21,8 +21,7 @@ test('a sync survives going offline for another command of the home', async (t) 
   const isSynced = await syncStatements(
     operation as unknown as Arguments[0],
     { clock: { ...realClock(), steadyMs: () => nowMs } } as unknown as Arguments[1],
-    { peer, authority: { trustState: { trust: null } } } as unknown as Arguments[2],
-    true
+    { peer, authority: { trustState: { trust: null } } } as unknown as Arguments[2]
   )
   t.is(isSynced, false)
 })

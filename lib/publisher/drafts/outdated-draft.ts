@@ -1,0 +1,79 @@
+/** Refuses a draft that statements signed since have made wrong. */
+import { compare, toHex } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { escapeText, listFirst } from '../../core/base/format-text.ts'
+import { retirementOf, type Control } from '../../core/records/authority/control.ts'
+import type { Release } from '../../core/records/authority/release.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import type { KnownChange } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { channelChanges } from '../../core/trust/state/variable-changes.ts'
+import { lapsingChanges } from './kept-variables.ts'
+import { draftName, type Draft } from './request.ts'
+
+const shownMax = 8
+
+/** Why the draft would not do what it did when it was drafted, or null. */
+export function whyOutdated(trustState: TrustState, { id, body }: Draft): string | null {
+  // Committing a published statement again only adds signatures.
+  if (trustState.held.get(toHex(id))?.settled === true) return null
+  if (body.tag === 'release') return whyReleaseOutdated(trustState, body.release)
+  if (body.tag === 'trust') return whyTrustOutdated(trustState, body.trust)
+  if (body.tag === 'control') return whyControlOutdated(trustState, body.control)
+  if (body.tag === 'variables') return whyChangeOutdated(trustState, { id, body: body.variables })
+  return null
+}
+
+export function outdatedError(draft: Draft, reason: string): OtaError {
+  return new OtaError('OUTDATED_DRAFT', `${draftName(draft)} is outdated: ${reason}`, {
+    hint: 'nothing was published; this home is up to date now, so draft it again'
+  })
+}
+
+function whyReleaseOutdated(trustState: TrustState, release: Release): string | null {
+  const [newest] = admittedReleases(trustState, release.channel)
+  if (newest === undefined || compareOrder(newest.body, release) <= 0) return null
+  return `${release.channel} has the later release "${escapeText(newest.body.label)}"`
+}
+
+function whyTrustOutdated(trustState: TrustState, next: Trust): string | null {
+  // A raised epoch is meant to end them.
+  if (next.epoch !== trustState.trust?.body.epoch) return null
+  const names = lapsingChanges(trustState, next).flatMap(({ body }) => namesOf(body))
+  if (names.length === 0) return null
+  return `it does not keep the changes of ${listFirst([...new Set(names)], shownMax)}, whose signers it removes`
+}
+
+function whyControlOutdated(trustState: TrustState, control: Control): string | null {
+  const retirement = retirementOf(control)
+  if (retirement !== null) {
+    const [newest] = admittedReleases(trustState, retirement.channel)
+    if (newest === undefined || compareOrder(newest.body, retirement) <= 0) return null
+    return `${retirement.channel} has the later release "${escapeText(newest.body.label)}"`
+  }
+  const isVoid =
+    control.action === 'widen' && control.resume < resumeNumber(trustState, control.release)
+  return isVoid ? 'the rollout has been resumed since' : null
+}
+
+/** Simultaneous changes all count, so only a name that a later one overrides is lost. */
+function whyChangeOutdated(
+  trustState: TrustState,
+  { id, body }: Pick<KnownChange, 'id' | 'body'>
+): string | null {
+  const later = channelChanges(trustState, body.channel).changes.filter(
+    (other) =>
+      (other.body.head.trustVersion - body.head.trustVersion ||
+        other.body.seq - body.seq ||
+        compare(other.id, id)) > 0
+  )
+  const overridden = new Set(later.flatMap((other) => namesOf(other.body)))
+  const names = namesOf(body).filter((name) => overridden.has(name))
+  return names.length === 0 ? null : `another change has set ${listFirst(names, shownMax)} since`
+}
+
+function namesOf({ edits }: KnownChange['body']): readonly string[] {
+  return edits.map(({ name }) => name)
+}

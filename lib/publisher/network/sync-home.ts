@@ -1,0 +1,63 @@
+/**
+ * The step that every command takes before it drafts or reports, and again before it commits: it
+ * brings the home up to date, or else warns or refuses.
+ */
+import { OtaError } from '../../core/base/errors.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { OperationOptions } from '../context.ts'
+import { isUnsynced } from '../home/restored-home.ts'
+import {
+  describeMissed,
+  hasOtherSigners,
+  isOnlySource,
+  type SyncNeed,
+  type SyncResult
+} from '../home/sync-need.ts'
+import type { PublisherHome } from '../trust-store.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+import { copiesWaitMs } from './seeding.ts'
+import { syncMs, syncStatements } from './sync.ts'
+
+/** Before its first release, a network that only this home knows of has nobody to wait for. */
+const unusedMs = SECOND
+
+export interface ConnectedHome extends PublisherHome {
+  readonly peer: PublisherPeer
+}
+
+/** Throws `NO_PEERS` if no peer answers and `need` does not allow that. */
+export async function syncHome(
+  operation: OperationOptions,
+  home: ConnectedHome,
+  need: SyncNeed
+): Promise<SyncResult> {
+  const { publisher, peer } = home
+  if (peer.gossip === null) {
+    operation.out.warn(describeMissed('offline', need))
+    return 'offline'
+  }
+  const isNew = await isUnsynced(publisher, 'statements')
+  const isShared = need.refuses === 'if-shared' && (await hasOtherSigners(home))
+  const isRequired = need.refuses === 'always' || (need.refuses !== undefined && isNew) || isShared
+  const isUnused = !isRequired && (await isUnusedNetwork(home))
+  const timeoutMs = isShared
+    ? // The command would wait as long for a peer to take its statement.
+      (operation.timeoutMs ?? copiesWaitMs)
+    : isRequired
+      ? operation.timeoutMs
+      : Math.min(operation.timeoutMs ?? syncMs, isUnused ? unusedMs : syncMs)
+  if (await syncStatements({ ...operation, timeoutMs }, publisher, home)) return 'synced'
+  if (isRequired) {
+    throw new OtaError('NO_PEERS', describeMissed('unanswered', need), {
+      hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
+    })
+  }
+  if (!isUnused) operation.out.warn(describeMissed('unanswered', need))
+  return 'unanswered'
+}
+
+async function isUnusedNetwork(home: ConnectedHome): Promise<boolean> {
+  const { authority, peer } = home
+  if (authority.trustState.releases.length > 0 || peer.hasStaticPeers) return false
+  return await isOnlySource(home)
+}
