@@ -68,6 +68,8 @@ export type Event =
       readonly isPlanned?: true
     } & FailureCause)
   | { readonly tag: 'ended'; readonly slot: SlotName }
+  /** A further process of the live slot keeps crashing. `isShared`: so did the one before it. */
+  | { readonly tag: 'process-failed'; readonly release: ReleaseName; readonly isShared: boolean }
   /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
   /** The process exceeded its own memory limit; `exited` follows. */

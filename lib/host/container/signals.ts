@@ -36,7 +36,7 @@ export async function signalContainer(init: InitProcess, signal: number): Promis
  * A process that does not handle the signal would die, and the container with it. So its children
  * get the signal first and may finish, like a server that a wrapper script started.
  */
-async function deliver(pid: number, signal: number, unhandled: number): Promise<void> {
+export async function deliver(pid: number, signal: number, unhandled: number): Promise<void> {
   const started = readStat(pid)?.startTime
   const isAlive = (): boolean => runningSince(pid) === started
   if (!handles(pid, signal)) {

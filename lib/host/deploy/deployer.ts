@@ -36,6 +36,7 @@ import { AppMeasurements } from './measure/app-measurements.ts'
 import { FileExecutor } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
+import { ProcessMonitor } from './supervisor/process-monitor.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { FileTimes } from './home/file-times.ts'
 import { HomeRepair } from './repair/home-repair.ts'
@@ -72,6 +73,7 @@ export class Deployer extends Resource {
   readonly fileTimes: FileTimes
   readonly services: RunnerServices
   readonly settings: SettingsHandover
+  readonly furtherProcesses: ProcessMonitor
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -84,6 +86,7 @@ export class Deployer extends Resource {
   #client: LauncherClient | null = null
   #renews = false
   #isLauncherOld = false
+  #runsProcesses = false
   #processes: ProcessExecutor | null = null
   #jobs: BackgroundJobs | null = null
   /** As of the last step. */
@@ -107,7 +110,13 @@ export class Deployer extends Resource {
     this.failures = failures
     const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
-    const own = { ...launcher, log, failures, variablesOf }
+    const own = {
+      ...launcher,
+      runsProcesses: () => this.#runsProcesses,
+      log,
+      failures,
+      variablesOf
+    }
     this.#files = new FileExecutor(disk, this.home, { ...options, ...own })
     const parts = this.#parts()
     this.traffic = new AppMeasurements({
@@ -128,6 +137,7 @@ export class Deployer extends Resource {
     this.#hostFaults = new HostFaultMonitor({ ...parts, emit })
     const isMemoryLow = async () => await this.isMemoryLow()
     this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
+    this.furtherProcesses = this.own(new ProcessMonitor(parts))
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -172,6 +182,7 @@ export class Deployer extends Resource {
     this.#state = state
     this.#crash.passed(lines)
     this.settings.onStep(lines, state)
+    this.furtherProcesses.watch()
     await this.repair.journal.save(state, journal.notes)
     if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
   }
@@ -285,6 +296,7 @@ export class Deployer extends Resource {
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     this.#isLauncherOld = view.anyEnvironment !== true
+    this.#runsProcesses = view.processes !== undefined
     const processes = new ProcessExecutor({
       ...this.#parts(),
       client,
@@ -293,7 +305,10 @@ export class Deployer extends Resource {
       read: this.traffic.addMetric
     })
     this.#processes = this.own(processes)
-    this.#jobs = this.own(new BackgroundJobs({ ...this.#parts(), control: processes.control }))
+    const { furtherProcesses } = this
+    this.#jobs = this.own(
+      new BackgroundJobs({ ...this.#parts(), control: processes.control, furtherProcesses })
+    )
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
     this.own(this.services)
@@ -315,6 +330,7 @@ export class Deployer extends Resource {
     for (const event of early) this.#onLauncherEvent(event)
     this.#hostFaults.checkSettings()
     if (!this.#isLauncherOld) this.#hostFaults.onCurrentLauncher()
+    this.furtherProcesses.watch()
   }
 
   /** What the deployer's components share. */
@@ -372,8 +388,11 @@ export class Deployer extends Resource {
           if (event !== null) this.#emit(event)
         }
       case 'gc':
-        return async () =>
-          await this.folders.keepOnly([...command.keep, ...(await this.services.releasesInUse())])
+        return async () => {
+          const users = [this.services, this.furtherProcesses]
+          const used = await Promise.all(users.map(async (user) => await user.releasesInUse()))
+          await this.folders.keepOnly([...command.keep, ...used.flat()])
+        }
       case 'release-command':
         return async () => {
           if (!(await this.services.beginCheck(command))) this.folders.runCommand(command)
@@ -448,6 +467,7 @@ interface JobParts extends HomeContext, Pick<DeployerOptions, 'capabilities' | '
   readonly files: FileExecutor
   readonly failures: FailureStore
   readonly control: AppControl
+  readonly furtherProcesses: ProcessMonitor
   readonly verify: (release: string) => Promise<Reason | null>
   readonly state: () => CutoverState
   readonly emit: (event: Event) => void
@@ -518,11 +538,14 @@ class BackgroundJobs {
 
   /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
   async perform(command: BackgroundCommand): Promise<void> {
-    const { files, emit } = this.#parts
+    const { files, furtherProcesses, emit } = this.#parts
     switch (command.tag) {
       case 'migrate':
       case 'down':
-        await this.#queue.run(async () => emit(await this.#migrator.perform(command)))
+        await this.#queue.run(async () => {
+          await furtherProcesses.stopReplaced()
+          emit(await this.#migrator.perform(command))
+        })
         break
       case 'discard':
         await this.#queue.run(async () => await files.perform(command))

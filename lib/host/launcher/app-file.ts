@@ -1,7 +1,7 @@
 /** The format of `run/app.json`, written without a schema library: the launcher loads no packages. */
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { parseShutdownOptions, fieldsOf, parseSpawnOrder, type Request } from './requests.ts'
-import type { ContainerOrder, PassOptions, SpawnOrder } from './types.ts'
+import type { ContainerOrder, PassOptions, ProcessOrder, SpawnOrder } from './types.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import type { ShutdownOptions } from './slot.ts'
 
@@ -32,7 +32,16 @@ const orderNames: Names<SpawnOrder> = {
   trustedProxies: 'trustedProxies',
   pass: 'pass',
   limits: 'limits',
-  umask: 'umask'
+  umask: 'umask',
+  processes: 'processes'
+}
+const processNames: Names<ProcessOrder> = {
+  name: 'name',
+  count: 'count',
+  runs: 'runs',
+  overlaps: 'overlaps',
+  graceMs: 'graceMs',
+  run: 'run'
 }
 const containerNames: Names<ContainerOrder> = {
   argv: 'argv',
@@ -63,19 +72,27 @@ function stored<T extends object>(value: T, names: NoInfer<Names<T>>): object {
   return Object.fromEntries(keys.map((key) => [names[key], value[key]]))
 }
 
+function storedOrder(order: SpawnOrder): object {
+  const { container, pass, limits, processes } = order
+  return {
+    ...stored(order, orderNames),
+    container: container && stored(container, containerNames),
+    pass: pass && {
+      ...stored(pass, passNames),
+      sockets: pass.sockets.map((socket) => stored(socket, socketNames))
+    },
+    limits: limits && stored(limits, limitNames),
+    processes: processes?.map((one) => ({
+      ...stored(one, processNames),
+      run: storedOrder(one.run)
+    }))
+  }
+}
+
 export function encodeAppFile(app: SavedApp): string {
-  const { container, pass, limits } = app.order
   const { drain } = app.ending
   return JSON.stringify({
-    run: {
-      ...stored(app.order, orderNames),
-      container: container && stored(container, containerNames),
-      pass: pass && {
-        ...stored(pass, passNames),
-        sockets: pass.sockets.map((socket) => stored(socket, socketNames))
-      },
-      limits: limits && stored(limits, limitNames)
-    },
+    run: storedOrder(app.order),
     listens: app.listens,
     ending: { ...stored(app.ending, endingNames), drain: drain && stored(drain, drainNames) }
   })

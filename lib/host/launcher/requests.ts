@@ -2,10 +2,11 @@
 import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { stopSignals } from './types.ts'
-import type { ContainerOrder, PassOptions, ServingMode, SpawnOrder } from './types.ts'
+import type { ContainerOrder, PassOptions, ProcessOrder, ServingMode, SpawnOrder } from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
+import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
 import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
 export type Request = Readonly<Record<string, unknown>>
@@ -13,6 +14,7 @@ export type Request = Readonly<Record<string, unknown>>
 const minWaitMs = 10_000
 const maxWaitMs = 60_000
 const spareMax = 64
+const instancesMax = 64
 
 export function parseSlot(value: unknown): 'a' | 'b' {
   if (value !== 'a' && value !== 'b') throw new Error('no such slot')
@@ -86,8 +88,22 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     proxyProtocol: parseProxyProtocol(fields['proxyProtocol']),
     ...('trustedProxies' in fields && { trustedProxies: parseStrings(fields['trustedProxies']) }),
     limits: parseLimits(fields['limits']),
-    ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 })
+    ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 }),
+    ...(Array.isArray(fields['processes']) && { processes: fields['processes'].map(parseProcess) })
   }
+}
+
+function parseProcess(value: unknown): ProcessOrder {
+  const fields = fieldsOf(value, 'process')
+  const name = requireString(fields, 'name')
+  const count = parseCount(fields['count'])
+  const runs = (['always', 'elected', 'scheduled'] as const).find((one) => one === fields['runs'])
+  if (!processNamePattern.test(name) || count === null || count > instancesMax || !runs) {
+    throw new Error('invalid process')
+  }
+  const graceMs = parseCount(fields['graceMs']) ?? 0
+  const run = parseSpawnOrder(fields['run'])
+  return { name, count, runs, overlaps: fields['overlaps'] === true, graceMs, run }
 }
 
 function parseContainer(value: unknown): ContainerOrder {
@@ -174,6 +190,6 @@ export function fieldsOf(value: unknown, label: string): Request {
   return Object.fromEntries(Object.entries(value))
 }
 
-function parseStrings(value: unknown): readonly string[] {
+export function parseStrings(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.map(String) : []
 }

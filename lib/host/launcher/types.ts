@@ -99,6 +99,64 @@ export interface SpawnOrder {
   readonly limits?: Limits
   /** 022 by default. Older launchers ignore it and pass on their own. */
   readonly umask?: number | undefined
+  /** The release's further processes. An older launcher would ignore them. */
+  readonly processes?: readonly ProcessOrder[]
+}
+
+/** A process that runs beside that of a slot, while the slot is routed. */
+export interface ProcessOrder {
+  readonly name: string
+  readonly count: number
+  /** `elected`: while the daemon says that it is this server's; `scheduled`: when the daemon asks. */
+  readonly runs: 'always' | 'elected' | 'scheduled'
+  /** Whether it may start while the same instance of another version is still stopping. */
+  readonly overlaps: boolean
+  /** From the stop signal to SIGKILL. */
+  readonly graceMs: number
+  readonly run: SpawnOrder
+}
+
+/** How a further process ended, or why it did not start. */
+export interface ProcessExit {
+  readonly code: number | null
+  readonly signal: string | null
+  /** Set if it did not start. */
+  readonly errno: string | null
+  readonly isOutOfMemory: boolean
+  /** Its last output. */
+  readonly output: string
+}
+
+/** One instance of a further process. */
+export interface ProcessView {
+  /** Unique among those of this launcher. */
+  readonly id: number
+  readonly name: string
+  /** From 1. */
+  readonly instance: number
+  readonly release: string
+  /** Null once its version has been replaced. */
+  readonly slot: 'a' | 'b' | null
+  /** `waiting`: about to start or restart; `ended`: a scheduled run that is over. */
+  readonly status: 'up' | 'waiting' | 'ending' | 'ended'
+  readonly pid: number | null
+  /** Its unplanned exits, of which `failure` is the last. */
+  readonly crashes: number
+  readonly failure: ProcessExit | null
+  /** It has crashed several times in a row, and has not run for long since. */
+  readonly isFailing: boolean
+  /** The same was true of the process that it replaced. */
+  readonly wasFailing: boolean
+  /** For a scheduled run, the time for which it was started. */
+  readonly dueMs: number | null
+}
+
+export interface ProcessesView {
+  /** The slot whose further processes run, and its release. */
+  readonly active: { readonly slot: 'a' | 'b'; readonly release: string } | null
+  /** The names in the daemon's last `elect` request, until that expires. */
+  readonly elected: readonly string[]
+  readonly instances: readonly ProcessView[]
 }
 
 /** A slot as the launcher shows it in `hello` and `list`. */
@@ -145,6 +203,8 @@ export interface SlotRequests {
   /** Present if the command `routes` has more. Older launchers omit this and `output`. */
   readonly outcomes?: OutcomeTotals
   readonly output?: OutputCounts
+  /** The sum over the further processes that have no schedule; absent if there are none. */
+  readonly processOutput?: OutputCounts
 }
 
 export interface LauncherView {
@@ -164,6 +224,8 @@ export interface LauncherView {
   readonly proxyProtocol?: true
   /** It takes long requests, `literalEnv`, and all names but reserved ones; an older one does not. */
   readonly anyEnvironment?: true
+  /** An older launcher runs no further processes, and omits this. */
+  readonly processes?: ProcessesView
   /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null
   /** Older launchers omit this and `split`. */

@@ -13,6 +13,7 @@ import { imagesSince, isImageRelease } from '../../core/records/ota-json/image-s
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { isolationSince } from '../../core/records/image/isolation.ts'
 import { isPlainEnv, needsNewerLauncher } from '../../core/records/ota-json/commands.ts'
+import { processesSince } from '../../core/records/ota-json/process-section.ts'
 import { probeKinds } from '../../core/records/ota-json/probes.ts'
 
 interface Tree {
@@ -35,6 +36,7 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  { version: processesSince, feature: 'processes', isUsed: (ota) => 'processes' in ota },
   {
     version: '0.12.0',
     feature: 'a name in env that older nodes reserve',

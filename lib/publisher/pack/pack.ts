@@ -72,6 +72,9 @@ export async function packFolder(
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
   const image = await checkIfImage(publisher.disk, folder, { manifest: pack.manifest, otaJson })
   if (image === null) await checkProgram('start', otaJson.start[0] ?? '', tree)
+  for (const { name, start } of image === null ? (otaJson.processes ?? []) : []) {
+    await checkProgram(`processes.${name}.start`, start[0] ?? '', tree)
+  }
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.

@@ -1,7 +1,7 @@
 /** Transitions of the trial, in which the new version serves but is not yet committed. */
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import type { SlotEvent } from '../events.ts'
+import type { Event, SlotEvent } from '../events.ts'
 import { backoffMs, isCrashLoop } from '../restart-backoff.ts'
 import type { Op, SlotName } from '../state.ts'
 import { beginRollback, rollbackTargetForOp } from './rollback.ts'
@@ -63,6 +63,17 @@ export function onNewSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): v
   else if (failure !== null) beginRollback(step, 31, failure)
   else if (event.tag === 'primary') onPrimary(step, op)
   else if (event.tag === 'healthy') onServing(step)
+}
+
+/** The main process is still healthy, so it serves until the old version is back. */
+export function onProcessFailed(
+  step: StepBuilder,
+  { release, isShared }: Extract<Event, { tag: 'process-failed' }>
+): boolean {
+  const { op, fault } = step.state
+  if (fault !== null || op?.state !== 'trial' || op.release !== release) return false
+  beginRollback(step, 31, isShared ? 'baseline-bad' : 'crash-loop')
+  return true
 }
 
 /** Handles an event of the standby process. */

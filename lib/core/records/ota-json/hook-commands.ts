@@ -8,7 +8,9 @@ export interface HookCommand {
 /** The commands besides `start` that nodes will run. */
 export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
   const { migrate, check, shadow, health, state, responsibility, validate } = otaJson
-  const hooks: [string, Argv | null][] = [
+  const { processes = [] } = otaJson
+  const hooks: (readonly [string, Argv | null])[] = [
+    ...processes.map(({ name, start }) => [`process ${name}`, start] as const),
     ['validate', validate?.run ?? null],
     ['activate', otaJson.activate?.run ?? null],
     ['release', otaJson.release?.run ?? null],

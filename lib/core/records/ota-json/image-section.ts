@@ -31,12 +31,16 @@ export function readImage(field: Field, stopSignal: string | null): ImageSection
     entrypoint: get('entrypoint').or(null, (value) =>
       value.list(64).map((item) => item.text(1_024))
     ),
-    user: get('user').or(null, (value) => value.text(128, /^[^:\s]+(?::[^:\s]+)?$/)),
+    user: get('user').or(null, readUser),
     workdir: get('workdir').or(null, (value) => readPath(value) || '/'),
     stopSignal,
     volumes: get('volumes').or([], (value) => value.set(64, readVolume)),
     ...readIsolation(get)
   }
+}
+
+export function readUser(field: Field): string {
+  return field.text(128, /^[^:\s]+(?::[^:\s]+)?$/)
 }
 
 function readIsolation(

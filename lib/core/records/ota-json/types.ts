@@ -2,6 +2,7 @@
 import type { Isolation } from '../image/isolation.ts'
 import type { Probe, ProxyProtocol } from './probes.ts'
 import type { RequestHeaders } from './probe-headers.ts'
+import type { Schedule } from './schedule.ts'
 
 /** A program and its arguments, no shell; the program is a name on PATH or a path in the tree. */
 export type Argv = readonly string[]
@@ -17,6 +18,23 @@ export interface Listen {
   readonly proxyProtocol?: ProxyProtocol
   /** The fixed port on which an image listens. Without it, the image reads `$PORT`. */
   readonly containerPort?: number
+}
+
+/** A process beside that of `start`. Null stands for a setting that it shares with the release. */
+export interface FurtherProcess {
+  readonly name: string
+  readonly start: Argv
+  /** Instances on each server that runs it. */
+  readonly count: number
+  readonly servers: 'all' | 'one'
+  /** Null for a process that runs all the time. */
+  readonly schedule: Schedule | null
+  /** Added to the variables of the app. */
+  readonly env: ReadonlyMap<string, string>
+  readonly stop: { readonly signal: string | null; readonly timeoutMs: number | null }
+  readonly limits: Omit<OtaJson['limits'], 'disk'>
+  /** Only in an image. */
+  readonly user: string | null
 }
 
 /** Overrides of an image's own configuration. Null keeps the image's value. */
@@ -166,6 +184,8 @@ export interface OtaJson {
   }
   /** Empty for a data release, and for an image that runs its own command. */
   readonly start: Argv
+  /** Absent if there are none. */
+  readonly processes?: readonly FurtherProcess[]
   readonly image?: ImageSection
   /** Checks the files of a data release before they are used. */
   readonly validate?: Hook

@@ -7,7 +7,7 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { StateBefore } from '../../../core/records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../../../core/records/current-pointer.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { checkOlderLauncher, checkStart } from '../spec/check-start.ts'
+import { checkOlderLauncher, checkStart, checkWithoutProcesses } from '../spec/check-start.ts'
 import { withFastTimers } from '../spec/fast-timers.ts'
 import { InstalledTrees } from '../trees/installed-trees.ts'
 import { PersistentPaths } from '../trees/persistent-paths.ts'
@@ -69,6 +69,8 @@ export interface FileExecutorOptions {
   readonly renews?: () => boolean
   /** Whether the launcher lacks `anyEnvironment`; false by default. */
   readonly isLauncherOld?: () => boolean
+  /** Whether the launcher runs further processes; true by default. */
+  readonly runsProcesses?: () => boolean
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
@@ -265,6 +267,7 @@ export class FileExecutor {
     await runner.checkSpec?.(app)
     checkStart(app)
     if (runner.program && this.#options.isLauncherOld?.() === true) checkOlderLauncher(app)
+    if (this.#options.runsProcesses?.() === false) checkWithoutProcesses(app)
   }
 
   async #collect(keep: readonly string[]): Promise<void> {
@@ -285,6 +288,8 @@ export class FileExecutor {
   async #needsRestart(spec: RunSpec, from: string): Promise<boolean> {
     const { release, level } = spec
     if (this.#options.runners.of(spec).program?.restartsForParams === true) return true
+    // Further processes have no control stream.
+    if (spec.processes !== undefined) return true
     const { kind } = this.#expected(release)
     if (kind !== 'params' || level < 2 || this.#options.renews?.() !== true) return true
     const change = { from, to: release }

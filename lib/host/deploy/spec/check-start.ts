@@ -8,6 +8,7 @@ import { restartAdvice } from '../../launcher/launcher-client.ts'
 import { commandViolation } from '../../sandbox/privileges/launcher-policy.ts'
 import { spawnOrder } from './environment.ts'
 import type { Installation } from './installation.ts'
+import { selectedProcesses } from './processes.ts'
 
 /** Three quarters of what Linux allows, because the variables can travel in base64. */
 const startBytesMax = 1_480 * KIB
@@ -28,7 +29,15 @@ export function checkStart({ spec, gen, paths }: Installation): void {
 /** Throws `HELD` for a start that a launcher before 0.12.0 would refuse or alter. */
 export function checkOlderLauncher(app: Installation): void {
   const feature = newerFeature(app)
-  if (feature === null) return
+  if (feature !== null) refuseOlderLauncher(feature)
+}
+
+/** Throws `HELD` for a start whose further processes a launcher before 0.20.0 would leave out. */
+export function checkWithoutProcesses({ spec }: Installation): void {
+  if (selectedProcesses(spec).length > 0) refuseOlderLauncher('"processes"')
+}
+
+function refuseOlderLauncher(feature: string): never {
   const text = `the running launcher is too old for ${feature}`
   throw new OtaError('HELD', `${text}: ${restartAdvice}`)
 }

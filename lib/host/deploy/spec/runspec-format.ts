@@ -39,6 +39,24 @@ const probe: json.Format<Probe> = json.tagged('tag', {
   alive: { aliveMs: json.number }
 })
 
+const furtherProcess = json.struct({
+  name: json.string,
+  argv: strings,
+  /** Overrides that of the run spec, for the same runner. */
+  runnerSettings: json.optional(json.opaque),
+  count: json.number,
+  servers: json.oneOf('all', 'one'),
+  schedule: json.nullable(json.struct({ cron: json.string, tz: json.string })),
+  /** Added to the app's variables. */
+  env: json.record(json.string),
+  signal: json.oneOf(...stopSignals),
+  stopTimeoutMs: json.number,
+  limits
+})
+
+/** A further process of a release. */
+export type ProcessSpec = json.Infer<typeof furtherProcess>
+
 const stored = json.struct({
   v: json.oneOf(1),
   release: json.string,
@@ -52,6 +70,10 @@ const stored = json.struct({
   runnerSettings: json.optional(json.opaque),
   /** Empty if the release has no program. */
   argv: strings,
+  /** All that the release has; absent if it has none. */
+  processes: json.optional(json.array(furtherProcess)),
+  /** The names of the processes that this server runs; absent if it runs all. */
+  selected: json.optional(strings),
   /** The release's validation command. It may take `startTimeoutMs`. */
   validate: json.optional(strings),
   env: json.record(json.string),

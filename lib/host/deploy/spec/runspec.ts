@@ -10,6 +10,8 @@ import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
 import * as json from '../../../core/records/json-format.ts'
+import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
+import { processSpecs, withSelection } from './processes.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
 import { type Probe, withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limits.ts'
@@ -31,6 +33,8 @@ export interface LocalApp {
   /** The variables in which no placeholder is filled in. */
   readonly literalEnv?: readonly string[]
   readonly umask?: number
+  /** The processes that this server runs; all by default. */
+  readonly processes?: readonly string[]
   /** The `activate` commands that run with the daemon's privileges. */
   readonly allowActivate?: readonly string[]
   /** Ports of the host's loopback interface that an isolated container may reach. */
@@ -121,13 +125,14 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     }
   }
   const { health, network, shadow } = ota
-  return {
+  const spec: RunSpec = {
     v: 1,
     release,
     name: ota.name,
     version: ota.version,
     level: ota.level,
     argv: local.command ?? ota.start,
+    ...(ota.processes && { processes: processSpecs(ota, local.limits) }),
     ...(ota.validate && { validate: ota.validate.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
     ...(local.literalEnv && { literalEnv: local.literalEnv }),
@@ -157,6 +162,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     params: ota.params.size > 0,
     responsibility: responsibilityOf(ota)
   }
+  return isDataRelease(ota) ? spec : withSelection(spec, local.processes)
 }
 
 /** A port that expects a PROXY protocol header also expects it from probes. */

@@ -22,12 +22,12 @@ import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../runner/runner.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
-import { installationOf, type Installation, type HomeContext } from '../spec/installation.ts'
-import { spawnOrder } from '../spec/environment.ts'
+import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
 import { AppFailures } from './app-failures.ts'
 import { Activator } from './activator.ts'
 import { AppControl } from './control.ts'
+import { completeOrder, launchOrder } from './launch-order.ts'
 import { Listeners } from './listeners.ts'
 import {
   graceOf,
@@ -128,7 +128,10 @@ export class ProcessExecutor {
         // Later commands rely on no request being in flight.
         // `onLost` reports a lost launcher; after a timeout the hand-over continues.
         if (command.slot === null) await unlessRefused(client.request('route', { slot: null }))
-        else client.notify('route', { slot: command.slot })
+        else {
+          client.notify('route', { slot: command.slot })
+          this.#startFurtherProcesses(command.slot)
+        }
         break
       case 'arm':
         client.notify('arm', { on: command.on, to: command.to })
@@ -219,6 +222,13 @@ export class ProcessExecutor {
     this.control.close()
     stopMonitors(this.#running.a)
     stopMonitors(this.#running.b)
+  }
+
+  /** They start once the slot is both healthy and routed. The launcher checks the latter. */
+  #startFurtherProcesses(slot: SlotName): void {
+    const running = this.#running[slot]
+    if (running?.wasHealthy !== true || running.spec.processes === undefined) return
+    this.#deps.client.notify('processes', { action: 'activate', slot })
   }
 
   #onStarted(slot: SlotName): void {
@@ -329,7 +339,7 @@ export class ProcessExecutor {
       this.#deps.log('every-proxy-trusted', { text: `${text}; ${next}` })
     }
     try {
-      return await runners.programOf(spec).spawnOrder(app, order, slot)
+      return await completeOrder(runners.programOf(spec), app, order, slot)
     } catch (error) {
       if (isOtaError(error))
         failures?.record({ release: spec.release, source: 'app', message: error.message })
@@ -378,7 +388,9 @@ export class ProcessExecutor {
       if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
       emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
-      if (tag === 'healthy') running.onHealthy?.()
+      if (tag !== 'healthy') return
+      running.onHealthy?.()
+      this.#startFurtherProcesses(slot)
     })
     running.prober.start()
     const { responsibility } = spec
@@ -395,14 +407,6 @@ export class ProcessExecutor {
     if (errno === noNetworkErrno) return 'runtime'
     return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'
   }
-}
-
-/** The launcher's complete order for a plain process, which a runner can then rewrite. */
-function launchOrder({ spec, gen, paths }: Installation, mode: 'live' | 'wait'): SpawnOrder {
-  const { level, watchdogMs, limits, hold, passes, listen, trustedProxies } = spec
-  const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
-  const pass = { level, mode, sockets, watchdogMs }
-  return { ...spawnOrder(spec, gen, paths), hold, pass, limits, trustedProxies }
 }
 
 function stopMonitors(running: AppProcess | null): void {

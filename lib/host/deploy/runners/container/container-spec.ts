@@ -9,7 +9,7 @@ import * as json from '../../../../core/records/json-format.ts'
 import { isReservedMount } from '../../../../core/records/ota-json/image-section.ts'
 import { pathExpander } from '../../spec/environment.ts'
 import type { Site } from '../../spec/installation.ts'
-import type { RunSpec } from '../../spec/runspec-format.ts'
+import type { ProcessSpec, RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, type Candidate, type LocalApp, readSignedFile } from '../../spec/runspec.ts'
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
 import type { Isolation } from '../../../../core/records/image/isolation.ts'
@@ -84,8 +84,31 @@ export async function createContainerSpec(
     // The starter translates it.
     signal: 'SIGTERM',
     runner: runnerName,
-    runnerSettings: settingsFormat.toJson(settings)
+    runnerSettings: settingsFormat.toJson(settings),
+    ...(spec.processes && {
+      processes: spec.processes.map((one) => containerProcess(one, ota, config, settings))
+    })
   }
+}
+
+/** A further process gets a container of its own. Only an isolated one needs a network too. */
+function containerProcess(
+  spec: ProcessSpec,
+  ota: OtaJson,
+  config: ImageConfig,
+  shared: ContainerSettings
+): ProcessSpec {
+  const own = ota.processes?.find(({ name }) => name === spec.name)
+  const { ports: _ports, ...common } = shared
+  const settings = {
+    ...common,
+    ...(shared.isolation && { ports: {} }),
+    argv: imageSettings({ ...ota, start: spec.argv.map(expandPaths) }, config).argv,
+    user: own?.user ?? shared.user,
+    stopSignal: own?.stop.signal ?? shared.stopSignal
+  }
+  const runnerSettings = settingsFormat.toJson(settings)
+  return { ...spec, argv: placeholderArgv, signal: 'SIGTERM', runnerSettings }
 }
 
 function networkSettings(

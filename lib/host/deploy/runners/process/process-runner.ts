@@ -10,6 +10,7 @@ import { finding } from '../../diagnostics/finding.ts'
 import type { Runner, CommandBounds, RunningApp } from '../../runner/runner.ts'
 import { runShadow, type JailRunResult } from '../../shadow/jail-run.ts'
 import { everyPeerWarning, trustsEveryPeer } from '../../spec/default-proxies.ts'
+import { selectedProcesses } from '../../spec/processes.ts'
 import { mergeRunSpec, readOtaJson } from '../../spec/runspec.ts'
 import { runHook } from '../../state/jailed-hook.ts'
 import { environment, pathExpander, probeEnvironment, spawnOrder } from '../../spec/environment.ts'
@@ -55,7 +56,7 @@ async function findHiddenDependency(
 
 /** What a process needs from the host, where its commands find their programs. */
 function processRequirements(app: Installation): readonly Requirement[] {
-  return programsOf(app, app.spec.argv)
+  return [app.spec, ...selectedProcesses(app.spec)].flatMap(({ argv }) => programsOf(app, argv))
 }
 
 async function processSuspects(

@@ -1,0 +1,17 @@
+/** Names of a release's processes, and how its log tells them apart. The launcher loads this file. */
+
+/** Stands for the process of `start`, wherever processes are named. */
+export const mainProcess = 'web'
+export const processNamePattern = /^[a-z0-9][a-z0-9_-]{0,31}$/
+
+const prefixPattern = /^([a-z0-9][a-z0-9_-]{0,31})\.\d{1,2} \| /
+
+/** Starts each line that a further process prints. Instances are numbered from 1. */
+export function logPrefix(name: string, instance: number): string {
+  return `${name}.${instance} | `
+}
+
+/** The name of the process that printed a line of the app's log. */
+export function processOfLine(line: string): string {
+  return prefixPattern.exec(line)?.[1] ?? mainProcess
+}

@@ -1,0 +1,155 @@
+import { orNull } from '../../../core/base/errors.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
+import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { ProcessesView, ProcessExit, ProcessView } from '../../launcher/types.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import type { HomeContext } from '../spec/installation.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+import { readRunSpec } from '../spec/runspec.ts'
+
+/** As for the main process, a trial allows three starts. */
+const trialCrashesMax = 3
+const trialPollMs = SECOND
+const pollMs = 2 * SECOND
+const stoppingPollMs = 100
+const none: ProcessesView = { active: null, elected: [], instances: [] }
+
+interface ProcessMonitorDeps extends HomeContext {
+  readonly failures: FailureRecorder
+  readonly launcher: () => Pick<LauncherClient, 'request'>
+  readonly state: () => CutoverState
+  readonly emit: (event: Event) => void
+}
+
+/**
+ * Follows the further processes, which the launcher runs and restarts. It asks instead of receiving
+ * events, which an older daemon could not read, and only while the release has such processes.
+ */
+export class ProcessMonitor {
+  view = none
+  /** That of the installed release. */
+  spec: RunSpec | null = null
+  /** Called after each poll. */
+  onPoll: () => Promise<void> | void = noop
+  readonly #deps: ProcessMonitorDeps
+  /** The pointer for which `spec` was read. */
+  #specSeq: number | null = null
+  #isPolling = false
+  #isClosed = false
+  #cancel: () => void = noop
+
+  constructor(deps: ProcessMonitorDeps) {
+    this.#deps = deps
+  }
+
+  /** Call it after each step of the cutover. */
+  watch(): void {
+    if (this.#isPolling || this.#isClosed) return
+    this.#isPolling = true
+    this.#poll().catch(inBackground)
+  }
+
+  /** Lets these processes run here for `forMs`, of those that run on one server only. */
+  async elect(names: readonly string[], forMs: number): Promise<void> {
+    await this.#ask('elect', { names, forMs })
+  }
+
+  /** The view then has the run, unless the release is being replaced or an earlier run goes on. */
+  async run(name: string, dueMs: number): Promise<void> {
+    await this.#ask('run', { name, dueMs })
+  }
+
+  /** The releases from whose folders something runs. */
+  async releasesInUse(): Promise<readonly string[]> {
+    await this.#ask('list')
+    return this.view.instances.filter(isRunning).map(({ release }) => release)
+  }
+
+  /** Resolves once no process of a replaced version can write to the state. */
+  async stopReplaced(): Promise<void> {
+    await this.#ask('interrupt')
+    while (!this.#isClosed && this.view.instances.some((one) => !one.slot && isRunning(one))) {
+      await new Promise<void>((resolve) => void this.#deps.clock.after(stoppingPollMs, resolve))
+      await this.#ask('list')
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancel()
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, disk, home, state } = this.#deps
+    const { pointer, op } = state()
+    // A handover to new settings writes the run spec before the pointer.
+    if (pointer !== null && (pointer.seq !== this.#specSeq || op?.state === 'back')) {
+      this.spec = await orNull(() => readRunSpec(disk, home.runSpec(pointer.release)))
+    }
+    const isFirst = this.#specSeq === null
+    this.#specSeq = pointer?.seq ?? 0
+    const isNeeded = (): boolean =>
+      (this.spec?.processes ?? this.spec?.selected) !== undefined ||
+      this.view.instances.some(isRunning)
+    if (isFirst || isNeeded()) await this.#ask('list')
+    if (!this.#isClosed) await this.onPoll()
+    if (this.#isClosed) return
+    this.#isPolling = isNeeded() || this.#specSeq !== (state().pointer?.seq ?? 0)
+    if (!this.#isPolling) return
+    const delayMs = op?.state === 'trial' ? trialPollMs : pollMs
+    this.#cancel = clock.after(delayMs, () => void this.#poll().catch(inBackground))
+  }
+
+  async #ask(action: string, fields: object = {}): Promise<void> {
+    const reply = await unlessRefused(
+      this.#deps.launcher().request('processes', { action, ...fields })
+    )
+    if (reply === null || this.#isClosed) return
+    // The launcher's responses are trusted.
+    const { active, elected, instances } = reply as unknown as ProcessesView
+    const before = this.view.instances
+    this.view = { active, elected, instances }
+    for (const now of instances) {
+      const known = before.find(({ id }) => id === now.id)
+      if (now.crashes > (known?.crashes ?? 0) && now.failure) this.#onCrash(now, now.failure)
+      else if (known?.isFailing === true && !now.isFailing) this.#onRecovery(now)
+    }
+  }
+
+  #onCrash(view: ProcessView, exit: ProcessExit): void {
+    const { log, failures, state, emit } = this.#deps
+    const { name, release, slot, crashes, wasFailing, dueMs } = view
+    const { code: exitCode, signal, errno, output } = exit
+    const message = `process "${name}" ${describeExit(exit)}`
+    log('process-failed', { release, process: name, text: message })
+    const { op, live } = state()
+    const failsTrial = op?.state === 'trial' && slot === live && crashes >= trialCrashesMax
+    // The record of a release explains its rollback, so a replaced version must not overwrite it.
+    if (failsTrial || (slot === live && view.isFailing) || dueMs !== null) {
+      failures.record({ source: 'app', release, message, exitCode, signal, errno, output })
+    }
+    if (failsTrial) emit({ tag: 'process-failed', release, isShared: wasFailing })
+  }
+
+  /** A first install that failed for this process may then repeat its trial. */
+  #onRecovery({ slot }: ProcessView): void {
+    const { op, slots } = this.#deps.state()
+    if (slot === null || op?.state !== 'stuck' || slots[slot]?.status !== 'healthy') return
+    if (this.view.instances.every((one) => !one.isFailing))
+      this.#deps.emit({ tag: 'healthy', slot })
+  }
+}
+
+export function isRunning({ status }: ProcessView): boolean {
+  return status !== 'ended'
+}
+
+export function describeExit({ code, signal, errno, isOutOfMemory }: ProcessExit): string {
+  if (errno !== null) return `cannot start (${errno})`
+  const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
+  return isOutOfMemory ? `${how} (out of memory)` : how
+}

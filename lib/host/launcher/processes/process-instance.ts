@@ -1,0 +1,104 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { noop } from '../../../core/base/noop.ts'
+import { backoffMs, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
+import type { ProcessExit, ProcessView } from '../types.ts'
+import { runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
+
+/** This many crashes in a row make a process failing, until it has run for `recoveryMs`. */
+const crashesMax = 3
+const recoveryMs = 60_000
+
+export interface InstanceOptions extends Omit<RunOptions, 'stop' | 'onStarted'> {
+  readonly id: number
+  /** It starts once this has resolved. */
+  readonly after: Promise<unknown>
+  readonly wasFailing: boolean
+  /** Set for a scheduled run, which is not restarted. */
+  readonly dueMs: number | null
+}
+
+/** Keeps one instance of a further process running until it is stopped. */
+export class ProcessInstance {
+  readonly options: InstanceOptions
+  /** Resolves once nothing of it runs, or will run again. */
+  readonly ended: Promise<void>
+  readonly #stop = new AbortController()
+  #running: { readonly pid: number; readonly sinceMs: number } | null = null
+  #crashes = 0
+  #crashesInRow = 0
+  #failure: ProcessExit | null = null
+  #hasEnded = false
+
+  constructor(host: ProcessHost, options: InstanceOptions) {
+    this.options = options
+    this.ended = this.#keepRunning(host)
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  get isStopped(): boolean {
+    return this.#stop.signal.aborted
+  }
+
+  get isFailing(): boolean {
+    return this.#crashesInRow >= crashesMax && this.#ranMs < recoveryMs
+  }
+
+  get #ranMs(): number {
+    return this.#running === null ? 0 : performance.now() - this.#running.sinceMs
+  }
+
+  stop(): void {
+    this.#stop.abort()
+  }
+
+  view(slot: ProcessView['slot']): ProcessView {
+    const { id, order, instance, wasFailing, dueMs } = this.options
+    const status = this.isStopped ? 'ending' : this.#running === null ? 'waiting' : 'up'
+    return {
+      id,
+      name: order.name,
+      instance,
+      release: order.run.release,
+      slot,
+      status: this.#hasEnded ? 'ended' : status,
+      pid: this.#running?.pid ?? null,
+      crashes: this.#crashes,
+      failure: this.#failure,
+      isFailing: this.isFailing,
+      wasFailing,
+      dueMs
+    }
+  }
+
+  async #keepRunning(host: ProcessHost): Promise<void> {
+    const stop = this.#stop.signal
+    const onStarted = (pid: number): void => {
+      this.#running = { pid, sinceMs: performance.now() }
+    }
+    await this.options.after
+    while (!stop.aborted) {
+      this.#onExit(await runProcess(host, { ...this.options, stop, onStarted }))
+      if (this.options.dueMs !== null) break
+      // An abort only ends the wait.
+      await sleep(backoffMs(this.#crashesInRow), undefined, { signal: stop }).catch(noop)
+    }
+    this.#hasEnded = true
+  }
+
+  #onExit(exit: ProcessExit): void {
+    const ranMs = this.#ranMs
+    this.#running = null
+    const isScheduled = this.options.dueMs !== null
+    const isPlanned = isScheduled
+      ? exit.code === 0
+      : this.isStopped || isCleanExit(exit.code, ranMs)
+    if (isPlanned || ranMs >= recoveryMs) this.#crashesInRow = 0
+    if (isPlanned) return
+    this.#crashes++
+    this.#crashesInRow++
+    this.#failure = exit
+  }
+}

@@ -1,0 +1,177 @@
+import type { OutputCounts } from '../../../core/records/measurement.ts'
+import { parseSlot, parseStrings, requireString, type Request } from '../requests.ts'
+import type { ProcessesView, ProcessOrder, ProcessView, SpawnOrder } from '../types.ts'
+import { ProcessInstance } from './process-instance.ts'
+import type { ProcessHost } from './process-run.ts'
+
+type SlotName = 'a' | 'b'
+
+/** The further processes of what was last started in a slot. */
+interface Version {
+  readonly slot: SlotName
+  readonly release: string
+  readonly orders: readonly ProcessOrder[]
+  readonly counts: { lines: number; errors: number }
+}
+
+/**
+ * Runs the further processes of the routed slot, once the daemon has found that slot healthy. They
+ * belong to no slot, so a handover need not wait for an old worker to finish its job.
+ */
+export class ProcessSet {
+  readonly #host: ProcessHost
+  readonly #versions = new Map<SlotName, Version>()
+  /** Oldest first. Of those that have ended, only the last run of each schedule is kept. */
+  readonly #instances = new Map<ProcessInstance, Version>()
+  #routed: SlotName | null = null
+  #active: Version | null = null
+  #elected: readonly string[] = []
+  #expiry: NodeJS.Timeout | undefined
+  /** The processes that were failing when their version was replaced. */
+  #failing: readonly string[] = []
+  #lastId = 0
+
+  constructor(host: ProcessHost) {
+    this.#host = host
+  }
+
+  get isIdle(): boolean {
+    return this.#active === null && this.#running().length === 0
+  }
+
+  /** A restart of the slot's own process with the same order leaves the others running. */
+  onSpawn(slot: SlotName, { release, processes: orders = [] }: SpawnOrder): void {
+    if (JSON.stringify(this.#versions.get(slot)?.orders) === JSON.stringify(orders)) return
+    this.onEnd(slot)
+    const counts = { lines: 0, errors: 0 }
+    if (orders.length > 0) this.#versions.set(slot, { slot, release, orders, counts })
+  }
+
+  onRoute(slot: SlotName | null): void {
+    this.#routed = slot
+    if (this.#active?.slot !== slot) this.#switchTo(null)
+  }
+
+  onEnd(slot: SlotName): void {
+    this.#versions.delete(slot)
+    if (this.#active?.slot === slot) this.#switchTo(null)
+  }
+
+  /** Does nothing unless the slot is routed. */
+  activate(slot: SlotName): void {
+    if (slot === this.#routed) this.#switchTo(this.#versions.get(slot) ?? null)
+  }
+
+  /** Answers the daemon's `processes` requests with the resulting view. */
+  perform(request: Request): ProcessesView {
+    const action = requireString(request, 'action')
+    if (action === 'activate') this.activate(parseSlot(request['slot']))
+    else if (action === 'elect') this.#elect(parseStrings(request['names']), request['forMs'])
+    else if (action === 'run') this.#run(requireString(request, 'name'), Number(request['dueMs']))
+    else if (action === 'interrupt') this.#interrupt()
+    else if (action !== 'list') throw new Error(`unknown action ${action}`)
+    return this.view()
+  }
+
+  outputOf(slot: SlotName): { readonly processOutput?: OutputCounts } {
+    const version = this.#versions.get(slot)
+    const isCounted = version?.orders.some(({ runs }) => runs !== 'scheduled') === true
+    return isCounted ? { processOutput: { ...version.counts } } : {}
+  }
+
+  view(): ProcessesView {
+    const active = this.#active
+    const instances = [...this.#instances].map(([instance, version]): ProcessView =>
+      instance.view(version === active ? version.slot : null)
+    )
+    const where = active && { slot: active.slot, release: active.release }
+    return { active: where, elected: this.#elected, instances }
+  }
+
+  /** Stops everything, and waits until all have ended. */
+  async stop(): Promise<void> {
+    clearTimeout(this.#expiry)
+    this.#versions.clear()
+    this.#switchTo(null)
+    this.#interrupt()
+    await Promise.all(this.#running().map(({ ended }) => ended))
+  }
+
+  /** A scheduled run is otherwise left to finish with the version that began it. */
+  #interrupt(): void {
+    for (const [instance, version] of this.#instances) if (version !== this.#active) instance.stop()
+  }
+
+  #switchTo(version: Version | null): void {
+    if (version === this.#active) return
+    if (this.#active !== null) {
+      const failing = this.#running().filter(({ isFailing, isStopped }) => isFailing && !isStopped)
+      this.#failing = failing.map(({ options }) => options.order.name)
+    }
+    this.#active = version
+    this.#reconcile()
+  }
+
+  /** The election expires, because other servers take over from a daemon that has gone silent. */
+  #elect(names: readonly string[], forMs: unknown): void {
+    clearTimeout(this.#expiry)
+    if (names.length > 0) this.#expiry = setTimeout(() => this.#elect([], 0), Number(forMs)).unref()
+    this.#elected = names
+    this.#reconcile()
+  }
+
+  #run(name: string, dueMs: number): void {
+    const version = this.#active
+    const order = version?.orders.find((one) => one.name === name && one.runs === 'scheduled')
+    if (version === null || order === undefined || this.#running(name).length > 0) return
+    for (const instance of this.#instances.keys()) {
+      if (instance.options.order.name === name) this.#instances.delete(instance)
+    }
+    this.#start(version, order, 1, dueMs)
+  }
+
+  #reconcile(): void {
+    const version = this.#active
+    const wanted = (version?.orders ?? []).filter(
+      ({ name, runs }) => runs === 'always' || (runs === 'elected' && this.#elected.includes(name))
+    )
+    for (const instance of this.#running()) {
+      const { order, dueMs } = instance.options
+      if (dueMs === null && !wanted.includes(order)) instance.stop()
+    }
+    if (version === null) return
+    for (const order of wanted) {
+      if (this.#running().some((one) => one.options.order === order && !one.isStopped)) continue
+      for (let number = 1; number <= order.count; number++)
+        this.#start(version, order, number, null)
+    }
+  }
+
+  #start(version: Version, order: ProcessOrder, number: number, dueMs: number | null): void {
+    const keys = new Set(this.#running().map(({ options }) => options.key))
+    let free = 1
+    while (keys.has(`p${free}`)) free++
+    const predecessors = this.#running(order.name).filter(
+      ({ options }) => options.instance === number && !(order.overlaps && options.order.overlaps)
+    )
+    const instance = new ProcessInstance(this.#host, {
+      id: ++this.#lastId,
+      order,
+      instance: number,
+      key: `p${free}`,
+      // A job that runs now and then would distort a comparison of versions.
+      counts: dueMs === null ? version.counts : { lines: 0, errors: 0 },
+      after: Promise.all(predecessors.map(({ ended }) => ended)),
+      wasFailing: this.#failing.includes(order.name),
+      dueMs
+    })
+    this.#instances.set(instance, version)
+    if (dueMs === null) void instance.ended.then(() => this.#instances.delete(instance))
+  }
+
+  #running(name?: string): readonly ProcessInstance[] {
+    return [...this.#instances.keys()].filter(
+      ({ hasEnded, options }) => !hasEnded && options.order.name === (name ?? options.order.name)
+    )
+  }
+}
