@@ -27,7 +27,9 @@ const droppableFrames: ReadonlySet<number> = new Set([
   FRAME.names,
   FRAME.namesHave,
   FRAME.namesWant,
-  FRAME.remoteRequest
+  FRAME.remoteRequest,
+  FRAME.groupRequest,
+  FRAME.groupAnswer
 ])
 
 /** Passes bytes through. A decoder that threw would close the connection, replication included. */

@@ -18,6 +18,7 @@ import {
   statusWantFrame
 } from '../../core/records/frames/status.ts'
 import { failureAnswerFrame, failureRequestFrame } from '../../core/records/frames/failures.ts'
+import { groupAnswerFrame, groupRequestFrame } from '../../core/records/frames/group.ts'
 import { signerFrame } from '../../core/records/frames/signer.ts'
 import type { FailureExchange } from './status/failure-exchange.ts'
 import type { NameGossip } from './status/name-gossip.ts'
@@ -85,9 +86,10 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
     case FRAME.variables:
       return statements.handleVariables(peer, decodeVariablesDigest(bytes))
     case FRAME.remoteRequest:
-      return handlers.remote.handleRequest(peer, remoteRequestFrame.decode(bytes))
     case FRAME.remoteAnswer:
-      return handlers.remote.handleAnswer(remoteAnswerFrame.decode(bytes))
+    case FRAME.groupRequest:
+    case FRAME.groupAnswer:
+      return dispatchRelayed(handlers.remote, peer, { number, bytes })
     case FRAME.authIds:
       return statements.handleIds(peer, decodeAuthIds(bytes))
     case FRAME.authWant:
@@ -123,4 +125,12 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
       // Handled by `ConnectionManager`.
       return
   }
+}
+
+function dispatchRelayed(remote: RemoteExchange, peer: Peer, { number, bytes }: Frame): void {
+  if (number === FRAME.remoteRequest) remote.handleRequest(peer, remoteRequestFrame.decode(bytes))
+  else if (number === FRAME.remoteAnswer) remote.handleAnswer(remoteAnswerFrame.decode(bytes))
+  else if (number === FRAME.groupRequest)
+    remote.group.handleRequest(peer, groupRequestFrame.decode(bytes))
+  else remote.group.handleAnswer(groupAnswerFrame.decode(bytes))
 }

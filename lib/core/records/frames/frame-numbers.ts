@@ -29,7 +29,9 @@ export const FRAME = {
   signer: 26,
   variables: 27,
   remoteRequest: 28,
-  remoteAnswer: 29
+  remoteAnswer: 29,
+  groupRequest: 30,
+  groupAnswer: 31
 } as const
 
 export type FrameNumber = (typeof FRAME)[keyof typeof FRAME]

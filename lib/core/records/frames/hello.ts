@@ -27,7 +27,9 @@ export const HELLO_FEATURE = {
   /** Synchronises only the memberships of nodes that are seen, and serves statements quickly. */
   recent: 512,
   /** Requests that move a node to another invite. */
-  move: 1_024
+  move: 1_024,
+  /** Requests with which a member asks its group before it stops its app. */
+  group: 8_192
 } as const
 
 /** The channel and order of the release that a node runs. */

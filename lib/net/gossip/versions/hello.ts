@@ -29,6 +29,7 @@ export function buildHello(
       (options.syncsDeparted === true ? 0 : HELLO_FEATURE.recent) |
       HELLO_FEATURE.remote |
       HELLO_FEATURE.move |
+      HELLO_FEATURE.group |
       // Data connections are unavailable on an app's swarm.
       (options.swarm === undefined && options.dataPort !== 'off' ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),

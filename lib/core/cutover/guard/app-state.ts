@@ -1,0 +1,53 @@
+/** Tells from the cutover state whether the app serves, and whether a step would stop it. */
+import type { Event } from '../events.ts'
+import type { CutoverState, Op } from '../state.ts'
+
+/**
+ * `starting`: it has not passed a probe yet, but may be serving, as after a restart of the daemon.
+ * `switching`: Upswell has stopped it, or has begun to.
+ */
+export type AppState = 'serving' | 'starting' | 'switching' | 'failing'
+
+export function appState(state: CutoverState): AppState {
+  const { op, pointer, slots, live, lateFailure } = state
+  if (isSwitching(state)) return 'switching'
+  const status = pointer === null ? 'down' : (slots[live]?.status ?? 'down')
+  if (status === 'healthy') return 'serving'
+  const isKnownToFail = lateFailure !== null || op?.state === 'stuck'
+  return status === 'bad' || status === 'down' || isKnownToFail ? 'failing' : 'starting'
+}
+
+/** Whether the op replaces the process with a pause in between. */
+export function stopsApp({ from, handover, restarts }: Op): boolean {
+  return from !== null && handover === 'exclusive' && restarts
+}
+
+function isSwitching({ op, pointer }: CutoverState): boolean {
+  if (op?.state !== 'cutover' && op?.state !== 'back') return false
+  const migratesDown = op.state === 'back' && op.next === null && pointer?.gen !== op.from?.gen
+  return stopsApp(op) || migratesDown
+}
+
+/**
+ * The release for which a step stops the app by Upswell's own choice, or null. The other steps that
+ * stop an app react to its failure, or to an era in which it must not run.
+ */
+export function plannedStop(
+  before: CutoverState,
+  event: Event,
+  after: CutoverState
+): string | null {
+  const { op } = after
+  if (op === null || isSwitching(before) || !isSwitching(after)) return null
+  const isDueRollback = event.tag === 'tick' && (op.reason === 'halted' || op.reason === 'aborted')
+  if (!isDueRollback && !plannedEvents.has(event.tag)) return null
+  return op.state === 'back' ? (op.from?.release ?? null) : op.release
+}
+
+/** An upgrade or sham restart, new settings or `restart`, and the two other kinds of rollback. */
+const plannedEvents: ReadonlySet<Event['tag']> = new Set([
+  'confirmed',
+  'apply-settings',
+  'analysis',
+  'rollback'
+])

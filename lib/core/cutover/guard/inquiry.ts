@@ -1,0 +1,79 @@
+/**
+ * How the members of a group ask each other before one stops its app. It needs no agreed time,
+ * lease or stored lock, because a member that lets another one stop discards the answers that it
+ * has collected itself. spec/clusters.md has the argument. Times are on the node's steady clock.
+ */
+import type { MemberState, RequestPurpose } from '../../records/frames/group.ts'
+import type { AppState } from './app-state.ts'
+
+/** One of this node's requests. */
+export interface Asked {
+  /** Counts from 1. */
+  readonly number: number
+  readonly atMs: number
+}
+
+export interface Answer {
+  readonly state: MemberState
+  readonly to: Asked
+  /** The members of the group that the answering node knows, by their keys in hex. */
+  readonly members: readonly string[]
+}
+
+/** What a node has found out since it began to ask. */
+export interface Inquiry {
+  readonly purpose: RequestPurpose
+  readonly sinceMs: number
+  /** The number of the newest request. */
+  readonly asked: number
+  /** Answers to the requests up to this number permit nothing. */
+  readonly cancelled: number
+  /** Each member's newest answer. */
+  readonly answers: ReadonlyMap<string, Answer>
+}
+
+export function beginInquiry(purpose: RequestPurpose, nowMs: number): Inquiry {
+  return { purpose, sinceMs: nowMs, asked: 0, cancelled: 0, answers: new Map() }
+}
+
+/** The answer to a probe promises nothing, so it cannot count for a stop. */
+export function withPurpose(inquiry: Inquiry, purpose: RequestPurpose): Inquiry {
+  return inquiry.purpose === purpose ? inquiry : { ...inquiry, purpose, cancelled: inquiry.asked }
+}
+
+export function nextRequest(inquiry: Inquiry, nowMs: number): [Inquiry, Asked] {
+  const asked = inquiry.asked + 1
+  return [
+    { ...inquiry, asked },
+    { number: asked, atMs: nowMs }
+  ]
+}
+
+export function withAnswer(inquiry: Inquiry, member: string, answer: Answer): Inquiry {
+  if (answer.to.number <= (inquiry.answers.get(member)?.to.number ?? 0)) return inquiry
+  return { ...inquiry, answers: new Map(inquiry.answers).set(member, answer) }
+}
+
+export interface Responder {
+  readonly key: string
+  readonly app: AppState
+  /** Whether its turn in a rollout has begun, so that it will soon ask to stop. */
+  readonly isPreparing: boolean
+  readonly inquiry: Inquiry | null
+}
+
+/** The answer to another member's request, and the responder's inquiry afterwards. */
+export function answerRequest(
+  { key, app, isPreparing, inquiry }: Responder,
+  request: { readonly key: string; readonly purpose: RequestPurpose }
+): { readonly state: MemberState; readonly inquiry: Inquiry | null } {
+  if (app === 'switching' || app === 'starting') return { state: 'restarting', inquiry }
+  const isAsking = inquiry?.purpose === 'stop'
+  const state = app === 'serving' ? 'available' : 'down'
+  if (request.purpose === 'probe')
+    return { state: state === 'available' && (isAsking || isPreparing) ? 'next' : state, inquiry }
+  if (!isAsking) return { state, inquiry }
+  // If both gave way, they could cancel each other's requests for ever.
+  if (key < request.key && state === 'available') return { state: 'next', inquiry }
+  return { state, inquiry: { ...inquiry, cancelled: inquiry.asked } }
+}

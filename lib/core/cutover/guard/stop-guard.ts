@@ -1,0 +1,114 @@
+/** The one guard that decides whether the app may be stopped now. See spec/clusters.md. */
+import { MINUTE, SECOND } from '../../base/units.ts'
+import type { AppState } from './app-state.ts'
+import type { Answer, Inquiry } from './inquiry.ts'
+
+export const guardTimes = {
+  /** A member can fail just after it has answered, so an answer permits a stop only this long. */
+  answerMs: 5 * SECOND,
+  /** Members that this node has never heard of get this long to answer. */
+  gatherMs: SECOND,
+  /** A member that has not answered for this long is called silent. */
+  silentMs: 6 * SECOND,
+  /** Without `maxUnavailable`, a node that hears only a minority waits this long for the others. */
+  minorityMs: 30 * SECOND,
+  /** Without `maxUnavailable`, a member's last answer stands this long after it falls silent. */
+  rememberMs: MINUTE
+} as const
+
+/** Smaller channels have no majority that a single stop would leave. */
+const defaultMembersMin = 3
+/** Every member answers every request, which larger channels cannot afford by default. */
+const defaultMembersMax = 250
+
+export interface StopFacts {
+  /** On the steady clock. */
+  readonly nowMs: number
+  readonly app: AppState
+  /** Null for the default, which limits only Upswell's own stops. */
+  readonly maxUnavailable: number | null
+  /** The keys of the group's other members, in hex. Null if the node cannot know them. */
+  readonly others: readonly string[] | null
+  readonly inquiry: Inquiry
+}
+
+export interface AwaitedMember {
+  readonly key: string
+  readonly state: 'down' | 'silent' | 'restarting' | 'next'
+}
+
+export interface StopWait {
+  /**
+   * `asking`: answers are on their way. `turn`: other members go first. `unavailable`: the wait
+   * lasts until a member is repaired or removed. `unknown-group`: the members cannot be known.
+   */
+  readonly cause: 'asking' | 'turn' | 'unavailable' | 'unknown-group'
+  readonly members: readonly AwaitedMember[]
+}
+
+/** Null if the app may be stopped now, and otherwise what the node waits for. */
+export function decideStop(facts: StopFacts): StopWait | null {
+  const { app, maxUnavailable, others } = facts
+  if (app === 'failing') return null
+  if (maxUnavailable === null) return waitByDefault(facts, others ?? [])
+  if (others === null) return { cause: 'unknown-group', members: [] }
+  return waitForLimit(facts, others, maxUnavailable)
+}
+
+/** The most members of a channel that Upswell stops at once by default: fewer than half. */
+function defaultLimit(members: number): number {
+  return Math.max(1, Math.ceil(members / 2) - 1)
+}
+
+/** Every member that has not just said that it is available counts as unavailable. */
+function waitForLimit(facts: StopFacts, others: readonly string[], limit: number): StopWait | null {
+  const { inquiry, nowMs } = facts
+  const missing = others.filter((key) => {
+    const answer = inquiry.answers.get(key)
+    return answer?.state !== 'available' || !isCurrent(facts, answer)
+  })
+  if (missing.length < limit)
+    return nowMs < inquiry.sinceMs + guardTimes.gatherMs ? { cause: 'asking', members: [] } : null
+  const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
+  const lost = members.filter(({ state }) => state === 'down' || state === 'silent')
+  if (lost.length >= limit) return { cause: 'unavailable', members: lost }
+  return { cause: members.length >= limit ? 'turn' : 'asking', members }
+}
+
+/**
+ * Servers come and go, so by default those that stay silent are left out after a while. The limit
+ * then applies to the members that have answered.
+ */
+function waitByDefault(facts: StopFacts, others: readonly string[]): StopWait | null {
+  const { inquiry, nowMs } = facts
+  const size = others.length + 1
+  if (size < defaultMembersMin || size > defaultMembersMax) return null
+  const heard = others.filter(
+    (key) => nowMs < (inquiry.answers.get(key)?.to.atMs ?? -Infinity) + guardTimes.rememberMs
+  )
+  const patienceMs = 2 * (heard.length + 1) > size ? guardTimes.silentMs : guardTimes.minorityMs
+  const counted = nowMs < inquiry.sinceMs + patienceMs ? others : heard
+  const missing = counted.filter((key) => {
+    const answer = inquiry.answers.get(key)
+    return (answer?.state !== 'available' && answer?.state !== 'down') || !isCurrent(facts, answer)
+  })
+  if (missing.length < defaultLimit(counted.length + 1)) return null
+  const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
+  return { cause: members.length > 0 ? 'turn' : 'asking', members }
+}
+
+function isCurrent({ inquiry, nowMs }: StopFacts, { to }: Answer): boolean {
+  return to.number > inquiry.cancelled && nowMs < to.atMs + guardTimes.answerMs
+}
+
+/** Null for a member that only has to answer again. */
+function describeMember({ inquiry, nowMs }: StopFacts, key: string): AwaitedMember | null {
+  const answer = inquiry.answers.get(key)
+  // One lost answer is no silence.
+  const silentMs = answer
+    ? answer.to.atMs + 2 * guardTimes.silentMs
+    : inquiry.sinceMs + guardTimes.silentMs
+  if (nowMs >= silentMs) return { key, state: 'silent' }
+  const state = answer?.state ?? 'available'
+  return state === 'available' || state === 'elsewhere' ? null : { key, state }
+}

@@ -1,0 +1,29 @@
+/** The words for what the guard waits for, shared by the node and the publisher's list of problems. */
+
+/** As in a status report, where a later version may have added causes and states. */
+interface Wait {
+  readonly cause: string
+  readonly members: readonly { readonly key: string; readonly state: string }[]
+}
+
+const namedMax = 3
+const stateTexts = new Map([
+  ['down', 'whose app is down'],
+  ['silent', 'which does not answer'],
+  ['restarting', 'whose app is restarting'],
+  ['next', 'which goes first']
+])
+
+/** Completes "waiting for". */
+export function describeStopWait(
+  { cause, members }: Wait,
+  nameOf: (key: string) => string
+): string {
+  if (cause === 'unknown-group') return 'a peer that knows the members of its group'
+  if (members.length === 0) return 'the answers of the other members'
+  const named = members
+    .slice(0, namedMax)
+    .map(({ key, state }) => `${nameOf(key)}, ${stateTexts.get(state) ?? state}`)
+  const rest = members.length > namedMax ? [`${members.length - namedMax} more`] : []
+  return [...named, ...rest].join(', and ')
+}

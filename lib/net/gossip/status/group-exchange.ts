@@ -1,0 +1,38 @@
+/** Relays a member's requests to stop its app. See spec/clusters.md. */
+import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
+import {
+  groupAnswerFrame,
+  groupAnswerInput,
+  groupRequestFrame,
+  groupRequestInput,
+  type GroupAnswer,
+  type GroupRequest
+} from '../../../core/records/frames/group.ts'
+import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
+import { verify } from '../../../core/trust/keys.ts'
+import type { GossipContext } from '../context.ts'
+import { RequestRelay } from './request-relay.ts'
+
+export type GroupExchange = RequestRelay<GroupRequest, GroupAnswer>
+
+/** A request has no date: an answer to a replayed one quotes an id that nobody waits for. */
+export function createGroupExchange(context: GossipContext): GroupExchange {
+  const { network, pool } = context
+  return new RequestRelay(context, {
+    feature: HELLO_FEATURE.group,
+    // Half of a large channel may ask at once.
+    rate: { burst: 256, perSecond: 64 },
+    routesMax: 1_024,
+    isPermitted: ({ node }) => pool.memberOf?.(node) !== null,
+    verifyRequest: (request) =>
+      verify(groupRequestInput(network, request), request.signature, request.node),
+    verifyAnswer: (answer) =>
+      verify(groupAnswerInput(network, answer), answer.signature, answer.node),
+    sizeOf: ({ members, node }) => members.length * node.byteLength,
+    sendRequest(peers, request) {
+      const frame = groupRequestFrame.encode(request)
+      for (const peer of peers) peer.send(FRAME.groupRequest, frame)
+    },
+    sendAnswer: (peer, answer) => peer.send(FRAME.groupAnswer, groupAnswerFrame.encode(answer))
+  })
+}
