@@ -16,6 +16,7 @@ import { online } from './network-options.ts'
 import { requirePeers } from './output/nodes.ts'
 import { openRoleKey } from './signing-helpers.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
+import { networkRules } from '../../core/evidence/modes.ts'
 
 export interface RemoteNodes {
   readonly link: RemoteLink
@@ -61,7 +62,7 @@ export async function withRemoteNodes<T>(
         const isMeant = ({ kind, state, channel, member }: NodeRow): boolean =>
           kind === 'daemon' &&
           state !== 'offline' &&
-          (member || peer.pool.isOpen) &&
+          (member || !networkRules(peer.pool).knowsMembers) &&
           channel === (flags.text('channel') ?? channel)
         const nodes = (): readonly NodeRow[] =>
           named.length > 0 ? named : observer.nodes.read().nodes.filter(isMeant)

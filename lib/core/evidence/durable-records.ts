@@ -8,7 +8,6 @@ import type { RolloutEvidence } from './reports/rollout-evidence.ts'
 import type { FinalVerdicts } from './reports/verdict-set.ts'
 import type { PersistedRecord } from './roles/types.ts'
 import type { TrialReport } from './change-trials.ts'
-import { isIntermittent } from '../records/authority/pace-extension.ts'
 import type { StageReport } from './reports/reporter.ts'
 
 /** For each channel: the release in service, and those to which rollbacks would return. */
@@ -66,7 +65,7 @@ function intermittentReports(
 ): readonly Pick<TrialReport, 'key' | 'wire'>[] {
   const counts = new Map<string, number>()
   return rollouts
-    .filter((evidence) => isIntermittent(evidence.rollout.policy) && evidence.isReported)
+    .filter((evidence) => evidence.rollout.rules.storesReports && evidence.isReported)
     .toSorted((a, b) => compareOrder(b.rollout.known.body, a.rollout.known.body))
     .flatMap((evidence) => {
       const { channel } = evidence.rollout.known.body

@@ -70,6 +70,7 @@ import { PresenceStore, type PresenceView } from './presence-store.ts'
 import { DurableRecords, splitRecords } from './durable-records.ts'
 import { evidenceId } from '../trust/ids.ts'
 import { ChangeTrials } from './change-trials.ts'
+import { networkRules } from './modes.ts'
 
 /** Reports, verdicts and votes. */
 const rolloutSetTypes = [32, 35, 49]
@@ -162,7 +163,7 @@ export class Pool implements EvidencePool, PoolView {
       return this.#store(evidence, entry?.readReport(evidence, hex, member, nowMs))
     }
     // Open membership has no slots to limit the number of voters, so ignore the rest.
-    if (this.isOpen) return ignored
+    if (!networkRules(this).knowsMembers) return ignored
     if (tag === 'verdict') return this.#store(evidence, entry?.readVerdict(evidence, hex))
     return this.#presence.offer(evidence, nowMs, this.#verify)
   }
@@ -244,12 +245,15 @@ export class Pool implements EvidencePool, PoolView {
 
   verdicts(hex: string): MajorityVerdict {
     const evidence = this.#rollouts.get(hex)
-    if (evidence === undefined || this.isOpen) return { tag: 'none', voters: 0 }
+    if (evidence === undefined || !networkRules(this).hasVerdicts) return { tag: 'none', voters: 0 }
     return evidence.reading()
   }
 
   finalVerdicts(hex: string): FinalVerdicts {
-    return (this.isOpen ? null : this.#rollouts.get(hex)?.verdicts.finals()) ?? noFinalVerdicts
+    return (
+      (networkRules(this).hasVerdicts ? this.#rollouts.get(hex)?.verdicts.finals() : null) ??
+      noFinalVerdicts
+    )
   }
 
   get presence(): PresenceView {

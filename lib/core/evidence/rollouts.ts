@@ -11,8 +11,9 @@ import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import { excludedKeys, isWidenedToAll, resumeNumber } from '../trust/queries/release-permission.ts'
 import { planStages, type StagePlan, populationOf, type NodePosition } from './stage-plan.ts'
 import { type RolloutDraw, drawPosition } from './draws.ts'
+import type { PlanRules } from './mode-rules.ts'
 import type { PoolMember } from './membership/pool-member.ts'
-import { isImmediate } from '../records/authority/pace-extension.ts'
+import { planRules } from './modes.ts'
 
 /** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
 export interface Rollout {
@@ -25,8 +26,7 @@ export interface Rollout {
   readonly policy: Policy
   readonly stagePlan: StagePlan
   readonly resume: number
-  /** Every node's turn is now, by the signed plan or by `widen --all`. */
-  readonly isImmediate: boolean
+  readonly rules: PlanRules
   /** The release's platforms, sorted. Nodes are compared only within a platform. */
   readonly platforms: readonly string[]
   /** Label selectors that subdivide each platform. Empty if there would be too many groups. */
@@ -55,7 +55,8 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
   const hex = toHex(id)
   const resume = resumeNumber(trustState, id)
   const issuedMs = body.head.issuedMs
-  const waived = body.policy.plan.small || issuedMs - foundedMs(trustState) < youngNetworkMs
+  const rules = planRules(body.policy, { isWidenedToAll: isWidenedToAll(trustState, id) })
+  const waived = rules.waivesCertificateAge || issuedMs - foundedMs(trustState) < youngNetworkMs
   const previous = admittedReleases(trustState, body.channel).find(
     (other) => compareOrder(other.body, body) < 0
   )
@@ -73,7 +74,7 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
     policy: body.policy,
     stagePlan: planStages(body.policy),
     resume,
-    isImmediate: isImmediate(body.policy) || isWidenedToAll(trustState, id),
+    rules,
     platforms,
     strata: labelSelectors(body.policy, platforms.length),
     excluded: new Set(excludedKeys(trustState, id).map(toHex)),

@@ -8,6 +8,7 @@
 import { PPM } from '../base/units.ts'
 import type { Policy, Stage } from '../records/authority/policy.ts'
 import { reporterCutoff, shareBound, type U64, rankSpace } from './draws.ts'
+import { planRules } from './modes.ts'
 
 export type Arm = 'canary' | 'baseline'
 
@@ -31,7 +32,7 @@ export interface PlannedStage extends Omit<Stage, 'sharePpm'> {
 
 /** The stages of a release. Every node derives the same ones from the signed plan. */
 export interface StagePlan {
-  readonly small: boolean
+  readonly hasBaseline: boolean
   /** Fleet size as signed. */
   readonly nodes: number
   readonly list: readonly PlannedStage[]
@@ -49,8 +50,10 @@ const extraReportersMax = 7_200
  * Computes the stages of a plan. The last stage leaves out the share `holdBack`, whose nodes serve
  * as its baseline and upgrade when the rollout completes.
  */
-export function planStages({ plan }: Policy): StagePlan {
-  const { small, nodes, holdBackPpm } = plan
+export function planStages(policy: Policy): StagePlan {
+  const { plan } = policy
+  const { nodes, holdBackPpm } = plan
+  const { hasBaseline, awaitsEveryMember } = planRules(policy)
   const ends: U64[][] = [[0n], [0n]]
   const steps = [0, 0]
   const reachedPpm = [0, 0]
@@ -61,7 +64,7 @@ export function planStages({ plan }: Policy): StagePlan {
     const limitPpm = PPM - holdBackPpm
     const isLast = stage.sharePpm === PPM
     // Without the hold-back, the last stage would have no baseline nodes to compare with.
-    const holdsBack = !small && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
+    const holdsBack = hasBaseline && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
     const reachPpm = holdsBack ? limitPpm : stage.sharePpm
     reachedPpm[population] = stage.sharePpm
     const step = (steps[population] = (steps[population] ?? 0) + 1)
@@ -69,7 +72,7 @@ export function planStages({ plan }: Policy): StagePlan {
     const widthPpm = reachPpm - previousPpm
     const reporters = stage.maxCanaries + stage.maxBaseline
     const canDouble =
-      !small &&
+      !awaitsEveryMember &&
       2 * reporters <= stageReportersMax &&
       extraReporters + reporters <= extraReportersMax
     if (canDouble) extraReporters += reporters
@@ -79,24 +82,26 @@ export function planStages({ plan }: Policy): StagePlan {
       population,
       step,
       bakeMs: stage.bakeMs,
-      maxCanaries: small ? smallReportersMax : stage.maxCanaries,
+      maxCanaries: awaitsEveryMember ? smallReportersMax : stage.maxCanaries,
       maxBaseline: stage.maxBaseline,
       minCanaries: stage.minCanaries,
       minBaseline: stage.minBaseline,
       approve: stage.approve,
       widthPpm,
       reachPpm,
-      canaryCutoff: small ? rankSpace : reporterCutoff(stage.maxCanaries, nodes, widthPpm),
+      canaryCutoff: awaitsEveryMember
+        ? rankSpace
+        : reporterCutoff(stage.maxCanaries, nodes, widthPpm),
       baselineCutoff: reporterCutoff(stage.maxBaseline, nodes, PPM - reachPpm),
-      maxCanariesOnHold: small ? smallReportersMax : factor * stage.maxCanaries,
+      maxCanariesOnHold: awaitsEveryMember ? smallReportersMax : factor * stage.maxCanaries,
       maxBaselineOnHold: factor * stage.maxBaseline,
-      canaryCutoffOnHold: small
+      canaryCutoffOnHold: awaitsEveryMember
         ? rankSpace
         : reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm),
       baselineCutoffOnHold: reporterCutoff(factor * stage.maxBaseline, nodes, PPM - reachPpm)
     }
   })
-  return { small, nodes, list, ends }
+  return { hasBaseline, nodes, list, ends }
 }
 
 /**
@@ -125,7 +130,7 @@ export function armOf(
 ): Arm | null {
   const planned = stagePlan.list[stage - 1]
   if (planned === undefined || planned.population !== population) return null
-  if (stagePlan.small) return 'canary'
+  if (!stagePlan.hasBaseline) return 'canary'
   const ends = stagePlan.ends[population] ?? []
   const boundary = (step: number) => (step <= 0 ? 0n : (ends[step] ?? rankSpace))
   if (u >= boundary(planned.step - lag)) return 'baseline'

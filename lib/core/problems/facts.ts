@@ -51,7 +51,7 @@ export interface ChannelFacts {
     readonly release: string
     readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
     /** Whether every node's turn has come, so that nothing is left to widen. */
-    readonly isImmediate?: boolean
+    readonly admitsEveryNode?: boolean
     /** The keys of the canaries that have failed once and get another attempt. */
     readonly retrying: ReadonlySet<string>
   } | null

@@ -48,7 +48,7 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   if (rollout !== null && rollout.outcome !== 'completed') {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
-    if (outcome !== null || rollout.isImmediate === true) return []
+    if (outcome !== null || rollout.admitsEveryNode === true) return []
     const purpose = `if only ${labelOf(channel, release)} works with the migrated database`
     const command = `ota-publish widen ${shortId(release)} --all`
     return failsOnlyOldVersion ? [{ purpose, command }] : []

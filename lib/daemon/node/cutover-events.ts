@@ -2,8 +2,6 @@ import { equal, toHex } from '../../core/base/bytes.ts'
 import { mayRestart } from '../../core/cutover/edges/baseline-restart.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
-import { isFastPlan } from '../../core/rollout/plan/presets.ts'
-import { isPaced } from '../../core/records/authority/pace-extension.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/state/decision.ts'
@@ -15,6 +13,7 @@ import { refusals, resumeNumber } from '../../core/trust/queries/release-permiss
 import { isQuarantined, liftedByResume, liftedOnce } from '../../core/cutover/quarantine.ts'
 import { rolloutsOf } from '../../core/evidence/rollouts.ts'
 import type { PersistedState } from './persisted-state.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 
 /**
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
@@ -135,9 +134,8 @@ function trialEvents(
   if (!next || !current || compareOrder(next.body, current.body) <= 0) return []
   if (halted.some((id) => equal(id, about))) return []
   if (state.op?.from === null) return [{ tag: 'keep' }]
-  const { policy } = next.body
-  const isImmediate = rolloutsOf(trustState).get(toHex(about))?.isImmediate === true
-  if (!isFastPlan(policy) && !isPaced(policy) && !isImmediate) return []
+  const rules = rolloutsOf(trustState).get(toHex(about))?.rules ?? planRules(next.body.policy)
+  if (!rules.endsPreviousTrial) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   return isOver ? [{ tag: 'keep' }] : []

@@ -208,7 +208,7 @@ export class CutoverExecutor {
           tag: 'confirmed',
           op,
           ...facts,
-          skipsChecks: rollout?.isImmediate === true
+          skipsChecks: rollout?.rules.skipsPreInstallChecks === true
         })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })

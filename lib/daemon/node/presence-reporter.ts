@@ -8,6 +8,7 @@ import type { Decision } from '../../core/rollout/state/decision.ts'
 import { repeatsPresence, presenceIntervalMs } from '../../core/rollout/state/liveness.ts'
 import { signEvidence } from '../../core/trust/sign.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
+import { networkRules } from '../../core/evidence/modes.ts'
 
 /** A rollout that is still open after this time probably waits for people, and can take days. */
 const slowAfterMs = 4 * HOUR
@@ -77,7 +78,11 @@ export class PresenceReporter {
     const { network, pair } = this.#identity
     const nowMs = Math.floor(this.#clock.wallMs())
     this.#cancelTimer?.()
-    if (pool.isOpen || pool.memberOf(pair.key) === null || pool.census(nowMs).nodes >= censusMax)
+    if (
+      !networkRules(pool).knowsMembers ||
+      pool.memberOf(pair.key) === null ||
+      pool.census(nowMs).nodes >= censusMax
+    )
       return false
     const { subject, everyMs, ...presence } = announcement
     const seq = Math.max(nowMs, this.#seq + 1, (pool.presence.get(toHex(pair.key))?.seq ?? 0) + 1)

@@ -264,8 +264,8 @@ export class RolloutController {
     if (!this.variables.delaysUpgrade || (event.tag !== 'upgrade' && event.tag !== 'shadow'))
       return false
     const { services, executor } = this.#deps
-    const isImmediate = services.pool.rollout(toHex(fromZ32(event.release)))?.isImmediate === true
-    return executor.state.pointer === null || !isImmediate
+    const rollout = services.pool.rollout(toHex(fromZ32(event.release)))
+    return executor.state.pointer === null || (rollout?.rules.waitsForVariables ?? true)
   }
 
   /** Until the first install, finds out which releases the node can obtain. */

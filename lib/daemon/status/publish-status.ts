@@ -31,6 +31,7 @@ import type { StatusView, WhyView } from '../node/status/views.ts'
 import { readLastRegression } from '../node/analysis/last-regression.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex } from '../../core/base/bytes.ts'
+import { networkRules } from '../../core/evidence/modes.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
@@ -45,7 +46,7 @@ export function publishStatus(
   shareFailures(context, gossip, deployer)
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
-    const name = publicName(config, status.member && !pool.isOpen)
+    const name = publicName(config, status.member && networkRules(pool).knowsMembers)
     const trust = authority.trustState.trust?.body
     const { service }: RunnerStatus = services.status()
     const isServiceFailing = service?.health === 'bad'
@@ -59,13 +60,17 @@ export function publishStatus(
         }),
       hasInvite: name === null ? undefined : (await findInviteCopies(context)).length > 0,
       isAlone:
-        status.member && !pool.isOpen && gossip.peers().every(({ member }) => member === null),
+        status.member &&
+        networkRules(pool).knowsMembers &&
+        gossip.peers().every(({ member }) => member === null),
       sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
     }
   }
   // In an open network anyone could create nodes that claim to be ahead.
   const members = () =>
-    pool.isOpen ? [] : gossip.status.table.list().filter(({ key }) => pool.memberOf(key) !== null)
+    networkRules(pool).knowsMembers
+      ? gossip.status.table.list().filter(({ key }) => pool.memberOf(key) !== null)
+      : []
   const own = { key: identity.pair.key, channel: config.channel }
   command.connect({
     nodesAhead: () => countNodesAhead(own, members()),

@@ -30,9 +30,9 @@ import { emptySpool, spoolFile, spoolFormat, takeExitWindows } from './metric-re
 import { lastConfirmed, type UpdaterState } from './state.ts'
 import type { VersionStore } from './version-store.ts'
 import { DAY } from '../../core/base/units.ts'
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
 import { compareRuns, type Comparison } from '../../core/rollout/analysis/compare-runs.ts'
 import { trialResult } from './trial-result.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY
@@ -93,7 +93,7 @@ export class MetricMonitor {
     const canary = advanceCanary(before, {
       state,
       windows,
-      settingsOf: (id) => (isForPrograms(trustState, id) ? null : settingsOf(trustState, id)),
+      settingsOf: (id) => (comparesAcrossRuns(trustState, id) ? null : settingsOf(trustState, id)),
       precedent: (id) => precedentOf(pool, toHex(fromZ32(id)))
     })
     const { attempt } = canary
@@ -124,7 +124,7 @@ export class MetricMonitor {
   /** Compares the current version with the one before, if its plan is intermittent and it is new. */
   compare(trustState: TrustState, nowMs: number): Comparison | null {
     const { current = null, previous = null } = this.#state ?? {}
-    if (current?.confirmedMs == null || !isForPrograms(trustState, current.id)) return null
+    if (current?.confirmedMs == null || !comparesAcrossRuns(trustState, current.id)) return null
     const settings = settingsOf(trustState, current.id)
     if (settings === null || nowMs > current.confirmedMs + comparedMs) return notCompared
     const versions = { release: current.id, previous: previous?.id ?? bundledKey }
@@ -173,9 +173,9 @@ export class MetricMonitor {
   }
 }
 
-function isForPrograms(trustState: TrustState, release: string): boolean {
+function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
   const known = findHeldRelease(trustState, fromZ32(release))
-  return known !== null && isIntermittent(known.body.policy)
+  return known !== null && planRules(known.body.policy).comparesAcrossRuns
 }
 
 function settingsOf(trustState: TrustState, release: string): AnalysisSettings | null {

@@ -36,7 +36,6 @@ import type { CheckResult } from './types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
 import { peerAgreement } from '../../net/replica/network.ts'
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
 
 /** A turn can take several decisions, each of which needs a sync after the one before. */
 const syncsMax = 6
@@ -293,8 +292,7 @@ function isBlocked({ input, decision }: Reconciled, release: string): boolean {
   if (decision.about === null || !equal(decision.about, id)) return false
   const blocking = ['floor', 'pause', 'brake', 'attestations', 'equal']
   // Such a rollout counts its places, and cannot wait for a download to be used.
-  const policy = input.pool.rollout(toHex(id))?.policy
-  if (policy !== undefined && isIntermittent(policy)) blocking.push('place', 'gate')
+  if (input.pool.rollout(toHex(id))?.rules.claimsPlace === true) blocking.push('place', 'gate')
   return decision.conditions.some((entry) => entry.ok === false && blocking.includes(entry.id))
 }
 

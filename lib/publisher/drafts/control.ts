@@ -11,6 +11,7 @@ import { translateFormerStage } from './former-stages.ts'
 import { createDraft, type Draft } from './request.ts'
 import type { Brakes, Dispute } from '../../core/evidence/roles/types.ts'
 import { withImmediate } from '../../core/records/authority/pace-extension.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 
 /** A stage as `watch` counts them, 0 if none is given, or every node now. */
 export type WidenTarget = number | 'all'
@@ -148,20 +149,20 @@ export function statementHead(trust: KnownTrust, nowMs: number): Head {
 
 /** A widen targets stage 2 up to the last, or the only stage of a small plan. Returns the stage. */
 function widenStage({ id, body }: KnownRelease, stage: WidenTarget): number {
-  const { plan } = body.policy
-  const last = plan.stages.length
+  const { hasStages } = planRules(body.policy)
+  const last = body.policy.plan.stages.length
   if (stage === 'all') return last
-  if (plan.small ? stage <= 1 : stage >= 2 && stage <= last) return Math.max(1, stage)
+  if (hasStages ? stage >= 2 && stage <= last : stage <= 1) return Math.max(1, stage)
   const translated = stage > last ? translateFormerStage(body.policy, stage) : null
   if (translated !== null) return translated
   const what = `release ${toShortZ32(id)}`
   const finish = 'to finish the rollout now, pass --all'
-  if (plan.small || last < 2) {
-    const reason = plan.small ? 'rolls out node by node' : 'has one stage'
+  if (!hasStages || last < 2) {
+    const reason = hasStages ? 'has one stage' : 'rolls out node by node'
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
       `${what} ${reason}: there is no stage to widen to`,
-      { hint: plan.small ? `to let a held rollout go on, leave out --to; ${finish}` : finish }
+      { hint: hasStages ? finish : `to let a held rollout go on, leave out --to; ${finish}` }
     )
   }
   if (stage === 0) {

@@ -51,7 +51,6 @@ import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
 import { thisPlatform } from '../pack/platform.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
@@ -192,15 +191,16 @@ export class RolloutObserver {
     }
     const canaries = pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
     const failed = canaries.filter((node) => node.live.result === 'fail' || isRetrying(node))
-    const sinceMs = view.small
+    const { hasStages, progress } = facts.rollout.rules
+    const sinceMs = !hasStages
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.staged.bakeMs
     const shown = { ...view, failures: Math.max(view.failures, failed.length) }
-    if (isIntermittent(facts.rollout.policy)) {
+    if (progress === 'by-reports') {
       const elapsedMs = Math.max(0, nowMs - intermittentProgress(input, facts).openedMs)
       return { facts, view: shown, elapsedMs }
     }
-    const step = [facts.hex, view.resume, view.small ? canaries.length : view.stage].join('/')
+    const step = [facts.hex, view.resume, hasStages ? view.stage : canaries.length].join('/')
     return {
       facts,
       view: shown,
@@ -285,7 +285,7 @@ export class RolloutObserver {
       rollout: {
         release,
         outcome: outcome ?? (first ? 'completed' : null),
-        isImmediate: rollout.isImmediate,
+        admitsEveryNode: rollout.rules.admitsEveryNode,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
       inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },

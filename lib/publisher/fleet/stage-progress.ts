@@ -7,7 +7,7 @@ import { stepDurationsMs } from '../../core/rollout/plan/duration.ts'
 import { smallSteps } from '../../core/rollout/plan/small-steps.ts'
 import type { RolloutState } from './rollout-state.ts'
 import type { RolloutSummary, Stage } from './types.ts'
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 
 interface ProgressInput {
   readonly rollout: Pick<Rollout, 'policy' | 'stagePlan'>
@@ -34,16 +34,18 @@ export function stageProgress(
     return { ...stageProgress({ ...input, hasTraffic: true }), idleLeftMs }
   }
   const { state, elapsedMs } = input
-  const { steps, current } = input.rollout.stagePlan.small ? batchSteps(input) : stagedSteps(input)
+  const { hasStages, progress } = planRules(input.rollout.policy)
+  const { steps, current } = hasStages ? stagedSteps(input) : batchSteps(input)
   const stages = steps.map((step, index): Stage => {
     if (state === 'completed' || index < current) return { ...step, state: 'done' }
     return { ...step, state: index === current ? 'current' : 'pending' }
   })
   // An intermittent stage counts from its planned opening, which slow earlier stages have missed.
   const plannedMs = steps.slice(0, current + 1).reduce((sum, step) => sum + step.durationMs, 0)
-  const isOverdue = isIntermittent(input.rollout.policy)
-    ? elapsedMs > 2 * plannedMs
-    : elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
+  const isOverdue =
+    progress === 'by-reports'
+      ? elapsedMs > 2 * plannedMs
+      : elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
   if ((state !== 'filling' && state !== 'baking') || isOverdue) return { stages, leftMs: null }
   const totalMs = steps.slice(current).reduce((sum, { durationMs }) => sum + durationMs, 0)
   return { stages, leftMs: totalMs - Math.min(elapsedMs, steps[current]?.durationMs ?? 0) }

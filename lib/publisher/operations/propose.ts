@@ -6,7 +6,7 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { isFastPlan, presets, type PlanCensus, withFixes } from '../../core/rollout/plan/presets.ts'
+import { presets, type PlanCensus, withFixes } from '../../core/rollout/plan/presets.ts'
 import { reportersOf } from '../../core/records/authority/reporters-extension.ts'
 import { unreportedSpreadMs } from '../../core/rollout/progress/mirror-only.ts'
 import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
@@ -36,8 +36,9 @@ import { warnOfExpiry } from '../home/trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
-import { isIntermittent, withLastingHold } from '../../core/records/authority/pace-extension.ts'
+import { withLastingHold } from '../../core/records/authority/pace-extension.ts'
 import type { PolicyFile } from '../../core/rollout/plan/read-policy-file.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -110,7 +111,7 @@ export async function draftRelease(
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
   if (request.counted && request.nodes === null && policy.plan.nodes === nodes)
     reportSilence(operation, request.counted, publisher.clock.wallMs())
-  if (size.isIntermittent === true && !isIntermittent(policy) && !isFastPlan(policy))
+  if (size.isIntermittent === true && !planRules(policy).suitsRareRuns)
     operation.out.warn(
       'the nodes are rarely online, so this plan will take far longer than it says; use --plan intermittent'
     )
@@ -172,7 +173,7 @@ async function toProposal(
     (await chooseKind(publisher, trustState, { ...request, channel, policy: plan.policy }))
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const isImmediate = request.isImmediate === true
-  const field = plan.policy.plan.small || isImmediate ? 'supersedes' : 'fixes'
+  const field = !planRules(plan.policy).hasFixStages || isImmediate ? 'supersedes' : 'fixes'
   const policy = isImmediate ? withoutStages(plan.policy) : protectOpenNetwork(trustState, plan)
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
@@ -190,7 +191,10 @@ async function toProposal(
   const { storedInService } = await import('../home/stored-evidence.ts')
   const hasRollout = admittedReleases(trustState, channel).length > 0
   const isForCountedNode =
-    hasRollout && !isIntermittent(policy) && plan.policy.plan.nodes <= 1 && request.nodes === null
+    hasRollout &&
+    planRules(policy).sizedByOnlineNodes &&
+    plan.policy.plan.nodes <= 1 &&
+    request.nodes === null
   const reporters = isForCountedNode
     ? await findReporters(publisher, trustState, channel, request.counted)
     : null

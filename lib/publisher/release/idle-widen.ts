@@ -7,7 +7,6 @@ import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { WidenTarget } from '../drafts/control.ts'
-import { isIntermittent } from '../../core/records/authority/pace-extension.ts'
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 
 /** Why a widen would move no node, with the command that does. Null if it may move some. */
@@ -28,21 +27,23 @@ export function whyWidenMovesNothing(
   if (facts.paused) return `the rollout is paused; to continue it, ${run('resume')}`
   if (fleet.pool.brakes(facts.hex, fleet.nowMs).live.length > 0)
     return `a brake holds the rollout; to lift it, ${run('resume')}`
-  if (facts.rollout.isImmediate) return 'every node may already upgrade'
+  const { rules } = facts.rollout
+  if (rules.admitsEveryNode) return 'every node may already upgrade'
   const canaries = fleet.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
   if (target === 'all') {
-    const awaitsRetry = body.policy.plan.small && canaries.some(isRetrying)
+    const awaitsRetry = rules.awaitsEveryMember && canaries.some(isRetrying)
     return awaitsRetry ? 'a node has failed, and the others wait for its second attempt' : null
   }
   const finish = `to finish it now, ${run('widen', ' --all')}`
   const stage = Math.max(1, target)
   if (facts.widenTo >= stage) return `the rollout is already widened that far; ${finish}`
   if (canaries.some(({ live }) => live.tries > 0 || markOf(live) === 'held')) return null
-  if (body.policy.plan.small)
+  if (!rules.hasStages)
     return `the rollout goes node by node, and nothing is known to hold it; ${finish}`
   // An intermittent plan fills a stage with nodes from later ones.
-  const isReached = isIntermittent(body.policy)
-    ? intermittentProgress(fleet, facts).stage.stage >= stage
-    : canaries.some((node) => node.stage >= stage)
+  const isReached =
+    rules.progress === 'by-reports'
+      ? intermittentProgress(fleet, facts).stage.stage >= stage
+      : canaries.some((node) => node.stage >= stage)
   return isReached ? `the rollout has already reached stage ${stage}; ${finish}` : null
 }

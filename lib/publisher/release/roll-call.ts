@@ -15,6 +15,7 @@ import { readKnownNodes, type KnownNode } from '../members/known-nodes.ts'
 import type { NodeList, NodeRow } from '../fleet/types.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../context.ts'
+import { networkRules } from '../../core/evidence/modes.ts'
 
 const namedMax = 10
 
@@ -55,7 +56,9 @@ export function callRoll(
   const listed = new Set(nodes.map(({ key }) => key))
   const unlisted = sample ? [] : [...remembered.values()].filter(({ key }) => !listed.has(key))
   // Programs on users' machines come and go, as does anyone in an open network.
-  const servers = rows.filter((row) => isSilent(row) && row.kind !== 'library' && !pool.isOpen)
+  const servers = rows.filter(
+    (row) => isSilent(row) && row.kind !== 'library' && networkRules(pool).knowsMembers
+  )
   const heard = rows.filter((row) => !isSilent(row)).map(toMember)
   const silent = [...servers.map(toMember), ...unlisted.filter(isPresent)]
   return { heard, ...judgeSilence(heard, silent, silenceTimes(trustState, channel, atMs)) }

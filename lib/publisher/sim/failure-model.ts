@@ -207,9 +207,9 @@ export class FailureModel {
     nowMs: number,
     { rate, stream, round }: Readonly<Record<'rate' | 'stream' | 'round', number>>
   ): ScheduledFailure {
-    const { stagePlan, policy } = this.#rollout
+    const { stagePlan, policy, rules } = this.#rollout
     const planned = stagePlan.list[stage - 1]
-    const isOnce = stagePlan.small || planned === undefined
+    const isOnce = !rules.hasStages || planned === undefined
     for (let bake = 0; bake < (isOnce ? 1 : bakesMax); bake++) {
       const draw = round + 1_000 * bake
       if (randomFor(this.#seed, node, stream, draw) >= rate) continue

@@ -151,6 +151,7 @@ function sharedView(pool: Pool): SharedView {
     members: (nowMs) => (members ??= pool.members(nowMs)),
     census: (nowMs) => (census ??= pool.census(nowMs)),
     memberOf: (nodeKey) => cached(poolMembers, nodeKey, () => pool.memberOf(nodeKey)),
+    // oxlint-disable-next-line upswell/no-mode-tests -- it is passed on, not tested
     isOpen: pool.isOpen,
     presence: pool.presence,
     rollout: pool.rollout.bind(pool),

@@ -86,7 +86,7 @@ export class Simulation {
     this.#fleet = new SimFleet(nodes, salt, this.network)
     const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
     this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
-    this.#wakesAll = options.asksAll === true || rollout.stagePlan.small
+    this.#wakesAll = options.asksAll === true || rollout.rules.awaitsEveryMember
     const { settleMs, checkpointsMs } = policy.gate
     const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
@@ -203,7 +203,8 @@ export class Simulation {
       this.#snapshots.push(toPhaseSnapshot(nowMs - simEpochMs, view, this.headcount()))
     }
     if (this.#wakesAll) {
-      if (hasChanged || (hasNewEvidence && this.#rollout.stagePlan.small)) this.#stepAll(nowMs)
+      if (hasChanged || (hasNewEvidence && this.#rollout.rules.awaitsEveryMember))
+        this.#stepAll(nowMs)
       return
     }
     if (!hasChanged) return

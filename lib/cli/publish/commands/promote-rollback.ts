@@ -1,5 +1,5 @@
 /** `promote` and `rollback`: new releases with the files of published ones. */
-import { isFastPlan, type Preset } from '../../../core/rollout/plan/presets.ts'
+import { type Preset } from '../../../core/rollout/plan/presets.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { OtaError } from '../../../core/base/errors.ts'
@@ -34,8 +34,8 @@ import { refuseForeignBinary } from '../../../publisher/guards/foreign-binary.ts
 import { RolloutObserver } from '../../../publisher/fleet/rollout-observer.ts'
 import { toHex } from '../../../core/base/bytes.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
-import { isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 
 export async function promote(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
@@ -122,10 +122,9 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
 }
 
 function rollbackPlan(current: Policy, count: ChannelCount | null): Preset {
-  if (isFastPlan(current)) return 'fast'
-  return (count === null ? isIntermittent(current) : count.isIntermittent)
-    ? 'intermittent'
-    : 'urgent'
+  const { rollbackPreset } = planRules(current)
+  if (count === null || rollbackPreset === 'fast') return rollbackPreset
+  return count.isIntermittent === true ? 'intermittent' : 'urgent'
 }
 
 /** Returns the channel's size, and what peers and this home know of failed releases. */

@@ -35,6 +35,7 @@ import {
   summaryLines,
   unfinishedReasonLines
 } from '../rehearsal/text-report.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 
 const NODES_MAX = 1_000_000
 const RUNS_MAX = 10_000
@@ -71,7 +72,9 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     ...(requestRate > 0 && { requestRate })
   }
   const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
-  const stages = policy.plan.small ? 'by rank' : pluralize(policy.plan.stages.length, 'stage')
+  const stages = planRules(policy).hasStages
+    ? pluralize(policy.plan.stages.length, 'stage')
+    : 'by rank'
   const headings = [
     pluralize(nodes, 'node'),
     `plan ${plan} (${stages})`,
@@ -156,7 +159,7 @@ function readRequestRate({ flags, out }: CommandContext, policy: Policy): number
 function needsTraffic(policy: Policy, effect: string): boolean {
   if (analysisSettings(policy).policy === 'require' || effect.startsWith('errors=')) return true
   if (isWorkloadName(effect)) return true
-  return effect.startsWith('latency=') && (policy.plan.small || effect.endsWith('x'))
+  return effect.startsWith('latency=') && (!planRules(policy).hasBaseline || effect.endsWith('x'))
 }
 
 /** Adds a p95 metric for a latency effect if the plan has no metrics. */

@@ -14,7 +14,6 @@ import {
 import type { Release } from '../../../core/records/authority/release.ts'
 import { unknownInPolicy } from '../../../core/records/authority/statement-body.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
-import { isFastPlan } from '../../../core/rollout/plan/presets.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
@@ -33,7 +32,7 @@ import { downloadData, downloadLines } from '../output/pack.ts'
 import { planSentence } from '../output/plan.ts'
 import { sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
-import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
@@ -157,7 +156,7 @@ function planRows({ release, previous, last, artifacts }: ReleaseReview): readon
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${planSentence(policy)}`),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
-    ...(isFastPlan(policy)
+    ...(planRules(policy).shortensTimers
       ? [warning('plan fast catches only failures that show within seconds')]
       : []),
     ...planOverrides(policy, otaJsons).map(warning),
@@ -200,7 +199,7 @@ function appRows(review: ArtifactReview, { kind, policy }: Release): readonly Ro
     (ports === '' ? '' : `, serving ${ports}`)
   return [
     ...(isDataRelease(otaJson)
-      ? dataRows(otaJson, isIntermittent(policy))
+      ? dataRows(otaJson, planRules(policy).comparesAcrossRuns)
       : [main('runs', command)]),
     ...(image === null ? [] : [...imageRows(image), ...exposureRows(otaJson)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
@@ -331,11 +330,13 @@ function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
   ]
 }
 
-function shadowLine({ approvals, plan, ext }: Release['policy']): string {
-  if (isImmediate({ ext }) && approvals.shadow !== 'require') return 'only where it is required'
+function shadowLine(policy: Release['policy']): string {
+  const { approvals } = policy
+  const { skipsOptionalShadow, hasStages } = planRules(policy)
+  if (skipsOptionalShadow && approvals.shadow !== 'require') return 'only where it is required'
   const { shadow, minShadows, shadowFailuresToHalt, shadowWaitMs } = approvals
   if (shadow === 'off') return 'no, nodes use their own setting'
-  if (plan.small) {
+  if (!hasStages) {
     return shadow === 'require'
       ? 'required on each node before it upgrades'
       : 'on each node before it upgrades, where supported'

@@ -329,14 +329,14 @@ function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly Aggre
   }
   const blocks: AggregateBlock[] = []
   for (const { set, canary, baseline } of pairs.values()) {
-    const { stage, stratum, inBake, isPaced } = set.options
+    const { stage, stratum, inBake, measuredPassEndsBake } = set.options
     for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
       const x = canary?.failedAt[checkpoint] ?? 0
       const y = baseline?.failedAt[checkpoint] ?? 0
       if (x + y === 0) continue
       // During the bake every enrolled node is observed. Afterwards, a baseline node that may have
       // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
-      const count = checkpoint < inBake && !isPaced ? survivorCount : atRiskCount
+      const count = checkpoint < inBake && !measuredPassEndsBake ? survivorCount : atRiskCount
       const nT = survivorCount(canary, checkpoint)
       blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(baseline, checkpoint) })
     }

@@ -1,5 +1,4 @@
 import { VersionCache } from '../../base/memoize.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { armOf, stageOf, type Arm } from '../stage-plan.ts'
 import { reporterRank, verdictRank, verdictCutoff } from '../draws.ts'
@@ -180,9 +179,9 @@ export class RolloutEvidence {
   /** The majority verdict of the drawn voters, cached until it changes. */
   reading(): MajorityVerdict {
     return this.#verdictCache.get(this.verdicts.version, () => {
-      const { stagePlan, policy, votersBeforeMs } = this.rollout
+      const { stagePlan, rules, votersBeforeMs } = this.rollout
       return this.verdicts.read(
-        { nodes: stagePlan.nodes, isPaced: isPaced(policy) },
+        { nodes: stagePlan.nodes, haltReplacesCompletion: rules.haltReplacesCompletion },
         (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
       )
     })
@@ -222,7 +221,7 @@ export class RolloutEvidence {
       more: arm === 'canary' ? planned.maxCanariesOnHold : planned.maxBaselineOnHold,
       line: arm === 'canary' ? planned.canaryCutoff : planned.baselineCutoff,
       inBake: checkpointsInBake(this.rollout, planned.bakeMs),
-      isPaced: isPaced(this.rollout.policy)
+      measuredPassEndsBake: this.rollout.rules.measuredPassEndsBake
     })
     this.#sets.set(key, set)
     return set

@@ -21,8 +21,7 @@ export interface StageSetOptions {
   readonly line: U64
   /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number
-  /** A measured pass ends the bake, so baseline nodes may upgrade before its checkpoints. */
-  readonly isPaced: boolean
+  readonly measuredPassEndsBake: boolean
 }
 
 /** The counts of one set. `failedAt` and `atRisk` are indexed by checkpoint. */
@@ -183,7 +182,7 @@ export class StageSet {
       const mark = markOf(live)
       if (mark === 'measured' || mark === 'held') counts[mark]++
       if (live.seq === 0 || mark === 'held' || announcesRetry(live)) counts.pending++
-      const isEarly = mark === 'measured' && this.options.isPaced
+      const isEarly = mark === 'measured' && this.options.measuredPassEndsBake
       if (live.result === 'fail' || isEarly || live.seq >= this.options.inBake) done++
       else if (mark !== 'held') silentFrom.push(nextDeadline(reporter, deadlines))
       if (!fails) continue

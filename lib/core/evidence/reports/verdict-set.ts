@@ -109,13 +109,18 @@ export class VerdictSet {
    * least 16 voters are required. A smaller fleet needs a majority of all its nodes instead.
    */
   read(
-    { nodes, isPaced }: { readonly nodes: number; readonly isPaced: boolean },
+    {
+      nodes,
+      haltReplacesCompletion
+    }: { readonly nodes: number; readonly haltReplacesCompletion: boolean },
     counts: (voter: Voter) => boolean
   ): MajorityVerdict {
     const voters = [...this.#voters.values()]
       .filter((voter) => effectiveKind(voter) !== null && counts(voter))
-      // Only a paced rollout can halt after it has completed.
-      .filter(({ ballots }) => isPaced || ballots.halted.length * ballots.completed.length === 0)
+      .filter(
+        ({ ballots }) =>
+          haltReplacesCompletion || ballots.halted.length * ballots.completed.length === 0
+      )
       .toSorted(byRank)
       .slice(0, verdictsMax)
     const electorate = nodes < votersMin ? nodes : voters.length

@@ -1,5 +1,6 @@
 /** The binary format of a release's rollout policy. */
 import { releaseBytesMax } from '../../base/limits.ts'
+import { MINUTE } from '../../base/units.ts'
 import {
   refine,
   withReadCache,
@@ -198,3 +199,10 @@ export const policy = struct({
 })
 
 export const [encodePolicy, decodePolicy] = encodeAndDecode('policy', policy, releaseBytesMax)
+
+export const defaultTrialMs = 10 * MINUTE
+
+/** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */
+export function isFastPlan({ time: { trialMs } }: Policy): boolean {
+  return trialMs < defaultTrialMs
+}

@@ -6,6 +6,7 @@ import type { PoolView } from '../../evidence/pool-view.ts'
 import { ballotOf } from '../../records/authority/approval-extensions.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { CheckOutcome } from '../state/check-outcome.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 export interface VoteContext {
   readonly pool: Pick<PoolView, 'votes' | 'verdicts' | 'isOpen'>
@@ -63,7 +64,8 @@ export function checkVotes(
   if (votes === null) return unmet('this node has no vote tally')
   const state = voteResult(votes, voteThresholds(policy), nowMs)
   const text = `${countText(votes)}: ${stateText(state, votes, nowMs)}`
-  if (!pool.isOpen) return state === 'accepted' ? { ok: true, text } : unmet(text)
+  if (networkRules(pool).votesAreBinding)
+    return state === 'accepted' ? { ok: true, text } : unmet(text)
   const untilMs = votes.endMs + (state === 'refused' ? gate.openHoldMs : 0)
   if (nowMs > untilMs) return { ok: true, text: `${text}; in an open network a vote only delays` }
   return unmet(`${text}; an open network waits at most ${formatRoughDuration(untilMs - nowMs)}`)
@@ -72,7 +74,7 @@ export function checkVotes(
 /** A lost vote ends the rollout, so that it does not block the next release. */
 export function isVotedDown(context: VoteContext, hex: string, policy: Policy): boolean {
   const votes = policy.approvals.votesNeedPpm === 0 ? null : context.pool.votes(hex)
-  if (votes === null || context.pool.isOpen) return false
+  if (votes === null || !networkRules(context.pool).votesAreBinding) return false
   if (voteResult(votes, voteThresholds(policy), context.nowMs) === 'open') return false
   return !checkVotes(context, hex, policy).ok
 }

@@ -18,7 +18,6 @@ import {
   type RolloutContext
 } from '../progress/context.ts'
 import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
-import { isPacedSmall } from '../state/modes.ts'
 import { isAtMirror } from '../progress/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { releaseInService } from '../outcome/in-service.ts'
@@ -28,8 +27,8 @@ import { outcomeOf, rolloutStatus, type Outcome } from '../outcome/outcome.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentProgress } from '../outcome/intermittent-progress.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 /** A larger fleet is not told the outcome of a staged plan by fewer nodes than this. */
 const stagedVotersMin = 16
@@ -46,7 +45,13 @@ export function hasAskedPeers(
   wakeup: NextWakeup
 ): boolean {
   const { peers, changedMs } = network
-  if (peers === 0 || changedMs === undefined || pool.isOpen || self.shortLived === true) return true
+  if (
+    peers === 0 ||
+    changedMs === undefined ||
+    !networkRules(pool).hasVerdicts ||
+    self.shortLived === true
+  )
+    return true
   // Statements arrive in any order.
   const named = releases.slice(-1).flatMap(({ known }) => inServiceOf(known.body).completed)
   const isComplete =
@@ -65,8 +70,9 @@ export function followFleet(
   wakeup: NextWakeup
 ): void {
   const { nowMs, node, self, pool } = builder.input
-  // In an open network anyone can report, so a report on a newer release ends no rollout.
-  const begun = pool.isOpen ? -1 : newestBegun(builder.input, releases)
+  const begun = networkRules(pool).reportsEndOlderRollouts
+    ? newestBegun(builder.input, releases)
+    : -1
   const inService = node.running === null ? releaseInService(builder.input, self.channel) : null
   const oldest = inService === null ? 0 : releases.indexOf(inService)
   releases.forEach((facts, index) => {
@@ -90,7 +96,7 @@ export function followFleet(
       })
     } else if (run === null) {
       // Nodes that install the first release have no rollout in which to confirm it.
-      const isOnly = facts.first && releases.length === 1 && !pool.isOpen
+      const isOnly = facts.first && releases.length === 1 && networkRules(pool).hasVerdicts
       if (isOnly && !isNewer(builder.input, facts) && node.busy === null)
         builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
@@ -147,7 +153,7 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   if (isBehindNode || (facts.first && run === null)) return null
   const verdict = outcomeOf('verdict', input, facts)
   if (run?.phase === 'completed') {
-    const mayHalt = isPacedSmall(facts.rollout) && isWatched(context, run)
+    const mayHalt = facts.rollout.rules.oneVerdictHaltsLate && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }
   if (verdict !== null) return acceptsVerdict(context, run, verdict, place) ? verdict : null
@@ -163,10 +169,10 @@ function acceptsVerdict(
   { isPast }: Place
 ): boolean {
   const { input, facts } = context
-  const { stagePlan } = facts.rollout
-  if (verdict === 'halted' && stagePlan.small) return true
+  const { stagePlan, rules } = facts.rollout
+  if (verdict === 'halted' && rules.oneVerdictHalts) return true
   // The node would find the same, but the fleet's next release is about to end its run.
-  if (isIntermittent(facts.rollout.policy) && intermittentProgress(input, facts).phase === verdict)
+  if (rules.progress === 'by-reports' && intermittentProgress(input, facts).phase === verdict)
     return isPast || run?.phase === 'ended'
   const voters = input.pool.finalVerdicts(facts.hex)[verdict]
   // A mirror carries neither a census nor reports.
@@ -175,7 +181,7 @@ function acceptsVerdict(
     stagePlan.nodes,
     isMirrored ? Infinity : input.pool.census(input.nowMs).nodes
   )
-  if (!stagePlan.small && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
+  if (rules.needsSeveralVoters && voters.length < Math.min(stagedVotersMin, Math.floor(nodes / 4)))
     return false
   if (isMirrored || isPast || run?.phase === 'ended') return true
   // Until it has synced, the node does not know who else still follows the rollout.

@@ -34,7 +34,6 @@ import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -255,7 +254,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
   const claimsPlace =
-    isIntermittent(facts.rollout.policy) &&
+    facts.rollout.rules.claimsPlace &&
     turn.isAdmitted &&
     areConditionsMet(chosen.results(), ['jitter', 'ready'])
   if (chosen.act.tag === 'upgrade' || claimsPlace || enrolsWithoutUpgrade(context, run, turn)) {
@@ -290,7 +289,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
 function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
   const { input, facts } = context
   if (!turn.isCounted || isCanary(run)) return false
-  const mayEnrol = facts.rollout.stagePlan.small ? run.phase === 'filling' : turn.isAdmitted
+  const mayEnrol = facts.rollout.rules.awaitsEveryMember ? run.phase === 'filling' : turn.isAdmitted
   if (!mayEnrol) return false
   const { upgrade } = input.node
   if (upgrade === null || !equal(upgrade.release, facts.id)) return mustWithdraw(context)
@@ -303,7 +302,7 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
  * the fleet awaits its report, so it continues from its own reports in the pool.
  */
 function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
-  if (!facts.rollout.stagePlan.small || run.stage < 1 || isCanary(run)) return run
+  if (!facts.rollout.rules.awaitsEveryMember || run.stage < 1 || isCanary(run)) return run
   const own = input.pool
     .reporters(facts.hex)
     .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
@@ -343,7 +342,7 @@ function enrolAgain(
   position: RolloutPosition
 ): void {
   const { hex, rollout } = context.facts
-  const stage = rollout.stagePlan.small ? 1 : position.stage
+  const stage = rollout.rules.hasStages ? position.stage : 1
   if (run.phase !== 'filling' || stage === null) return
   if (isExcludedFromArms(context) || isInQuietPeriod(context, run)) return
   builder.update(hex, enrol(context, run, { arm: 'canary', stage, position }))
@@ -371,8 +370,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 function isBaselineDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, wakeup } = context
   if (
-    facts.rollout.stagePlan.small ||
-    isIntermittent(facts.rollout.policy) ||
+    !facts.rollout.rules.enrolsBaseline ||
     run.isCatchingUp ||
     run.staged.solo ||
     isExcludedFromArms(context)

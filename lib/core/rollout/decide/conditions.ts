@@ -192,7 +192,7 @@ function fleetConditions(
   }
   if (run === null || turn === null) return { ready }
   const evidence =
-    facts.rollout.stagePlan.small || turn.isAllowedUnderHold ? [] : evidenceToHold(context, run)
+    !facts.rollout.rules.hasBaseline || turn.isAllowedUnderHold ? [] : evidenceToHold(context, run)
   const reasons = [...suspensionReasons(context), ...evidence]
   const isNow = includesId(facts.id, input.self.appliedNow)
   // A stalled rollout does not block `apply --now`.

@@ -216,7 +216,7 @@ function applyResume(context: RolloutContext, run: Run): Run {
   if (run.resume === resume) return run
   const fresh = newRun(resume, input.nowMs)
   const stage = run.phase === 'halted' && haltRollsBack(context, run.haltStage ?? 1) ? 1 : run.stage
-  if (facts.rollout.stagePlan.small || stage <= 1) return fresh
+  if (!facts.rollout.rules.hasStages || stage <= 1) return fresh
   return { ...fresh, phase: 'filling', stage, verdictStage: stage }
 }
 

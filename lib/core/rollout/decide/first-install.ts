@@ -10,7 +10,7 @@ import { isCandidateRelease, isMeantForNode } from '../eligibility/operator-cond
 import type { DecisionState } from './release-action.ts'
 import { hasFilesOf, type ReleaseFacts } from '../state/release-facts.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 /**
  * The release to install, or the release whose unmet conditions explain the wait. If no release is
@@ -70,7 +70,8 @@ function afterRollback(
 function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
   const { input } = state.builder
   const status = rolloutStatus(input, facts)
-  if (input.pool.isOpen) return status === 'completed' || isUnopposed(state, facts)
+  if (!networkRules(input.pool).hasVerdicts)
+    return status === 'completed' || isUnopposed(state, facts)
   if (facts.aborted || status === 'halted') return false
   return (status === 'completed' && !facts.first) || wasInService(input, facts)
 }
@@ -84,9 +85,9 @@ function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): b
   if (facts.aborted || facts.superseded) return false
   const { pool } = builder.input
   const run = builder.getRun(hex)
-  if (!pool.isOpen || run === null || run.stage === 0) return false
+  if (networkRules(pool).hasVerdicts || run === null || run.stage === 0) return false
   if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
-  if (isIntermittent(rollout.policy) && pool.aggregate(hex).held > 0) return false
+  if (rollout.rules.holdDelaysFirstInstall && pool.aggregate(hex).held > 0) return false
   const { policy } = rollout
   return wakeup.reached(
     run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs

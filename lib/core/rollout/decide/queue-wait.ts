@@ -4,6 +4,7 @@ import { toShortZ32 } from '../../trust/z32.ts'
 import { minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
 import { formatTimeSpan } from '../approval/authority-checks.ts'
 import type { RolloutMemory, Run } from '../state/memory.ts'
+import { planRules } from '../../evidence/modes.ts'
 
 /** Describes the rollout that a newer release is queued behind, and the minimum wait. */
 export function describeQueueWait(
@@ -28,8 +29,8 @@ function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, nowMs:
 }
 
 function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
-  const { plan } = policy
-  if (plan.small) return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
+  if (!planRules(policy).hasStages)
+    return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
   const sinceMs = run.staged.bakeMs ?? nowMs
   const bakes = stepDurationsMs(policy, { hasTraffic: true }).slice(Math.max(0, run.stage - 1))
   const [first = 0, ...later] = bakes

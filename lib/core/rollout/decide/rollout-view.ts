@@ -13,9 +13,9 @@ import { stallReason } from '../stages/stall.ts'
 import type { RolloutView } from '../state/decision.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { openHoldRemedy } from '../stages/open-hold.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
@@ -33,15 +33,16 @@ export function buildRolloutView(
     (live.aborted || live.superseded) && !isOver ? { ...stored, phase: 'ended' } : stored
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
-  const small = rollout.stagePlan.small
+  const { progress } = rollout.rules
+  const small = progress === 'by-node'
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = stallReason(context, run)
-  const isRemedied = isIntermittent(rollout.policy) || run.phase !== 'hold'
+  const isRemedied = progress === 'by-reports' || run.phase !== 'hold'
   const remedy = isRemedied ? [] : openHoldRemedy(context, run.stage)
   const reasons = [...blockingReasons(context, run), ...remedy]
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
-    : isIntermittent(rollout.policy)
+    : progress === 'by-reports'
       ? intermittentProgress(input, live).passed
       : aggregate.done - aggregate.failed
   return {
@@ -70,7 +71,7 @@ export function buildRolloutView(
 }
 
 function blockingReasons(context: RolloutContext, run: Run): readonly string[] {
-  if (context.facts.rollout.stagePlan.small) return smallReasons(context, run)
+  if (rulesOf(context).progress === 'by-node') return smallReasons(context, run)
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard

@@ -166,8 +166,8 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
   const { jitterMs: maxMs } = operator
   if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow)) return true
   if (isExpedited(facts, operator)) return true
-  const { draw, stagePlan } = facts.rollout
-  const fromMs = run.learnedMs ?? (stagePlan.small ? run.seenMs : run.startMs)
+  const { draw, rules } = facts.rollout
+  const fromMs = run.learnedMs ?? (rules.hasStages ? run.startMs : run.seenMs)
   const jitter = { draw, stage: run.stage, nodeKey: self.nodeKey }
   return wakeup.reached(fromMs + jitterMs(jitter, maxMs))
 }

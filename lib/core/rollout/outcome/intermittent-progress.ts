@@ -19,6 +19,7 @@ import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 interface Knowledge {
   readonly trustState: TrustState
@@ -56,12 +57,12 @@ const overdueBakes = 3
 
 export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): IntermittentProgress {
   const { pool, nowMs } = input
-  const { policy, stagePlan, isImmediate } = facts.rollout
+  const { policy, stagePlan, rules } = facts.rollout
   const canaries = canariesOf(input, facts)
   const passes = canaries.filter(({ result }) => result === 'passed')
   const passed = passes.length
   const bad = canaries.filter(({ result }) => result === 'failed' || result === 'worse')
-  const doubts = isImmediate ? [] : bad.filter(({ signedMs }) => signedMs > facts.widenedMs)
+  const doubts = rules.holdsOnDoubts ? bad.filter(({ signedMs }) => signedMs > facts.widenedMs) : []
   const results = passed + bad.length
   const isHeld = isAlarming(input, facts, doubts, results)
   const isClean = !isHeld && isTolerable(facts, doubts.length, results)
@@ -78,17 +79,17 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const next = stages[index + 1]
     const openedMs = stage.stage === facts.widenTo ? Math.min(dueMs, facts.widenedMs) : dueMs
     dueMs = openedMs + stage.bakeMs
-    if (next !== undefined && (isImmediate || facts.widenTo >= next.stage)) continue
+    if (next !== undefined && (rules.admitsEveryNode || facts.widenTo >= next.stage)) continue
 
     const places = placesOf(facts, stage)
     const overdueMs = openedMs + overdueBakes * stage.bakeMs
     const expected = hasOldPass && nowMs >= overdueMs ? Math.min(places, canaries.length) : places
     const sampled = Math.ceil((stage.maxCanaries * stage.step) / 4)
-    const quota = isImmediate ? 1 : Math.min(Math.ceil(expected / 2), sampled)
+    const quota = rules.skipsBakes ? 1 : Math.min(Math.ceil(expected / 2), sampled)
     // Anyone can forge a pass in an open network, so there only the clock ends a bake.
     const briefMs = startMs + stage.step * briefBakeMs
-    const isFull = !pool.isOpen && passed >= places && bad.length === 0
-    const isBaked = isImmediate || nowMs >= dueMs || (isFull && nowMs >= briefMs)
+    const isFull = networkRules(pool).trustsSuccesses && passed >= places && bad.length === 0
+    const isBaked = rules.skipsBakes || nowMs >= dueMs || (isFull && nowMs >= briefMs)
     const isApproved = next?.approve !== 1 && !facts.paused
     const isProven = isClean && passed >= quota && isBaked && isApproved
     if (isProven && next !== undefined) continue
@@ -155,7 +156,7 @@ function isAlarming(
     const own = bad.filter(({ node }) => node.stage === planned.stage)
     return !isTolerable(facts, own.length, Math.max(least, sizeOf(planned)))
   }
-  return pool.isOpen && list.some(isAlarmingIn)
+  return !networkRules(pool).trustsSuccesses && list.some(isAlarmingIn)
 }
 
 /** A halt takes two failed attempts by members, and a `widen` does not prevent it. */
@@ -167,5 +168,9 @@ function mustHalt(
 ): boolean {
   const failed = bad.filter(({ result }) => result === 'failed')
   const attempts = failed.reduce((sum, { node }) => sum + node.live.tries, 0)
-  return !input.pool.isOpen && attempts >= 2 && isAlarming(input, facts, failed, results)
+  return (
+    networkRules(input.pool).reportsCanHalt &&
+    attempts >= 2 &&
+    isAlarming(input, facts, failed, results)
+  )
 }

@@ -13,12 +13,11 @@ import { isVotedDown } from '../approval/vote-result.ts'
 import { expectedDuration } from '../plan/duration.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { followersOf } from '../state/liveness.ts'
-import { isPacedSmall } from '../state/modes.ts'
 import type { DecideInput } from '../state/input.ts'
 import { cached } from '../../base/once.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import { isIntermittent, hasLastingHold } from '../../records/authority/pace-extension.ts'
 import { intermittentProgress } from './intermittent-progress.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 export type Outcome = 'completed' | 'halted'
 
@@ -115,7 +114,7 @@ function firstRelease({ node }: Knowledge, { first, id }: ReleaseFacts): Outcome
 
 /** The reports on an intermittent plan give the same answer whenever a machine reads them. */
 function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!isIntermittent(facts.rollout.policy) || facts.invalid !== null) return null
+  if (facts.rollout.rules.progress !== 'by-reports' || facts.invalid !== null) return null
   const { phase } = intermittentProgress(input, facts)
   return phase === 'completed' || phase === 'halted' ? phase : null
 }
@@ -123,7 +122,7 @@ function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | n
 /** One member of a small paced plan can halt it anyway, even after it has completed. */
 function haltByOneMember({ pool }: Knowledge, { hex, rollout }: ReleaseFacts): Outcome | null {
   const hasHalted = pool.finalVerdicts(hex).halted.some((voter) => isMember(pool, voter))
-  return hasHalted && isPacedSmall(rollout) ? 'halted' : null
+  return hasHalted && rollout.rules.oneVerdictHaltsLate ? 'halted' : null
 }
 
 /** Most of at least 16 voters, or most of a smaller fleet. */
@@ -180,15 +179,18 @@ function census(input: Knowledge, facts: ReleaseFacts): Outcome | null {
  * Open networks have no verdicts: assume completion a week after the earliest end, unless the
  * only known results are failures, or the plan lets any failure hold it.
  */
-function age({ pool, nowMs }: Knowledge, { hex, known, widenTo }: ReleaseFacts): Outcome | null {
+function age(
+  { pool, nowMs }: Knowledge,
+  { hex, known, widenTo, rollout }: ReleaseFacts
+): Outcome | null {
   const { body } = known
-  if (!pool.isOpen) return null
+  if (networkRules(pool).hasVerdicts) return null
   const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
   if (nowMs < endMs + 7 * DAY) return null
   const { done, failed, held } = pool.aggregate(hex)
-  const isLasting = hasLastingHold(body.policy) || isIntermittent(body.policy)
   const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
-  if (isLasting && hasDoubts && widenTo < body.policy.plan.stages.length) return null
+  if (rollout.rules.doubtsOutlastAge && hasDoubts && widenTo < body.policy.plan.stages.length)
+    return null
   return failed === 0 || done > failed ? 'completed' : null
 }
 
@@ -207,7 +209,7 @@ function countVerdicts(
     voters.filter((voter) => counts(voter, hasOlderFollower)).length
   const [completed, halted] = [count(finals.completed), count(finals.halted)]
   const outcome = halted >= completed ? 'halted' : 'completed'
-  const isOneEnough = outcome === 'halted' && facts.rollout.stagePlan.small
+  const isOneEnough = outcome === 'halted' && facts.rollout.rules.oneVerdictHalts
   const needed = isOneEnough ? 1 : Math.max(1, followers.length)
   return Math.max(completed, halted) >= needed ? outcome : null
 }

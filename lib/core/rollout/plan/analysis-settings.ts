@@ -4,9 +4,9 @@ import {
   defaultAnalysisTerms,
   type AnalysisTerms
 } from '../../records/authority/analysis-extension.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { metricsOf, type MetricSpec } from './gate-extensions.ts'
+import { planRules } from '../../evidence/modes.ts'
 
 /** A version that does not look worse gets its result after this time and this many successes. */
 export interface EarlyResult {
@@ -50,11 +50,11 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
   if (cached !== undefined) return cached
   const { plan, gate } = policy
   const [firstMs = 0, secondMs = 0] = gate.checkpointsMs
-  const hasShortBake = !plan.small && plan.stages.some(({ bakeMs }) => bakeMs < secondMs)
+  const { hasStages, hasEarlyResults, watchesAfterPass } = planRules(policy)
+  const hasShortBake = hasStages && plan.stages.some(({ bakeMs }) => bakeMs < secondMs)
   const periodMs = Math.max(15 * SECOND, hasShortBake ? firstMs : secondMs)
   const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
   const minWarmUpMs = Math.max(periodMs / 10, 9 * windowMs)
-  const paced = isPaced(policy)
   const early = (fifteenths: number, requests: number, warmWindows = 8): EarlyResult => ({
     afterMs: (periodMs * fifteenths) / 15,
     requests,
@@ -70,10 +70,10 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     windowMs,
     minWarmUpMs,
     maxWarmUpMs: Math.max(periodMs / 3, minWarmUpMs),
-    firstResults: paced ? [early(4, 2_000), early(8, 1_000), early(11, 500)] : [],
-    laterResults: paced ? [early(2, 1_000, 2), early(3, 0)] : [],
-    followMs: paced ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
-    watchMs: paced ? 4 * Math.max(periodMs, secondMs) : 0,
+    firstResults: hasEarlyResults ? [early(4, 2_000), early(8, 1_000), early(11, 500)] : [],
+    laterResults: hasEarlyResults ? [early(2, 1_000, 2), early(3, 0)] : [],
+    followMs: hasEarlyResults ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
+    watchMs: watchesAfterPass ? 4 * Math.max(periodMs, secondMs) : 0,
     watchWindowMs
   }
   cache.set(policy, settings)

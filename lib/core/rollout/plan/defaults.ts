@@ -1,6 +1,6 @@
 /** The default rollout policy. */
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import type { Policy } from '../../records/authority/policy.ts'
+import { defaultTrialMs, type Policy } from '../../records/authority/policy.ts'
 
 /** Nodes report outcomes at these times after switching. */
 const defaultCheckpointsMs: readonly number[] = [5 * MINUTE, 15 * MINUTE, HOUR, 4 * HOUR, DAY]
@@ -73,7 +73,7 @@ export const defaultPolicy: Policy = {
     migrateMs: 10 * MINUTE,
     startMs: MINUTE,
     shadowMs: MINUTE,
-    trialMs: 10 * MINUTE,
+    trialMs: defaultTrialMs,
     reportMs: 5 * MINUTE,
     retryHost: 3,
     retryTimedOut: 2,

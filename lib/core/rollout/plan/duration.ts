@@ -1,10 +1,10 @@
 /** Estimates how long a plan takes if nothing holds it. */
 import { HOUR, MINUTE } from '../../base/units.ts'
-import { isImmediate, isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings } from './analysis-settings.ts'
 import { smallSteps } from './small-steps.ts'
 import { immediateTimes } from './immediate-plan.ts'
+import { planRules } from '../../evidence/modes.ts'
 
 /** Estimates assume that a program which is rarely online runs twice a day. */
 const betweenRunsMs = 12 * HOUR
@@ -15,24 +15,25 @@ export function stepDurationsMs(
   { hasTraffic, nodes = policy.plan.members }: { hasTraffic: boolean; nodes?: number }
 ): readonly number[] {
   const { plan, gate } = policy
-  if (isIntermittent(policy)) {
+  const rules = planRules(policy)
+  if (rules.progress === 'by-reports') {
     return plan.stages.map(({ bakeMs, population }, i, { length }) => {
-      if (isImmediate(policy)) return i === length - 1 ? 2 * betweenRunsMs : 0
+      if (rules.skipsBakes) return i === length - 1 ? 2 * betweenRunsMs : 0
       return (population === 1 ? 0 : bakeMs) + (i === length - 1 ? betweenRunsMs : 0)
     })
   }
-  if (isImmediate(policy)) {
+  if (rules.skipsBakes) {
     const halfMs = immediateTimes.spreadMs + immediateTimes.provenMs
-    if (plan.small) return smallSteps(policy, { isMeasured: false, nodes }).map(() => halfMs)
+    if (!rules.hasStages) return smallSteps(policy, { isMeasured: false, nodes }).map(() => halfMs)
     return plan.stages.map((_, i, { length }) => (i === length - 1 ? 2 * halfMs : 0))
   }
   const isMeasured = hasTraffic && canShortenWaits(policy)
   const { firstResults, laterResults, periodMs, followMs } = analysisSettings(policy)
   const measuredMs = (step: number): number =>
     gate.settleMs + ((step === 0 ? firstResults : laterResults)[0]?.afterMs ?? periodMs)
-  if (!plan.small) {
+  if (rules.hasStages) {
     return plan.stages.map(({ bakeMs }, i) => {
-      const isBrief = i > 0 && isPaced(policy) && isBriefBake(policy, bakeMs)
+      const isBrief = i > 0 && rules.measuredPassEndsBake && isBriefBake(policy, bakeMs)
       const reportedMs = isBrief ? gate.settleMs + (gate.checkpointsMs[0] ?? 0) : bakeMs
       const resultMs = isMeasured ? measuredMs(i) : reportedMs
       return Math.min(bakeMs, resultMs + (bakeMs * plan.jitter) / 1_000)
@@ -41,7 +42,7 @@ export function stepDurationsMs(
   const [, successMs = 15 * MINUTE, closingMs = 0] = gate.checkpointsMs
   return smallSteps(policy, { isMeasured, nodes }).map((_, i, { length }) => {
     if (isMeasured) return measuredMs(i)
-    if (isPaced(policy))
+    if (rules.successCloses)
       return gate.settleMs + (i === 0 ? successMs : Math.min(followMs, successMs))
     return gate.settleMs + (i === length - 1 ? closingMs : successMs)
   })
@@ -53,7 +54,7 @@ export function isBriefBake({ gate }: Policy, bakeMs: number): boolean {
 }
 
 function canShortenWaits(policy: Policy): boolean {
-  return isPaced(policy) && analysisSettings(policy).policy !== 'off'
+  return planRules(policy).hasEarlyResults && analysisSettings(policy).policy !== 'off'
 }
 
 export interface ExpectedDuration {
@@ -71,6 +72,7 @@ export function expectedDuration(policy: Policy): ExpectedDuration {
 /** The least time that a plan takes, for a node that has not seen any of its reports. */
 export function minPlanDurationMs(policy: Policy): number {
   const { withTrafficMs } = expectedDuration(policy)
-  const hasClosingWait = policy.plan.small && !isPaced(policy) && !isImmediate(policy)
+  const { awaitsEveryMember, successCloses, skipsBakes } = planRules(policy)
+  const hasClosingWait = awaitsEveryMember && !successCloses && !skipsBakes
   return withTrafficMs + (hasClosingWait ? (policy.gate.checkpointsMs[1] ?? 0) : 0)
 }

@@ -145,11 +145,6 @@ export function asIntermittent(policy: Policy): Policy {
   return { ...policy, plan: { ...policy.plan, stages }, ext: withIntermittent(policy.ext) }
 }
 
-/** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */
-export function isFastPlan({ time }: Policy): boolean {
-  return time.trialMs < defaultPolicy.time.trialMs
-}
-
 /** For trials and staging: the usual order and gate, with seconds to observe and no shadows. */
 function fastPolicy(nodes: number): Policy {
   const { gate, halt, approvals, time } = defaultPolicy

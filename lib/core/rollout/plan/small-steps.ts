@@ -1,14 +1,14 @@
 /** How many nodes of a small plan upgrade at a time. */
 import type { Policy } from '../../records/authority/policy.ts'
-import { isImmediate, isPaced } from '../../records/authority/pace-extension.ts'
 import { immediateWidth } from './immediate-plan.ts'
+import { planRules } from '../../evidence/modes.ts'
 
 /** The nodes that have succeeded so far, and those of them that measured real traffic. */
 export interface Successes {
   readonly good: number
   readonly measured: number
-  /** Whether anyone can join the network, and so forge a success. */
-  readonly isOpen?: boolean
+  /** False if anyone can join the network, and so forge a success. */
+  readonly areTrusted?: boolean
 }
 
 /** The nodes that a success admits in a paced plan. */
@@ -18,10 +18,13 @@ const growth = { measured: 4, unmeasured: 2 }
  * One until three succeed, two until five, then a quarter of the fleet. A paced plan allows four
  * for each measured success and two for any other, up to half the fleet; an urgent one always four.
  */
-export function smallWidth(policy: Policy, { good, measured, isOpen = false }: Successes): number {
+export function smallWidth(
+  policy: Policy,
+  { good, measured, areTrusted = true }: Successes
+): number {
   const { members } = policy.plan
   const usual = good < 3 ? 1 : good < 5 ? 2 : Math.ceil(members / 4)
-  if (!isPaced(policy) || (isOpen && !policy.mode.urgent)) return usual
+  if (!planRules(policy).growsWithSuccesses || (!areTrusted && !policy.mode.urgent)) return usual
   const trusted = policy.mode.urgent ? good : measured
   const admitted = growth.measured * trusted + growth.unmeasured * (good - trusted)
   return Math.max(usual, Math.min(admitted, Math.ceil(members / 2)))
@@ -34,7 +37,7 @@ export function smallSteps(
 ): readonly number[] {
   const steps: number[] = []
   for (let good = 0; good < nodes;) {
-    const width = isImmediate(policy)
+    const width = planRules(policy).upgradesByHalves
       ? immediateWidth(nodes)
       : smallWidth(policy, { good, measured: isMeasured ? good : 0 })
     steps.push(Math.min(width, nodes - good))

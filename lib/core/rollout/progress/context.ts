@@ -28,7 +28,6 @@ import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
-import { isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from '../state/liveness.ts'
 import { isAtMirror, mirrorDelayMs } from './mirror-only.ts'
@@ -36,6 +35,7 @@ import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { type Checkpoint, checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 /** One rollout as seen by one node at one point in time. */
 export interface RolloutContext {
@@ -94,14 +94,14 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   return hasWitness || scheduleRecheck(context)
 }
 
-/**
- * Whether the node has synced enough to take its turn. In an immediate rollout, a sync with any one
- * peer is enough, so that a dead peer causes no delay.
- */
+/** Whether the node has synced enough to take its turn. */
 export function isInformed(context: RolloutContext, sinceMs: number): boolean {
   const { input, facts, wakeup } = context
   if (isSettled(context, sinceMs)) return true
-  return facts.rollout.isImmediate && wakeup.synced(input.network, sinceMs, { anyPeer: true })
+  return (
+    facts.rollout.rules.anyPeerConfirmsTurn &&
+    wakeup.synced(input.network, sinceMs, { anyPeer: true })
+  )
 }
 
 /**
@@ -124,7 +124,7 @@ export function mayStart(context: RolloutContext, run: Run): boolean {
 /** Sync progress raises no event, so poll again within the settle period. */
 function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
   const everyMs = Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4))
-  const isUrgent = facts.rollout.isImmediate && input.network.peers > 0
+  const isUrgent = facts.rollout.rules.anyPeerConfirmsTurn && input.network.peers > 0
   wakeup.reached(input.nowMs + (isUrgent ? Math.min(SECOND, everyMs) : everyMs))
   return false
 }
@@ -149,7 +149,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
-  if (rollout.stagePlan.small || rollout.isImmediate || isIntermittent(rollout.policy)) return true
+  if (!rollout.rules.checksReportCount) return true
   // Where nodes come and go, the signed size says nothing about how many should have reported.
   if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
@@ -221,8 +221,7 @@ function unmetPrecondition(
   checkInput: AuthorityCheckInput
 ): string | null {
   if (facts.invalid !== null) return facts.invalid
-  // A node that ignores reports would take itself for the first. Anyone can fill an open network.
-  if (input.pool.isFull === true && !input.pool.isOpen)
+  if (input.pool.isFull === true && networkRules(input.pool).waitsWhenFull)
     return 'this node has no room for more reports'
   const trust = checkTrustState(checkInput, false)
   if (!trust.ok) return trust.text
@@ -266,7 +265,7 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
  */
 export function stageByWeight(context: RolloutContext): number {
   const { input, facts } = context
-  if (facts.rollout.stagePlan.small) return 0
+  if (!facts.rollout.rules.delaysHeavyNodes) return 0
   const delayedNodes = input.pool.heldByWeight(facts.hex)
   if (delayedNodes.size === 0) return 0
   const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
@@ -294,8 +293,8 @@ function versionBefore({ input, facts }: RolloutContext): number {
   const { running } = input.node
   if (running === null) return 0
   const { fixes, supersedes } = facts.known.body
-  // A small plan has no stage for the nodes on a fixed release, so they could not report as such.
-  if (fixes !== null && equal(running, fixes)) return facts.rollout.stagePlan.small ? 3 : 2
+  // Without a stage of their own, the nodes on a fixed release could not report as such.
+  if (fixes !== null && equal(running, fixes)) return facts.rollout.rules.hasFixStages ? 2 : 3
   if (supersedes !== null && equal(running, supersedes)) return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
@@ -312,7 +311,7 @@ export function stageAt({ facts }: RolloutContext, stage: number): PlannedStage 
 
 /** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
 export function haltStageOf({ input, facts }: RolloutContext): number {
-  if (facts.rollout.stagePlan.small) return 1
+  if (!facts.rollout.rules.hasStages) return 1
   const { stages } = input.pool.aggregate(facts.hex)
   let highest = 1
   for (const planned of facts.rollout.stagePlan.list) {
@@ -329,11 +328,11 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
  * signers have lowered it.
  */
 export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
-  const { policy, stagePlan } = facts.rollout
+  const { policy, rules } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
-  if (!isLowered && (stagePlan.small || isPaced(policy) || isIntermittent(policy))) return true
-  if (stagePlan.small) {
+  if (!isLowered && rules.rollsBackAtAnyShare) return true
+  if (!rules.hasStages) {
     const canaries = input.pool.reporters(facts.hex).length
     return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }
@@ -352,9 +351,11 @@ export function isActive({ phase }: Run): boolean {
 
 /** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
 export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
-  const { draw, policy, isImmediate } = context.facts.rollout
+  const { draw, policy, rules } = context.facts.rollout
   const bakeMs = stageAt(context, stage)?.bakeMs ?? checkpointMs(context, checkpoint.success)
-  const windowMs = isImmediate ? immediateTimes.spreadMs : (bakeMs * policy.plan.jitter) / 1_000
+  const windowMs = rules.hasBriefTurns
+    ? immediateTimes.spreadMs
+    : (bakeMs * policy.plan.jitter) / 1_000
   // A short-lived program hears of a stage long after it opened, and cannot wait.
   const { issuedMs } = context.facts.known.body.head
   const fromMs = context.input.self.shortLived === true ? Math.min(startMs, issuedMs) : startMs

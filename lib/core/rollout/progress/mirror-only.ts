@@ -1,5 +1,4 @@
 /** The rules for a node that has a mirror and no peer. It can neither report nor take a turn. */
-import { HOUR, MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { reportersOf } from '../../records/authority/reporters-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
@@ -7,7 +6,7 @@ import { includesId, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { formatTimeSpan } from '../approval/authority-checks.ts'
-import { isFastPlan } from '../plan/presets.ts'
+import { planRules } from '../../evidence/modes.ts'
 
 /** Whether the node has only a mirror, and has not begun this rollout. */
 export function isAtMirror({ self, network }: DecideInput, run: Run | null): boolean {
@@ -16,7 +15,7 @@ export function isAtMirror({ self, network }: DecideInput, run: Run | null): boo
 
 /** If no node can report, installations are spread over this time, so that an abort can spare some. */
 export function unreportedSpreadMs(policy: Policy): number {
-  return isFastPlan(policy) ? 10 * MINUTE : HOUR
+  return planRules(policy).unreportedSpreadMs
 }
 
 /** Whether other nodes try the release first. */

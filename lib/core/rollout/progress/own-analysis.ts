@@ -5,6 +5,7 @@ import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { AnalysisState } from '../analysis/types.ts'
 import { includesId } from '../state/input.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** What a node that runs the release may report about it. */
 export function analysisOutcome(
@@ -13,8 +14,8 @@ export function analysisOutcome(
   const state = ownState(context)
   if (state === 'passed') return 'measured'
   if (state === 'failed') return 'fail'
-  // An immediate rollout does not wait for the analysis, whose result can still halt it.
-  const isSkipped = state === 'measuring' && context.facts.rollout.isImmediate
+  // A result that nobody waits for can still halt the rollout.
+  const isSkipped = state === 'measuring' && !context.facts.rollout.rules.awaitsAnalysis
   const hasNoData = state === null || state === 'not-measured' || isSkipped
   return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
 }
@@ -50,9 +51,9 @@ export function analysisBlock(context: RolloutContext): string | null {
  * pending: until their first report is overdue, or indefinitely if the plan requires data.
  */
 export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {
-  const { input, facts, wakeup } = context
+  const { facts, wakeup } = context
   const { policy } = facts.rollout
-  if (input.pool.isOpen) return false
+  if (!rulesOf(context).trustsMeasurements) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
   return canariesOf(context)
     .filter((reporter) => reporter.stage === stage && reporter.live.seq === reportSeq.enrolment)
@@ -60,7 +61,10 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
 }
 
 export function requiresData({ facts }: RolloutContext): boolean {
-  return !facts.rollout.isImmediate && analysisSettings(facts.rollout.policy).policy === 'require'
+  return (
+    facts.rollout.rules.awaitsAnalysis &&
+    analysisSettings(facts.rollout.policy).policy === 'require'
+  )
 }
 
 function ownState({ input, facts }: RolloutContext): AnalysisState | null {

@@ -6,19 +6,23 @@ import { isBriefBake } from '../plan/duration.ts'
 import { stageAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { stageCounts } from './presence.ts'
-import { followsPace } from '../state/modes.ts'
+import { networkRules, rulesOf } from '../../evidence/modes.ts'
 
 /** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   const isFirstStage = pool.aggregate(hex).measured === 0
-  if (!isFirstStage || pool.isOpen) return { isFirstStage, isFirstNode: isFirstStage }
+  if (!isFirstStage || !networkRules(pool).trustsSuccesses)
+    return { isFirstStage, isFirstNode: isFirstStage }
   const isPassed = pool.reporters(hex).some((node) => node.arm === 'canary' && hasSucceeded(node))
   return { isFirstStage, isFirstNode: !isPassed }
 }
 
 /** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */
 export function isFirstNodeDone(context: RolloutContext): boolean {
-  return followsPace(context) && !precedentOf(context.input.pool, context.facts.hex).isFirstNode
+  return (
+    rulesOf(context).followsFirstNode &&
+    !precedentOf(context.input.pool, context.facts.hex).isFirstNode
+  )
 }
 
 /** Whether enough of the stage has a measured pass. In an open network a pass may be forged. */
@@ -26,7 +30,8 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
-  if (input.pool.isOpen || counts === undefined || counts.measured === 0) return false
+  if (!rulesOf(context).trustsSuccesses || counts === undefined || counts.measured === 0)
+    return false
   // A node without a result may be confirming a regression, and the first stage has no other basis.
   const isFirst = counts.measured === aggregate.measured
   const maxPending = Math.floor(counts.canaries / (isFirst ? 20 : 10))
@@ -50,7 +55,7 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
   // After a brake or pause the stage bakes in full, so that people can act.
-  if (!followsPace(context) || (run.lapsedMs ?? null) !== null) return false
+  if (!rulesOf(context).endsBakeEarly || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
   const turnsMs = ((stageAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)

@@ -4,6 +4,7 @@ import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { type RolloutContext, canariesOf } from './context.ts'
 import { nodeNames } from '../state/node-names.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /**
  * Whether a `widen` has accepted a rise in resource use. If the plan needs a `widen` anyway to open
@@ -21,7 +22,7 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { pool } = context.input
   const { hex } = context.facts
   const { held, n } = pool.aggregate(hex)
-  if (held === 0 || pool.isOpen) return []
+  if (held === 0 || !rulesOf(context).trustsMeasurements) return []
   const holders = canariesOf(context)
     .filter(({ live, conflict }) => !conflict && markOf(live) === 'held')
     .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
@@ -35,8 +36,8 @@ export function resourceReasons(context: RolloutContext): readonly string[] {
   if (holders.length === 0) return []
   const figures = holders.map(({ key }) => input.network.holdOf?.(key) ?? null)
   const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
-  const { small, list } = facts.rollout.stagePlan
+  const { list } = facts.rollout.stagePlan
   const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
-  const command = `ota-publish widen ${toShortZ32(facts.id)}${small ? '' : ` --to ${next}`}`
+  const command = `ota-publish widen ${toShortZ32(facts.id)}${facts.rollout.rules.hasStages ? ` --to ${next}` : ''}`
   return [`${figure} on ${nodeNames(input, holders)}; to accept that, run: ${command}`]
 }

@@ -2,7 +2,6 @@
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
@@ -19,6 +18,7 @@ import { checkpointMs, type RolloutContext } from './context.ts'
 import { isCensusOver, isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { cached } from '../../base/once.ts'
 import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
 
@@ -65,15 +65,13 @@ function widthOf(
   run: Run,
   { good, inFlight, waiting }: Pick<SmallPlanProgress, 'good' | 'inFlight' | 'waiting'>
 ): number {
-  const { policy, isImmediate } = facts.rollout
-  // Two release commands must not overlap.
-  if (isImmediate && (good.length > 0 || !runsReleaseCommand(policy)))
+  const { policy, rules } = facts.rollout
+  if (rules.upgradesByHalves && (good.length > 0 || !rules.needsFirstSuccess))
     return immediateWidth(good.length + inFlight.length + waiting.length)
   if (run.small.doubled) return 1
-  const { isOpen } = input.pool
-  // In an open network anyone can create keys, so its reports never speed a rollout up.
-  const measured = isOpen ? 0 : Math.min(good.length, input.pool.aggregate(facts.hex).measured)
-  return smallWidth(policy, { good: good.length, measured, isOpen })
+  const { trustsSuccesses: areTrusted } = networkRules(input.pool)
+  const measured = areTrusted ? Math.min(good.length, input.pool.aggregate(facts.hex).measured) : 0
+  return smallWidth(policy, { good: good.length, measured, areTrusted })
 }
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
@@ -129,10 +127,8 @@ function queueOf(
       input.pool.memberOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
-  const { policy, isImmediate } = facts.rollout
-  // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
   const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
-    withdrawn.has(hex) || (heldBack && (isImmediate || isPaced(policy)))
+    withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)
   // Older nodes know only the drawn order, and two orders would wait for each other.
   const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
   const rank = (member: CensusMember): number => {

@@ -1,7 +1,7 @@
 /** Decides which local failures say nothing, or nothing yet, about a release. */
 import { equal } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
-import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { OwnUpgrade } from '../state/input.ts'
 import type { OwnEnrolment } from '../state/memory.ts'
 import {
@@ -40,9 +40,10 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
   if (isHostFault === true) return true
   if (isUndecided !== true) return isBad !== true && loopedMs === null && mayCrashAgain(context)
   const { input, facts } = context
-  const { isImmediate, policy } = facts.rollout
+  const { defersUndecidedFailure: defers } = facts.rollout.rules
   const isLate =
-    isImmediate || (input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(policy))
+    defers === 'always' ||
+    (defers === 'after-completion' && input.memory.runs[facts.hex]?.phase === 'completed')
   return (
     (arm === 'canary' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
   )
@@ -54,7 +55,7 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
  */
 export function isStuckForGood(context: RolloutContext, { seq, enrolMs }: OwnEnrolment): boolean {
   const { input, facts, wakeup } = context
-  if (input.node.health?.isStuck !== true || !facts.rollout.stagePlan.small) return false
+  if (input.node.health?.isStuck !== true || !facts.rollout.rules.awaitsEveryMember) return false
   return (
     seq < reportSeq.success && wakeup.reached(enrolMs + reportDueMs(context, checkpoint.success))
   )
@@ -71,8 +72,8 @@ function mayCrashAgain(context: RolloutContext): boolean {
 
 /** Whether a canary retries its first failure before it counts. */
 export function allowsRetry({ facts }: RolloutContext): boolean {
-  const { stagePlan, policy } = facts.rollout
-  return stagePlan.small || (policy.gate.failFast !== 'off' && isFailFastStage(stagePlan, 1))
+  const { stagePlan, policy, rules } = facts.rollout
+  return rules.alwaysRetries || (policy.gate.failFast !== 'off' && isFailFastStage(stagePlan, 1))
 }
 
 /**

@@ -5,7 +5,6 @@ import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
-import { isIntermittent, isPaced } from '../../records/authority/pace-extension.ts'
 import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/evidence/types.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../progress/own-analysis.ts'
@@ -27,7 +26,6 @@ import {
 } from './fault-attribution.ts'
 import { mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isPacedSmall } from '../state/modes.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
@@ -252,8 +250,7 @@ function failedUpgradeOutcome(
     .reporters(facts.hex)
     .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
   const memory = { failedMs: input.nowMs, failedTries: tries }
-  // In a paced small plan, failures on different nodes need not halt.
-  const mayGoOn = others === 0 || isPacedSmall(facts.rollout)
+  const mayGoOn = others === 0 || facts.rollout.rules.retriesAfterOthersFailed
   const isFirst =
     tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context)
   if (isFirst) {
@@ -321,9 +318,7 @@ function checkpointOutcome(
   for (const at of checkpoints.slice(seq)) wakeup.reached(sinceMs + checkpointMs(context, at))
   const isCanary = enrolled.arm === 'canary'
   const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
-  // Small plans reserve the first checkpoint for announcing a retry.
-  const isCheckpoint =
-    seq > enrolled.seq && !(facts.rollout.stagePlan.small && seq < reportSeq.success)
+  const isCheckpoint = seq > enrolled.seq && seq >= facts.rollout.rules.firstReportSeq
   const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
@@ -433,24 +428,23 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
  * waits as long as the first while over a tenth of the upgraded nodes have failed.
  */
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
-  const { policy, stagePlan, isImmediate } = context.facts.rollout
-  if (isImmediate) return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
+  const { policy, rules } = context.facts.rollout
+  if (rules.earlySuccessBy === 'handover')
+    return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
   // The updater holds its result back for as long as it needs.
-  if (isIntermittent(policy)) return context.input.self.isInstallation === true
-  if (!stagePlan.small || !isFirstNodeDone(context)) return false
+  if (rules.earlySuccessBy === 'updater') return context.input.self.isInstallation === true
+  if (rules.earlySuccessBy === 'nothing' || !isFirstNodeDone(context)) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
   if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
   return context.wakeup.reached(sinceMs + analysisSettings(policy).followMs)
 }
 
-/** The number that the node has earned, or 0. A paced plan takes an early result at once. */
+/** The number that the node has earned, or 0. */
 function reachedSeq({ facts }: RolloutContext, passed: number, hasResult: boolean): number {
-  const { policy, stagePlan, isImmediate } = facts.rollout
-  if (isImmediate && hasResult) return Math.max(passed, reportSeq.closing)
-  const isEarly = hasResult && (isPaced(policy) || isIntermittent(policy))
-  if (!stagePlan.small) return Math.max(passed, isEarly ? reportSeq.first : 0)
-  if (!isEarly && passed < reportSeq.success) return 0
-  return Math.max(passed, isPaced(policy) ? reportSeq.closing : reportSeq.success)
+  const { earlyResultSeq, firstReportSeq, successCloses } = facts.rollout.rules
+  const seq = Math.max(passed, hasResult ? earlyResultSeq : 0)
+  if (seq < firstReportSeq) return 0
+  return successCloses ? Math.max(seq, reportSeq.closing) : seq
 }
 
 /**
@@ -471,8 +465,8 @@ function dueDelayReport(
   context: RolloutContext,
   { seq, enrolMs }: OwnEnrolment
 ): SuccessReport | null {
-  const { policy, stagePlan } = context.facts.rollout
-  if (!stagePlan.small || seq > reportSeq.enrolment || !isAnalysing(context)) return null
+  const { policy, rules } = context.facts.rollout
+  if (!rules.awaitsEveryMember || seq > reportSeq.enrolment || !isAnalysing(context)) return null
   const { migrateMs, startMs, shadowMs } = policy.time
   const dueMs = enrolMs + checkpointMs(context, checkpoint.success) + migrateMs + startMs + shadowMs
   return context.wakeup.reached(dueMs) ? { seq: reportSeq.first, mark: 'analysing' } : null

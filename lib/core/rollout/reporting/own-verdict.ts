@@ -5,6 +5,7 @@ import type { EvidenceBody } from '../../records/evidence/types.ts'
 import type { Run } from '../state/memory.ts'
 import { isCovered, isSettled, type RolloutContext } from '../progress/context.ts'
 import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 /** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do. */
 export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
@@ -21,7 +22,7 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   const membership = input.pool.memberOf(nodeKey)
   const isVoter =
     member &&
-    !input.pool.isOpen &&
+    networkRules(input.pool).hasVerdicts &&
     membership !== null &&
     !rollout.excluded.has(toHex(nodeKey)) &&
     verdictRank(rollout.draw, nodeKey) < verdictCutoff(rollout.stagePlan.nodes)

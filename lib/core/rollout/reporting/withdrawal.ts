@@ -10,7 +10,7 @@ const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
 export function mustWithdraw(context: RolloutContext): boolean {
   if (hasHostFault(context) || hasFailedFirstShadow(context)) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
-  return context.facts.rollout.stagePlan.small && isIneligible(context)
+  return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
 }
 
 /** That failure was published as a shadow result, and must not count twice. */

@@ -26,7 +26,6 @@ import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
 import { isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentWait } from './intermittent-plan.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
@@ -54,10 +53,10 @@ export function yieldsTo(
       isLastNode(context, run, queued) ||
       isOvertaken(context, run, queued)
     )
-  const { stagePlan, policy } = facts.rollout
-  if (isIntermittent(policy))
+  const { stagePlan, rules } = facts.rollout
+  if (rules.progress === 'by-reports')
     return run.phase === 'hold' || (isActive(run) && isUntouched(context, run))
-  const isFailureRare = stagePlan.small || stagePlan.nodes <= singleFailureNodesMax
+  const isFailureRare = !rules.discountsRareFailures || stagePlan.nodes <= singleFailureNodesMax
   const { ok, failed } = input.pool.shadows(facts.hex)
   const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
   if (run.phase === 'shadow')
@@ -73,7 +72,7 @@ export function yieldsTo(
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
-  if (stagePlan.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
+  if (rules.progress === 'by-node') return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return (
@@ -163,8 +162,9 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
     return describe(others.filter(isHere), 'connect')
   }
 
-  if (isIntermittent(facts.rollout.policy)) return isActive(run) ? intermittentWait(context) : null
-  if (!facts.rollout.stagePlan.small && (isActive(run) || run.phase === 'stalled')) {
+  const { rules } = facts.rollout
+  if (rules.progress === 'by-reports') return isActive(run) ? intermittentWait(context) : null
+  if (rules.progress === 'by-stage' && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)

@@ -6,7 +6,7 @@ import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { Run } from '../state/memory.ts'
 import { checkpointMs, type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { haltsLate } from '../state/modes.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. In a small plan, one such
@@ -15,10 +15,10 @@ import { haltsLate } from '../state/modes.ts'
  */
 export function hasConfirmedFailures(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { stagePlan } = facts.rollout
-  if (!haltsLate(context)) return false
+  const { haltsAfterCompletion, discountsRareFailures } = rulesOf(context)
+  if (!haltsAfterCompletion) return false
   const { confirmed, n } = input.pool.aggregate(facts.hex)
-  return confirmed > (stagePlan.small ? 0 : Math.max(1, Math.floor(n / 100)))
+  return confirmed > (discountsRareFailures ? Math.max(1, Math.floor(n / 100)) : 0)
 }
 
 /**
@@ -37,7 +37,7 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
-  if (run.phase !== 'completed' || !haltsLate(context)) return run
+  if (run.phase !== 'completed' || !rulesOf(context).haltsAfterCompletion) return run
   const { nowMs } = input
   const halted: Run = {
     ...run,

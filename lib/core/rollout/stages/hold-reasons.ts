@@ -19,15 +19,15 @@ import { lostCanaries } from './lost-canaries.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
 import { channelMembers } from '../state/channel-members.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentHold } from './intermittent-plan.ts'
 import { hasOpenHoldEnded, isHeldForSigners } from './open-hold.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** Reasons that block the next stage, while nodes of the current stage may still upgrade. */
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
-  if (isIntermittent(rollout.policy)) return []
+  if (!rollout.rules.holdsForMoreEvidence) return []
   const aggregate = input.pool.aggregate(facts.hex)
   const planned = stageAt(context, run.stage)
   const next = stageAt(context, run.stage + 1)
@@ -112,13 +112,13 @@ export function reasonsToHold(context: RolloutContext, run: Run): readonly strin
   return [
     ...(suspension === null ? [] : [suspension]),
     ...evidenceToHold(context, run),
-    ...(isIntermittent(context.facts.rollout.policy) ? [] : resourceReasons(context))
+    ...(rulesOf(context).holdsOnResourceUse ? resourceReasons(context) : [])
   ]
 }
 
 /** Reasons from reports: worse than the baseline nodes, above the ceiling, or above a fixed threshold. */
 export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
-  if (isIntermittent(context.facts.rollout.policy)) return intermittentHold(context)
+  if (rulesOf(context).progress === 'by-reports') return intermittentHold(context)
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.staged.held) reasons.push('canaries fail more often than baseline nodes')
@@ -134,7 +134,9 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
 export function isOpenHoldOver(context: RolloutContext, { stage, staged }: Run): boolean {
   // A widen may come before a node has begun to hold.
   const sinceMs = staged.openHeldMs ?? (isHeldForSigners(context) ? 0 : null)
-  return context.input.pool.isOpen && sinceMs !== null && hasOpenHoldEnded(context, stage, sinceMs)
+  return (
+    rulesOf(context).holdsExpire && sinceMs !== null && hasOpenHoldEnded(context, stage, sinceMs)
+  )
 }
 
 /** Describes the policy's fixed thresholds that are exceeded. */

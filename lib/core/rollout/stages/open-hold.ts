@@ -1,7 +1,7 @@
 /** How long reports may hold a rollout in an open network, where anyone can forge them. */
-import { hasLastingHold } from '../../records/authority/pace-extension.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { canariesOf, type RolloutContext } from '../progress/context.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /**
  * Whether failures hold the rollout until the signers act. In a plan that lacks the extension for
@@ -9,7 +9,8 @@ import { canariesOf, type RolloutContext } from '../progress/context.ts'
  */
 export function isHeldForSigners(context: RolloutContext): boolean {
   const { input, facts } = context
-  if (!input.pool.isOpen || !hasLastingHold(facts.rollout.policy)) return false
+  const { holdsExpire, holdsForSigners } = rulesOf(context)
+  if (!holdsExpire || !holdsForSigners) return false
   const hasFailed = canariesOf(context).some(
     ({ live }) => live.result === 'fail' || (live.tries > 0 && live.seq < 2)
   )
@@ -27,8 +28,8 @@ export function hasOpenHoldEnded(context: RolloutContext, stage: number, sinceMs
 export function openHoldRemedy(context: RolloutContext, stage: number): readonly string[] {
   const { id, rollout, widenTo } = context.facts
   if (!isHeldForSigners(context) || widenTo >= Math.max(1, stage)) return []
-  const { small, list } = rollout.stagePlan
-  const flag = small ? '' : stage < list.length ? ` --to ${stage + 1}` : ' --all'
+  const { list } = rollout.stagePlan
+  const flag = !rollout.rules.hasStages ? '' : stage < list.length ? ` --to ${stage + 1}` : ' --all'
   const name = toShortZ32(id)
   return [
     `to stop it, run: ota-publish abort ${name}; to go on, run: ota-publish widen ${name}${flag}`

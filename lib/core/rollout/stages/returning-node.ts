@@ -21,10 +21,10 @@ function quietEndMs(context: RolloutContext, run: Run): number | null {
   const fromMs = reportsFromMs(context.input)
   const planned = fromMs === null ? undefined : stageAt(context, run.stage)
   if (planned === undefined) return null
-  const { stagePlan, policy } = context.facts.rollout
+  const { stagePlan, policy, rules } = context.facts.rollout
   const isTiny = stagePlan.nodes * armsAt(context, planned).canariesPpm <= tinyNodes * PPM
   const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
-  return stagePlan.small || isTiny || isBrief ? null : fromMs
+  return !rules.hasQuietPeriod || isTiny || isBrief ? null : fromMs
 }
 
 /** Whether the node is still in its quiet period and so belongs to no arm. */

@@ -18,6 +18,7 @@ import {
 import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -76,12 +77,11 @@ export function leaveShadow(
   const { approvals } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
-    // With open membership, evidence only holds and never halts.
-    if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
+    if (rulesOf(context).reportsCanHalt) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
     if (!hasOpenHoldEnded(context, run.stage, run.startMs)) return run
     return withStaged(fill(run, 1, nowMs), { solo: true, unchecked: true })
   }
-  const isWaived = facts.rollout.isImmediate && approvals.shadow !== 'require'
+  const isWaived = facts.rollout.rules.skipsOptionalShadow && approvals.shadow !== 'require'
   if (state === 'passed' || isWaived) return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
   const isBegun = input.pool.aggregate(facts.hex).n > 0

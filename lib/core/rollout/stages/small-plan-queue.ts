@@ -45,7 +45,7 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
  */
 function ownTurnMs(context: RolloutContext): number {
   const { input, facts } = context
-  const isAgreed = !facts.rollout.isImmediate && isFirstNodeDone(context)
+  const isAgreed = !facts.rollout.rules.anyPeerConfirmsTurn && isFirstNodeDone(context)
   return input.nowMs - (isAgreed ? facts.rollout.policy.gate.settleMs : 0)
 }
 
@@ -62,8 +62,8 @@ export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): b
  * a last-moment start in time.
  */
 function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
-  const { policy, isImmediate } = context.facts.rollout
-  if (isImmediate) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
+  const { policy, rules } = context.facts.rollout
+  if (rules.hasBriefTurns) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
   const { settleMs } = policy.gate
   return 2 * (checkpointMs(context, checkpoint.success) + (isSelf ? 0 : settleMs))
 }

@@ -8,7 +8,6 @@ import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { resourceHolders, resourceReasons } from '../progress/resource-hold.ts'
 import { nodeNames } from '../state/node-names.ts'
@@ -31,8 +30,8 @@ import {
 import { withSmall, type Run } from '../state/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { followsPace } from '../state/modes.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -89,7 +88,8 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
     return false
-  if (facts.rollout.isImmediate) return isInformed(context, run.small.nextMs) && input.self.member
+  if (facts.rollout.rules.anyPeerConfirmsTurn)
+    return isInformed(context, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
@@ -117,8 +117,9 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const isHeld = resourceHolders(context).length > 0
   if (!hasFailed && !isHeld && isCompleted(context, progress)) return { ...run, phase: 'completed' }
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
-  const mayRecover = isPaced(context.facts.rollout.policy) && progress.inFlight.length > 0
-  if (hasFailed && !mayRecover && !input.pool.isOpen)
+  const { toleratesFailures, reportsCanStall } = rulesOf(context)
+  const mayRecover = toleratesFailures && progress.inFlight.length > 0
+  if (hasFailed && !mayRecover && reportsCanStall)
     return withSmall({ ...run, phase: 'stalled' }, { nextMs: null })
   const silent = progress.silent.length + lostCanaries(context, run).length
   const isSilent = silent > (run.small.doubled ? progress.members : 1)
@@ -146,7 +147,10 @@ function areFailuresTolerated(
   { facts }: RolloutContext,
   { failed, good }: SmallPlanProgress
 ): boolean {
-  return failed.length === 0 || (isPaced(facts.rollout.policy) && good.length >= 3 * failed.length)
+  return (
+    failed.length === 0 ||
+    (facts.rollout.rules.toleratesFailures && good.length >= 3 * failed.length)
+  )
 }
 
 /**
@@ -155,13 +159,13 @@ function areFailuresTolerated(
 function hasHaltEvidence(context: RolloutContext, run: Run, { tries }: SmallPlanProgress): boolean {
   const { input, facts } = context
   if (tries < 2) return hasRepeatedSilence(context, run)
-  if (!followsPace(context)) return true
+  if (rulesOf(context).haltsOnSecondFailure) return true
   if (hasConfirmedFailures(context) || hasRepeatedSilence(context, run)) return true
   return isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
 }
 
 function mustHalt(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
-  return hasHaltEvidence(context, run, progress) && !context.input.pool.isOpen
+  return hasHaltEvidence(context, run, progress) && rulesOf(context).reportsCanHalt
 }
 
 /**
@@ -178,7 +182,7 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
  */
 function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
   const { input, facts, wakeup } = context
-  if (!input.pool.isOpen || stage === 0) return false
+  if (!rulesOf(context).holdsExpire || stage === 0) return false
   const { draw, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[checkpoint.success] ?? 0) * policy.plan.members
   const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })

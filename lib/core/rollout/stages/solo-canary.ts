@@ -14,6 +14,7 @@ import { assignedNodes } from '../progress/stage-size.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
+import { networkRules, rulesOf } from '../../evidence/modes.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
@@ -55,8 +56,9 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   if (!run.staged.solo) return run
-  const isExpired = input.pool.isOpen && hasOpenHoldEnded(context, run.stage, run.startMs)
-  const isWaived = facts.rollout.isImmediate && !runsReleaseCommand(facts.rollout.policy)
+  const isExpired =
+    rulesOf(context).holdsExpire && hasOpenHoldEnded(context, run.stage, run.startMs)
+  const isWaived = !facts.rollout.rules.needsFirstSuccess
   const mayOpen = isExpired || isWaived || input.pool.reporters(facts.hex).some(hasBaked)
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
 }
@@ -71,7 +73,7 @@ function hasBaked({ live }: Reporter): boolean {
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
 export function soloStallReason(context: RolloutContext, run: Run): string | null {
-  if (!run.staged.solo || context.input.pool.isOpen) return null
+  if (!run.staged.solo || !rulesOf(context).reportsCanStall) return null
   const { lost } = soloProgress(context, run)
   if (lost < canariesMax) return null
   return `${lost} solo canaries upgraded, and none reported success`
@@ -102,7 +104,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
  */
 function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): boolean | null {
   const assigned = assignedNodes(input, facts.rollout, run.stage) ?? []
-  if (assigned.length === 0 || input.pool.isOpen) return null
+  if (assigned.length === 0 || !networkRules(input.pool).knowsMembers) return null
   const slotMs = Math.max(leastSlotMs, 2 * facts.rollout.policy.gate.settleMs)
   const slot = Math.floor(input.nowMs / slotMs)
   wakeup.reached((slot + 1) * slotMs)

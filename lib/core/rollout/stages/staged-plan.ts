@@ -52,6 +52,7 @@ import { hasRepeatedSilence } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { hasImmediateSucceeded } from './immediate.ts'
 import { isHeldForSigners } from './open-hold.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -119,8 +120,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const bounds = thresholds(facts.rollout)
-  // With open membership evidence never halts, or Sybil nodes could freeze the fleet.
-  if (!input.pool.isOpen && hasHaltEvidence(context, run)) {
+  if (rulesOf(context).reportsCanHalt && hasHaltEvidence(context, run)) {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
   const lg = holdLg(aggregate, facts.rollout, input.nowMs)
@@ -128,7 +128,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const next = endSoloIfPassed(context, held === run.staged.held ? run : withStaged(run, { held }))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
-  const isOver = facts.rollout.isImmediate && hasImmediateSucceeded(context, next)
+  const isOver = facts.rollout.rules.skipsBakes && hasImmediateSucceeded(context, next)
   if (isOver && evidenceToHold(context, next).length === 0) return { ...next, phase: 'completed' }
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
@@ -146,7 +146,10 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
     run.stage > 1 || (run.staged.bakeMs !== null && input.nowMs >= run.staged.bakeMs + firstMs)
   // A hold keeps a stage from filling, and so from ever ending its bake.
   const mayWiden =
-    baked || isHeldForSigners(context) || facts.rollout.isImmediate || mayEndBakeEarly(context, run)
+    baked ||
+    isHeldForSigners(context) ||
+    facts.rollout.rules.skipsBakes ||
+    mayEndBakeEarly(context, run)
   return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null
 }
 
@@ -277,11 +280,12 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     run.phase === 'hold' &&
     run.heldSinceMs === since &&
     run.staged.reservesActive === reservesActive
-  const open = input.pool.isOpen ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
+  const { holdsExpire } = rulesOf(context)
+  const open = holdsExpire ? { openHeldMs: run.staged.openHeldMs ?? since } : {}
   const onHold: Run = isSame
     ? run
     : withStaged({ ...run, phase: 'hold', heldSinceMs: since }, { ...open, reservesActive })
-  if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
+  if (holdsExpire && !isOpenHoldOver(context, onHold)) return onHold
   if (!wakeup.reached(since + stallBakes * planned.bakeMs)) return onHold
   if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold
   const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
@@ -315,7 +319,7 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
  */
 function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   const { input, wakeup } = context
-  if (input.pool.isOpen || !hasHaltEvidence(context, run)) return null
+  if (!rulesOf(context).reportsCanHalt || !hasHaltEvidence(context, run)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
   wakeup.reached(input.nowMs + checkpointMs(context, checkpoint.success))
   const isComplete = isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)
@@ -344,8 +348,8 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
 function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
-  // The gate needs baseline nodes, and an immediate rollout leaves none.
-  if (facts.rollout.isImmediate && isBeyondChance(aggregate.x, aggregate.n)) return true
+  if (facts.rollout.rules.haltsOnFailureRate && isBeyondChance(aggregate.x, aggregate.n))
+    return true
   const { haltLg } = evaluateGate(aggregate, facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
   if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true

@@ -31,8 +31,8 @@ import {
 import { stallBakes } from './staged-plan.ts'
 import { isCensusOver } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentStall } from './intermittent-plan.ts'
+import { rulesOf } from '../../evidence/modes.ts'
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY
@@ -48,7 +48,7 @@ const openPhases: ReadonlySet<Run['phase']> = new Set([
 /** Why the rollout has stalled, or null. A pause, a brake and a start time are not stalls. */
 export function stallReason(context: RolloutContext, run: Run): string | null {
   const { facts, wakeup } = context
-  const { stagePlan, policy } = facts.rollout
+  const { policy } = facts.rollout
   if (!openPhases.has(run.phase) || facts.aborted || facts.superseded) return null
   if (policy.mode.level === 'notify') return null
   const refusal = refusalReason(context)
@@ -59,15 +59,16 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
     const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
     return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
   }
-  if (isIntermittent(policy)) return intermittentStall(context)
-  // Anyone can forge the reports that hold an open network, so that is no stall.
-  if (run.phase === 'hold' && context.input.pool.isOpen) return null
+  const { progress, reportsCanStall } = rulesOf(context)
+  if (progress === 'by-reports') return intermittentStall(context)
+  if (run.phase === 'hold' && !reportsCanStall) return null
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)
     return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success))
       ? rise
       : null
-  const reason = stagePlan.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
+  const reason =
+    progress === 'by-node' ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }
 
@@ -158,7 +159,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): string | null {
     const isLate = wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)
     return isLate ? `stage ${run.stage} did not fill in time` : null
   }
-  if (run.heldSinceMs === null || input.pool.isOpen) return null
+  if (run.heldSinceMs === null || !rulesOf(context).reportsCanStall) return null
   // Only a plan that requires measurements holds for this long.
   const holdMs = stallBakes * (stageAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
   return wakeup.reached(run.heldSinceMs + holdMs) ? 'required measurements are overdue' : null

@@ -32,7 +32,6 @@ import { cached } from '../../base/once.ts'
 import { includesId } from '../state/input.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
-import { isIntermittent } from '../../records/authority/pace-extension.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
 
 /** It is the node's turn when the first three fields are true. */
@@ -69,10 +68,10 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
-  if (facts.rollout.stagePlan.small) return smallTurn(context, run)
-  if (isIntermittent(facts.rollout.policy)) return intermittentTurn(context, run, position)
-  return (facts.rollout.isImmediate ? immediateTurn : stagedTurn)(context, run, position)
+  return turns[facts.rollout.rules.turnBy](context, run, position)
 }
+
+const turns = { stage: stagedTurn, queue: smallTurn, place: intermittentTurn, half: immediateTurn }
 
 function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { isAdmitted, isConfirmed, text } = intermittentPlace(context, run, position)
@@ -142,7 +141,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
 /** A canary that was away has been replaced. Until one has passed, the two take turns. */
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  if (facts.rollout.isImmediate) return false
+  if (facts.rollout.rules.admitsEveryNode) return false
   const { good, inFlight } = smallPlanProgress(context, run)
   const ownKey = toHex(input.self.nodeKey)
   const runsIt = (hex: string): boolean =>

@@ -132,12 +132,12 @@ function buildAuthorization(
   }
 }
 
-function findPolicyError({ policy, known }: Rollout): string | null {
+function findPolicyError({ policy, known, rules }: Rollout): string | null {
   const error = attempt(() => checkPolicy(policy, known.body.kind), 'POLICY_INVALID')
   if (isOtaError(error)) return error.message
   const { fixes } = known.body
   const forFixed = policy.plan.stages.some(({ population }) => population === 1)
-  if (!policy.plan.small && forFixed !== (fixes !== null)) {
+  if (rules.hasFixStages && forFixed !== (fixes !== null)) {
     return 'policy stages: `fixes` and stages for the nodes on the fixed release require each other'
   }
   return null

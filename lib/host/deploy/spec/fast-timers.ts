@@ -2,14 +2,14 @@
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
-import { isFastPlan } from '../../../core/rollout/plan/presets.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 
 /**
  * Limits the trial to the plan's, and omits the checks that are only preferred if the plan has no
  * shadows. The operator's settings are merged afterwards, so they still apply.
  */
 export function withFastTimers(ota: OtaJson, policy: Policy | undefined): OtaJson {
-  if (policy === undefined || !isFastPlan(policy)) return ota
+  if (policy === undefined || !planRules(policy).shortensTimers) return ota
   const { handover, shadow, network } = ota
   const { trialMs } = policy.time
   const warmMs = Math.min(handover.warmMs, Math.floor((trialMs * 3) / 4))

@@ -72,7 +72,7 @@ test('the command for risen errors depends on which versions have them', (t) => 
   t.alike(commands('halted', old, canary), ['ota-node logs'])
   t.alike(commands('completed', failing), ['ota-publish rollback'])
   const open = channelOf(null, [old, canary])
-  const widened = { ...open, rollout: { ...open.rollout!, isImmediate: true } }
+  const widened = { ...open, rollout: { ...open.rollout!, admitsEveryNode: true } }
   t.ok(linesOf(widened)[0]?.endsWith('ota-node logs'), 'nothing is left to widen')
   const beta = { ...channelOf('completed', [failing]), channel: 'beta' }
   t.ok(linesOf(beta)[0]?.endsWith('ota-publish rollback --channel beta'))

@@ -16,7 +16,7 @@ function sampleVerdict(share: number, random: SeededRandom): string {
     const evidence = { signer, stage: 1, wire: alloc(0), body } as unknown as Evidence
     set.add(evidence, random.fill(alloc(32)), BigInt(i))
   }
-  return set.read({ nodes: 2_000, isPaced: false }, () => true).tag
+  return set.read({ nodes: 2_000, haltReplacesCompletion: false }, () => true).tag
 }
 
 /** Counts wrong verdicts in 1,000 samples. */
