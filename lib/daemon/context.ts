@@ -1,7 +1,7 @@
 /** Opens the state of a home, and creates the store and network that depend on it. */
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Clock, Random, Disk, Log } from '../core/base/ports.ts'
+import type { Random, Disk, Log } from '../core/base/ports.ts'
 import { inBackground, Resource } from '../core/base/resource.ts'
 import type { Authority } from '../core/authority/authority.ts'
 import { Pool } from '../core/evidence/pool.ts'
@@ -40,7 +40,7 @@ import type { Own } from '../net/replica/replication.ts'
 export interface DaemonContext {
   readonly home: string
   readonly config: NodeConfig
-  readonly clock: Clock
+  readonly clock: BoundedClock
   readonly random: Random
   readonly disk: Disk
   readonly log: Log

@@ -31,6 +31,7 @@ import { runners } from '../host/deploy/runners/registry.ts'
 import { fromText } from '../core/base/bytes.ts'
 import type { ReleaseStore } from '../net/feed/release-store.ts'
 import { isReleaseName } from '../core/records/current-pointer.ts'
+import type { PartFault } from '../core/records/node-faults.ts'
 import { noop } from '../core/base/noop.ts'
 import { Node } from './node/node.ts'
 import { type VariablesPort, type NodeOptions, type NodeDeps } from './node/dependencies.ts'
@@ -53,6 +54,7 @@ import type { Own } from '../net/replica/replication.ts'
 import { VariablesStore } from '../host/deploy/home/variables-store.ts'
 import { ChannelVariables } from '../host/deploy/spec/channel-variables.ts'
 import { serveSigners } from './remote/serve-signers.ts'
+import { announceShutdown } from './shutdown.ts'
 import { handoverStateOf } from './node/variables-controller.ts'
 
 export interface OpenNodeOptions {
@@ -65,6 +67,8 @@ export interface OpenNodeOptions {
   readonly self: () => Promise<SelfUpdateView | null>
   /** Awaited once the app has been started, if there is one, and before the network opens. */
   readonly beforeNetwork?: (hasApp: boolean) => Promise<void>
+  /** Asked while closing: whether the whole node stops in order, and not only this daemon. */
+  readonly isShutdown?: () => boolean
   /** The home's app is the daemon itself. */
   readonly isSelfUpdate?: boolean
 }
@@ -105,6 +109,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ...deployerDeps(deployer),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
+      partFaults: () => partFaults(context, store, gossip),
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,
@@ -125,6 +130,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   own({ close: followWithdrawals(context, node, deployer) })
   await node.attach()
   own({ close: () => node.leave() })
+  own({ close: () => options.isShutdown?.() === true && announceShutdown(context, gossip) })
   own(publishStatus(context, node, gossip, deployer))
   if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))
   await own(mirrors).ready()
@@ -217,6 +223,15 @@ function followWithdrawals(
     if (halted === undefined || running === undefined || compareOrder(halted, running) <= 0) return
     deployer.fileTimes.onWithdrawn(String(release)).catch(inBackground)
   })
+}
+
+function partFaults(
+  { mirrors }: DaemonContext,
+  { openError }: ReleaseStore,
+  { ports }: GossipNetwork
+): readonly PartFault[] {
+  const cache = openError === null ? [] : [{ part: 'cache', number: 0, code: openError.code }]
+  return [...cache, ...ports.faults, ...mirrors.faults]
 }
 
 function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): readonly Code[] {

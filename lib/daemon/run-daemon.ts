@@ -5,6 +5,10 @@ import type { NodeConfig } from '../host/config/schema.ts'
 import { localApp } from '../host/config/app-settings.ts'
 import { SECOND } from '../core/base/units.ts'
 import { inBackground, type Closable } from '../core/base/resource.ts'
+import { isOtaError, orNull } from '../core/base/errors.ts'
+import type { Own } from '../net/replica/replication.ts'
+import { detectShutdown } from './shutdown.ts'
+import { waitForDisk } from './wait-for-disk.ts'
 import { launchedUser } from './launched-user.ts'
 import { openDaemonContext, withResources } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
@@ -41,11 +45,14 @@ export async function runDaemon(
   const local = localApp(config, rest, options.origins)
   const selfUpdate = new SelfUpdater(home, config, log)
   const user = await launchedUser(home, config.app.user)
-  const hasFailed = await withResources(async (own) => {
+  const state = { isOpen: false, isShutdown: false }
+  const isShutdown = (): boolean => state.isShutdown
+  const run = async (own: Own): Promise<boolean> => {
     const node = await openNode(context, {
       own,
       local,
       onFatal,
+      isShutdown,
       deployer: { user },
       // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
       beforeNetwork: async (hasApp) => {
@@ -53,6 +60,7 @@ export async function runDaemon(
       },
       self: async () => await selfUpdate.view()
     })
+    state.isOpen = true
     own(backUpStatements(context, statementBackupPath(home)))
     const isClockConfirmed = async (): Promise<boolean> => {
       const { peers, alarms } = await node.status()
@@ -71,9 +79,16 @@ export async function runDaemon(
       restart.abort()
     }
     own(repeat(context.clock, checkIntervalMs, checkSettings))
-    await own(selfUpdate).open()
+    await own(selfUpdate).open(isShutdown)
     await Promise.race([fatal.signal, restart.signal, signal].map(waitForAbort))
-    return fatal.signal.aborted
+    const hasFailed = fatal.signal.aborted
+    state.isShutdown = await detectShutdown(context, signal)
+    return hasFailed
+  }
+  const hasFailed = await withResources(run).catch(async (error: unknown) => {
+    const mayWait = !state.isOpen && !signal.aborted && !isOtaError(error, 'LOCKED')
+    if (mayWait && (await orNull(() => waitForDisk(context, signal))) === true) return false
+    throw error
   })
   if (hasFailed) fatal.signal.throwIfAborted()
 }

@@ -6,8 +6,14 @@ import { formatDuration } from '../base/quantities.ts'
 import { SECOND } from '../base/units.ts'
 import { renewalPeriodMs } from '../trust/queries/expiry.ts'
 
-/** Worst first: by severity, kind and share of failed requests, and then in the order of the nodes. */
-export function listProblems({ channels, trust, isLocal = false }: FleetFacts): readonly Problem[] {
+/**
+ * Worst first: by severity, kind and share of failed requests, and then in the order of the nodes.
+ * `silent` adds the problems of nodes that do not answer.
+ */
+export function listProblems(
+  { channels, trust, isLocal = false }: FleetFacts,
+  silent: readonly Problem[] = []
+): readonly Problem[] {
   return channels
     .flatMap((channel) => {
       const failsOnlyOldVersion = isOnlyOldVersionFailing(channel)
@@ -15,7 +21,7 @@ export function listProblems({ channels, trust, isLocal = false }: FleetFacts): 
         nodeProblems({ node, channel, isLocal, failsOnlyOldVersion })
       )
     })
-    .concat(trust === undefined ? [] : trustProblems(trust))
+    .concat(trust === undefined ? [] : trustProblems(trust), silent)
     .toSorted(
       (a, b) =>
         Number(b.severity === 'critical') - Number(a.severity === 'critical') ||

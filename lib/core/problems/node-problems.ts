@@ -10,6 +10,7 @@ import {
   failedShare,
   roughly
 } from './fault-text.ts'
+import { clockFault, partsFault } from './machine-problems.ts'
 import {
   abort,
   acceptResources,
@@ -35,6 +36,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
   return [service, isSame && service !== null ? null : rest, variablesFault(subject)]
+    .concat(clockFault(subject), partsFault(subject))
     .filter((finding) => finding !== null)
     .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
 }

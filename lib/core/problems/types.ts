@@ -2,12 +2,16 @@
 
 /** Worst first. Readers must expect further kinds. */
 export const problemKinds = [
+  'unheard',
+  'lost',
   'no-app',
   'errors',
   'regression',
   'failed',
   'disk',
   'variables',
+  'clock',
+  'parts',
   'resources',
   'behind',
   'trust'

@@ -30,6 +30,9 @@ export type NodeFaults = {
     readonly code: string
     readonly freeBytes: number | null
   }
+  readonly parts?: readonly PartFault[]
+  /** The system clock is wrong by this much. Not sent: a reader compares it with its own clock. */
+  readonly clock?: { readonly aheadMs: number }
   /** The node has no healthy app. */
   readonly app?: {
     /** `none` before the first install, and else `starting`, `unwell`, `failing` or `down`. */

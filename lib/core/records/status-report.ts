@@ -12,7 +12,11 @@ const sharesFailuresTag = 129
 const versionTag = 131
 const hasInviteTag = 130
 const isAloneTag = 132
+const hasStoppedTag = 133
 const variablesTag = 146
+const clockTag = 149
+/** A report names this many optional parts that do not work. */
+const partFaultsMax = 4
 /** A node names this many of the newest changes of variables that its app has. */
 export const reportedChangesMax = 8
 
@@ -89,6 +93,10 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly sharesFailures?: boolean
   /** Whether no other member is among its peers. Older nodes omit it. */
   readonly isAlone?: boolean
+  /** Whether this is its last report before an orderly stop. Older nodes and libraries omit it. */
+  readonly hasStopped?: boolean
+  /** Its system clock at the time of signing. Older nodes and libraries omit it. */
+  readonly clockMs?: number
   /** The node's version of Upswell. Older nodes omit it. */
   readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
@@ -102,7 +110,9 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
 /** `changes` are the first eight bytes of their ids. */
 const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesMax, fixed(8)) })
 
-type Faults = Required<NodeFaults>
+type Faults = Required<Omit<NodeFaults, 'clock'>>
+
+const parts = inOrder(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
 
 /** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
 const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
@@ -114,6 +124,10 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   app: [142, struct({ health: clipped(16), forMs: uint })],
   behind: [143, struct({ forMs: uint })],
   regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
+  parts: [
+    148,
+    { ...parts, write: (writer, all) => parts.write(writer, all.slice(0, partFaultsMax)) }
+  ],
   variables: [145, struct({ state: clipped(16) })]
 }
 const faultNames = Object.keys(faultFields) as readonly (keyof Faults)[]
@@ -156,20 +170,25 @@ const report = struct({
   ext
 })
 
-/** Omits the last labels if the report would be too large. */
+/** Omits the last labels, and then the last faults, if the report would be too large. */
 export function encodeStatusReport(value: StatusReport): Bytes {
   const labels = value.labels.slice(0, labelsMax)
   const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
   if (value.isAlone === true) flags.push({ tag: isAloneTag, bytes: alloc(0) })
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
+  if (value.hasStopped !== undefined)
+    flags.push({ tag: hasStoppedTag, bytes: Uint8Array.of(value.hasStopped ? 1 : 0) })
+  if (value.clockMs !== undefined)
+    flags.push({ tag: clockTag, bytes: encodeWhole(uint, value.clockMs, 'status') })
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
   if (value.variables !== undefined)
     flags.push({ tag: variablesTag, bytes: encodeWhole(variables, value.variables, 'status') })
   flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
-    if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
+    if (bytes.byteLength <= statusBodyBytesMax || (labels.pop() ?? flags.pop()) === undefined)
+      return bytes
   }
 }
 
@@ -183,8 +202,13 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const faults = decodeFaults(extensions)
   const listed = extensions.find(({ tag }) => tag === variablesTag)
   const applied = listed && orNull(() => decodeWhole(variables, listed.bytes, options))
+  const stopped = extensions.find(({ tag }) => tag === hasStoppedTag)
+  const clock = extensions.find(({ tag }) => tag === clockTag)
+  const clockMs = clock && orNull(() => decodeWhole(uint, clock.bytes, options))
   return {
     ...value,
+    ...(stopped && { hasStopped: stopped.bytes[0] === 1 }),
+    ...(typeof clockMs === 'number' && { clockMs }),
     ...(faults && { faults }),
     ...(applied && { variables: applied }),
     ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),

@@ -76,6 +76,8 @@ export interface NodeDeps {
   readonly describeDiskShortfall?: (release: string) => Promise<string>
   /** Why the home cannot be written, or null. */
   readonly checkDisk?: () => Promise<NonNullable<NodeFaults['disk']> | null>
+  /** The optional parts that do not work at present. */
+  readonly partFaults?: () => NonNullable<NodeFaults['parts']>
   /** Alarms that the host and the network currently raise. */
   readonly alarms?: () => readonly Code[]
   /** Verifies an installed tree. Returns a reason if it differs from the signed one. */

@@ -33,10 +33,15 @@ export class NodeTime {
 
   /** `CLOCK_SKEW` if a signed date, or every one of several peers, contradicts the clock. */
   get codes(): readonly Code[] {
+    return this.fault === null ? [] : ['CLOCK_SKEW']
+  }
+
+  get fault(): { readonly aheadMs: number } | null {
     const skews = this.#deps.services.gossip.peers().map(({ skewMs }) => skewMs)
-    const leastMs = Math.max(Math.min(...skews), -Math.max(...skews))
-    const offMs = Math.max(this.calendar.behindMs, skews.length < 2 ? 0 : leastMs)
-    return offMs > maxClockSkewMs ? ['CLOCK_SKEW'] : []
+    const [leastMs, mostMs] = skews.length < 2 ? [0, 0] : [Math.min(...skews), Math.max(...skews)]
+    const behindMs = this.calendar.behindMs + Math.max(0, leastMs)
+    if (behindMs > maxClockSkewMs) return { aheadMs: -Math.round(behindMs) }
+    return -mostMs > maxClockSkewMs ? { aheadMs: Math.round(-mostMs) } : null
   }
 
   /** For stored timestamps and deadlines. */

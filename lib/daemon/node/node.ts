@@ -208,7 +208,10 @@ export class Node extends Resource {
     const about = snapshot.decision?.about
     const errors = this.#controller.analysis.errorRise
     const variables = this.#controller.variables.view
+    const [parts = [], clock] = [this.#services.partFaults?.(), this.#time.fault]
     const faults = {
+      ...(parts.length > 0 && { parts }),
+      ...(clock && { clock }),
       ...variablesFault(variables),
       ...(errors && { errors }),
       ...(disk && { disk }),

@@ -35,9 +35,9 @@ export class SelfUpdater {
   }
 
   /** Joins the self-update network, if configured. Errors are reported by `view`. */
-  async open(): Promise<void> {
+  async open(isShutdown = (): boolean => false): Promise<void> {
     if (!hasSelfUpdate(this.#config)) return
-    const resources = new ResourceGroup(async (own) => await this.#open(own))
+    const resources = new ResourceGroup(async (own) => await this.#open(own, isShutdown))
     this.#resources = resources
     await resources.ready().catch((error: unknown) => this.#onError(error))
   }
@@ -54,7 +54,7 @@ export class SelfUpdater {
     return { ...(view ?? { ...openingView, home: this.#home }), fault: this.#error }
   }
 
-  async #open(own: Own): Promise<void> {
+  async #open(own: Own, isShutdown: () => boolean): Promise<void> {
     const disk = realDisk()
     await prepareSelfUpdateHome(disk, this.#home, hostFacts)
     this.#packaged = toText((await disk.read(join(this.#home, 'packaged'))) ?? alloc(0)).trim()
@@ -63,6 +63,7 @@ export class SelfUpdater {
     this.#node = await openNode(context, {
       own,
       local: daemonAppSettings,
+      isShutdown,
       isSelfUpdate: true,
       onFatal: (error) => this.#onError(error),
       deployer: {

@@ -10,6 +10,10 @@ import type { NodeFaults } from '../../core/records/node-faults.ts'
 
 type DiskFault = NonNullable<NodeFaults['disk']>
 
+export interface WriteFault extends DiskFault {
+  readonly message: string
+}
+
 interface DiskCheckDeps {
   readonly clock: Clock
   readonly disk: Disk
@@ -17,6 +21,7 @@ interface DiskCheckDeps {
   readonly authority: Pick<Authority, 'writeError'>
 }
 
+const writtenFolders = ['daemon', '', 'run', 'tmp', 'versions', 'state']
 const intervalMs = 15 * SECOND
 /** A slow disk must not delay the status, which then has the previous result. */
 const waitMs = SECOND / 2
@@ -47,14 +52,30 @@ export function createDiskCheck(deps: DiskCheckDeps): () => Promise<DiskFault | 
   }
 }
 
-async function checkDisk({ disk, home }: DiskCheckDeps): Promise<DiskFault | null> {
-  const freeBytes = await orNull(() => disk.freeBytes(home))
+async function checkDisk(deps: DiskCheckDeps): Promise<DiskFault | null> {
+  const freeBytes = await orNull(() => deps.disk.freeBytes(deps.home))
   if (freeBytes !== null && freeBytes < diskMarginBytes) return { code: 'NO_SPACE', freeBytes }
-  const path = join(home, 'daemon', 'write-check')
-  const error = await attempt(async () => {
-    await disk.remove(path)
-    await disk.create(path, alloc(1), 0o600)
-    await disk.remove(path)
-  })
-  return isOtaError(error) ? { code: error.code, freeBytes: null } : null
+  const fault = await findWriteFault(deps, ['daemon'])
+  return fault && { code: fault.code, freeBytes: fault.freeBytes }
+}
+
+/** Tries a write in each of these folders of the home. By default, in all that a start needs. */
+export async function findWriteFault(
+  { disk, home }: Pick<DiskCheckDeps, 'disk' | 'home'>,
+  names = writtenFolders
+): Promise<WriteFault | null> {
+  for (const folder of names.map((name) => join(home, name))) {
+    const path = join(folder, 'write-check')
+    const error = await attempt(async () => {
+      if ((await disk.stat(folder)) === null) return
+      await disk.remove(path)
+      await disk.create(path, alloc(1), 0o600)
+    })
+    await orNull(() => disk.remove(path))
+    if (!isOtaError(error)) continue
+    const { code, message } = error
+    const freeBytes = code === 'NO_SPACE' ? await orNull(() => disk.freeBytes(folder)) : null
+    return { code, message, freeBytes }
+  }
+  return null
 }

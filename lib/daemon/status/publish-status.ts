@@ -76,7 +76,8 @@ export function publishStatus(
     nodesAhead: () => countNodesAhead(own, members()),
     onPhaseChange: () => gossip.status.refresh()
   })
-  if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read })
+  const systemMs = (): number => context.clock.systemMs()
+  if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read, systemMs })
   return { close: node.onEvent(() => gossip.status.refresh()) }
 }
 

@@ -36,6 +36,13 @@ export async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
   }
 }
 
+export async function isLauncherListening(folder: string): Promise<boolean> {
+  const socket = connect(socketPath(folder, 'launcher.sock'))
+  return await new Promise<boolean>((resolve) => {
+    socket.on('error', () => resolve(false)).on('connect', () => resolve(true))
+  }).finally(() => socket.destroy())
+}
+
 /**
  * Asks the launcher to start the installed release by itself. False if it is too old for that. One
  * without a socket has done so already.

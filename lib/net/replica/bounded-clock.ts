@@ -29,6 +29,10 @@ export class BoundedClock implements Clock {
     return Math.max(0, this.wallMs() - this.#system.wallMs())
   }
 
+  systemMs(): number {
+    return this.#system.wallMs()
+  }
+
   wallMs(): number {
     this.#readSignedDate()
     const systemMs = this.#system.wallMs()

@@ -1,5 +1,6 @@
 import { formatPrometheus, gauge, sample, type Metric } from '../../core/base/prometheus.ts'
 import { problemKinds } from '../../core/problems/types.ts'
+import { isUnheard } from './problem-events.ts'
 import type { FleetSnapshot, Rates, RolloutSummary } from '../fleet/types.ts'
 import { nodeStates } from '../../core/records/status-report.ts'
 
@@ -18,7 +19,7 @@ const optional = (value: number | null, labels = {}): Metric['values'] =>
 export function formatFleetMetrics(fleet: FleetSnapshot): string {
   const { peers, trust, rollouts } = fleet
   return formatPrometheus([
-    ...(peers === 0 ? [] : problemMetrics(fleet)),
+    ...(peers === 0 && !isUnheard(fleet) ? [] : problemMetrics(fleet)),
     gauge('fleet_peers', 'Peers of the dashboard.', sample(peers)),
     gauge(
       'fleet_report_age_seconds',

@@ -27,7 +27,8 @@ export class ProblemEvents {
 
   /** Call it about once a second. `isSent` says that another event has just carried the list. */
   next(fleet: FleetSnapshot, nowMs: number, isSent = false): FleetEvent | null {
-    if (fleet.peers === 0) return null
+    // Without a peer, a problem that is no longer listed need not have ended.
+    if (fleet.peers === 0 && !isUnheard(fleet)) return null
     const current = fleet.problems.map((problem) => this.#see(problem, nowMs))
     for (const [id, { lastMs }] of this.#sightings)
       if (nowMs - lastMs >= resolveMs) this.#sightings.delete(id)
@@ -59,6 +60,10 @@ export class ProblemEvents {
     this.#sightings.set(id, sighting)
     return sighting
   }
+}
+
+export function isUnheard({ problems }: FleetSnapshot): boolean {
+  return problems.some(({ kind }) => kind === 'unheard')
 }
 
 function eventOf(fleet: FleetSnapshot, event: string, text: string): FleetEvent {

@@ -89,18 +89,13 @@ function teamsMessage(event: FleetEvent): object {
   return { type: 'message', attachments: [{ contentType, contentUrl: null, content }] }
 }
 
-/**
- * The event as one line, so that a label or a node's name cannot start a heading or list. Mentions,
- * links and Teams date functions have no escape syntax, so a zero-width space breaks them up.
- */
+/** The event as one line, so that a label or a node's name cannot start a heading or list. */
 function chatText(
   { text, summary = text, problems = [] }: FleetEvent,
   escape: (char: string) => string
 ): string {
-  const line = [text, ...describeProblems(problems), ...(summary === text ? [] : [summary])]
-    .join('. ')
-    .replaceAll(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, ' ')
-    .replaceAll(/@|:(?=\/\/)|www(?=\d*\.)|\{(?=\{)|<(?=\/?at>)/gi, '$&\u200b')
+  const rest = summary === text ? [] : [plainText(summary)]
+  const line = [plainText(text), ...describeProblems(problems), ...rest].join('. ')
   let escaped = ''
   for (const char of line) {
     const next = escaped + escape(char)
@@ -110,10 +105,18 @@ function chatText(
   return escaped
 }
 
+/** Mentions, links and Teams date functions have no escape syntax, so a zero-width space breaks them up. */
+function plainText(text: string): string {
+  return text
+    .replaceAll(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, ' ')
+    .replaceAll(/@|:(?=\/\/)|www(?=\d*\.)|\{(?=\{)|<(?=\/?at>)/gi, '$&\u200b')
+}
+
+/** Commands stay as they are, so that they can be copied. No part of them comes from a node. */
 function describeProblems(problems: NonNullable<FleetEvent['problems']>): readonly string[] {
   const lines = problems.slice(0, problemsInChatMax).map(({ node, text, remedies: [remedy] }) => {
-    const advice = remedy === undefined ? '' : `; ${remedy.purpose}: ${remedy.command}`
-    return `${node === null ? '' : `${node.name}: `}${text}${advice}`
+    const advice = remedy === undefined ? '' : `; ${plainText(remedy.purpose)}: ${remedy.command}`
+    return plainText(`${node === null ? '' : `${node.name}: `}${text}`) + advice
   })
   return lines.length < problems.length ? [...lines, 'For the rest: ota-publish status'] : lines
 }

@@ -1,7 +1,9 @@
 /** Joins status reports, memberships and the census into one row per node. */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import { HOUR } from '../../core/base/units.ts'
+import { HOUR, MINUTE } from '../../core/base/units.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
+import { networkRules } from '../../core/evidence/modes.ts'
+import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { describeDisk, describeErrors } from '../../core/problems/fault-text.ts'
 import { nameNodes } from '../../core/problems/name-nodes.ts'
@@ -17,7 +19,7 @@ export interface NodeRowInput {
   /** Nodes without a status are listed from their census record. */
   readonly census: readonly CensusMember[]
   readonly releases: readonly KnownRelease[]
-  readonly pool: Pick<PoolView, 'memberOf'> & Partial<Pick<PoolView, 'presence'>>
+  readonly pool: Pick<PoolView, 'memberOf' | 'isOpen'> & Partial<Pick<PoolView, 'presence'>>
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
@@ -28,6 +30,8 @@ export interface NodeRowInput {
 type Releases = ReadonlyMap<string, KnownRelease>
 
 const inviteDetail = 'still has its invite file'
+/** A node's last status spreads more slowly than its presence record. */
+const statusSpreadMs = 3 * MINUTE
 
 const collator = new Intl.Collator('en', { numeric: true })
 const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
@@ -70,10 +74,12 @@ function statusRow(
     new: toRates(report.rates.new)
   }
   const subject = report.state === 'failed' && target !== null ? `${labelOf(target)}: ` : ''
-  const faults = isCurrent ? report.faults : undefined
+  const faults = isCurrent ? faultsOf(input, status) : undefined
+  const departure = isCurrent ? null : departureOf(input, status)
   const isRevoked = membership === null && input.known?.get(toZ32(key))?.isRevoked === true
   const invite = report.hasInvite === true ? inviteDetail : ''
   const details = [
+    departure === 'stopped' ? 'shut down' : '',
     isCurrent ? '' : `last reported: ${report.state}`,
     faults?.errors ? describeErrors(faults.errors) : '',
     faults?.disk ? describeDisk(faults.disk) : '',
@@ -94,6 +100,7 @@ function statusRow(
     target: target && toZ32(target),
     state: isCurrent ? report.state : input.ageMaxMs === null ? 'unknown' : 'offline',
     ...(!isCurrent && { lastState: report.state }),
+    ...(departure !== null && { departure }),
     ageMs,
     reason,
     rates,
@@ -102,6 +109,28 @@ function statusRow(
     // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
     detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
   }
+}
+
+function faultsOf({ nowMs }: NodeRowInput, { report, ageMs }: KnownStatus): NodeRow['faults'] {
+  const aheadMs = report.clockMs === undefined ? 0 : Math.round(report.clockMs + ageMs - nowMs)
+  if (Math.abs(aheadMs) <= maxClockSkewMs) return report.faults
+  return { ...report.faults, clock: { aheadMs } }
+}
+
+/** Null for a library, for a node that does not count, and for an older one that gives no notice. */
+function departureOf(
+  { pool, nowMs }: NodeRowInput,
+  { key, report }: KnownStatus
+): NonNullable<NodeRow['departure']> | null {
+  if (report.kind !== 'daemon') return null
+  if (report.hasStopped === true) return 'stopped'
+  const presence = pool.presence?.get(toHex(key))
+  // A daemon leaves the rollouts also when it fails, so only older ones are taken at that word.
+  if (presence?.state === 'left' && report.hasStopped === undefined) return 'stopped'
+  if (presence?.state === 'left' && nowMs - presence.heardMs < statusSpreadMs) return null
+  const givesNotice = report.hasStopped === false || presence !== undefined
+  const { knowsMembers } = networkRules(pool)
+  return givesNotice && (!knowsMembers || pool.memberOf(key) !== null) ? 'lost' : null
 }
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {

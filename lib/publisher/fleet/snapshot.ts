@@ -1,5 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import { listProblems } from '../../core/problems/list-problems.ts'
+import { lostServers, unheardFleet } from '../../core/problems/silence.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
 import { expiryWarning } from '../../core/trust/queries/expiry.ts'
@@ -13,8 +14,12 @@ import type { ChannelStatus, RolloutObserver } from './rollout-observer.ts'
 import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
 import { trustFacts, type TrustFacts } from '../../core/problems/facts.ts'
 
-/** Polls the observer for everything that the dashboard shows. */
-export function takeSnapshot(observer: RolloutObserver, trustState: TrustState): FleetSnapshot {
+/** Polls the observer for everything that the dashboard shows. A monitor passes its uptime. */
+export function takeSnapshot(
+  observer: RolloutObserver,
+  trustState: TrustState,
+  runsForMs = 0
+): FleetSnapshot {
   const list = observer.nodes.read()
   const rows = observer.poll(list)
   const releases = trustState.releases.map((known): ReleaseRow => ({
@@ -26,12 +31,15 @@ export function takeSnapshot(observer: RolloutObserver, trustState: TrustState):
     resume: resumeNumber(trustState, known.id),
     state: releaseState(observer, rows, known)
   }))
+  // Before the first release there need be no server.
+  const isInUse = releases.length > 0 || list.nodes.length > 0
+  const unheard = isInUse ? unheardFleet({ ...list, runsForMs }) : []
   return {
     ...list,
     network: toZ32(trustState.network),
     name: trustState.trust?.body.name ?? null,
     trust: summarizeTrust(trustState, list.atMs),
-    problems: problemsOf(rows, trustFacts(trustState, list.atMs)),
+    problems: [...unheard, ...problemsOf(rows, trustFacts(trustState, list.atMs))],
     rollouts: rows.map(({ progress }) => progress),
     releases: releases.toSorted((a, b) => b.issuedMs - a.issuedMs)
   }
@@ -39,7 +47,8 @@ export function takeSnapshot(observer: RolloutObserver, trustState: TrustState):
 
 /** The current problems of these channels, worst first. */
 export function problemsOf(rows: readonly ChannelStatus[], trust?: TrustFacts): readonly Problem[] {
-  return listProblems({ channels: rows.map(({ facts }) => facts), trust })
+  const lost = rows.flatMap(({ nodeRows }) => lostServers(nodeRows))
+  return listProblems({ channels: rows.map(({ facts }) => facts), trust }, lost)
 }
 
 export function releaseState(

@@ -35,6 +35,8 @@ export type NodeRow = {
   readonly state: string
   /** What it last reported, if that is too old to be its `state`. */
   readonly lastState?: string
+  /** For a server that does not answer: whether it was shut down in order. Absent if unknown. */
+  readonly departure?: 'stopped' | 'lost'
   /** Time since the node was last heard from. */
   readonly ageMs: number
   readonly reason: {

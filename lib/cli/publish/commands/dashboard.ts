@@ -35,7 +35,7 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
     const server = await serveDashboard({ ...listen, read: () => data })
     const { url } = server
-    const syncedMs = clock.steadyMs() + syncMs
+    const startedMs = clock.steadyMs()
     const problemEvents = new ProblemEvents()
     let revokes = revokesVersion(authority.trustState)
     try {
@@ -47,8 +47,9 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
           revokes = revokesVersion(authority.trustState)
           await observer.load()
         }
-        const fleet = takeSnapshot(observer, authority.trustState)
-        if (webhook !== null && clock.steadyMs() >= syncedMs) {
+        const runsForMs = clock.steadyMs() - startedMs
+        const fleet = takeSnapshot(observer, authority.trustState, runsForMs)
+        if (webhook !== null && runsForMs >= syncMs) {
           const sent = currentEvents(fleet, data).filter((event) => webhook.send(event))
           const isListed = sent.some(({ problems }) => problems !== undefined)
           const event = problemEvents.next(fleet, clock.steadyMs(), isListed)

@@ -7,12 +7,15 @@ import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { DAY, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { withFile } from '../../system/files.ts'
+import { readProc } from '../../system/proc.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import { descriptorPath } from './walk.ts'
 
 const keepMs = 10 * DAY
 const firstCleaningMs = 15 * MINUTE
 const folderFlags = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW
+
+const stickyBit = 0o1000
 
 type IsUnused = (stats: Stats) => boolean
 
@@ -65,19 +68,31 @@ export class TemporaryFiles {
   /** Reads through the open folder, because the app could replace any path with a link. */
   async #cleanFolder(path: string, isUnused: IsUnused): Promise<void> {
     await withFile(path, folderFlags, async (folder) => {
-      const [base, { dev }] = [await descriptorPath(folder.fd, path), await folder.stat()]
+      const [base, { dev, ino }] = [await descriptorPath(folder.fd, path), await folder.stat()]
+      const locked = lockedInodes()
+      if (locked.has(ino)) return
       for (const name of await fs.readdir(base, 'buffer')) {
         if (this.#closing.signal.aborted) return
         await unlessFailing(async () => {
           const entry = Buffer.concat([Buffer.from(join(base, '/')), name])
           const stats = await fs.lstat(entry)
-          if (stats.isDirectory() && stats.dev !== dev) return
+          const isKept = stats.isDirectory() ? stats.dev !== dev : (stats.mode & stickyBit) !== 0
+          if (isKept || locked.has(stats.ino)) return
           if (stats.isDirectory()) await this.#cleanFolder(entry.toString(), isUnused)
           if (isUnused(stats)) await (stats.isDirectory() ? fs.rmdir(entry) : fs.unlink(entry))
         })
       }
     })
   }
+}
+
+/**
+ * The inodes on which a process holds a lock; none outside Linux. Devices are not compared, because
+ * on Btrfs and overlays the number in this list differs from that of `stat`.
+ */
+function lockedInodes(): ReadonlySet<number> {
+  const matches = readProc('locks').matchAll(/ [\da-f]+:[\da-f]+:(\d+) /g)
+  return new Set(Array.from(matches, ([, inode]) => Number(inode)))
 }
 
 /** Cleaning itself reads every folder. */

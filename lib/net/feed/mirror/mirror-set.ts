@@ -7,6 +7,7 @@ import { inBackground, Resource } from '../../../core/base/resource.ts'
 import type { CoreRef } from '../../../core/records/authority/release.ts'
 import type { AuthId } from '../../../core/records/frames/authority.ts'
 import { withoutLogin } from '../../../core/records/mirror-location.ts'
+import type { PartFault } from '../../../core/records/node-faults.ts'
 import { createMirrorTransport } from './transport.ts'
 import { MirrorClient } from './mirror-client.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -74,6 +75,8 @@ export class MirrorSet extends Resource {
   readonly #mirrors: readonly MirrorClient[]
   readonly #network: Bytes
   readonly #cooldowns = new Map<MirrorClient, NonNullable<MirrorView['dropped']>>()
+  /** The last error of each mirror that has not been read since. */
+  readonly #errors = new Map<MirrorClient, Code>()
   /** Hex keys of the cores that each mirror lacks. Cleared when its index is reread. */
   readonly #missingCores = new Map<MirrorClient, Set<string>>()
   readonly #stop = new AbortController()
@@ -108,6 +111,13 @@ export class MirrorSet extends Resource {
     }))
   }
 
+  get faults(): readonly PartFault[] {
+    return this.#mirrors.flatMap((mirror, index) => {
+      const code = this.#errors.get(mirror)
+      return code === undefined ? [] : [{ part: 'mirror', number: index + 1, code }]
+    })
+  }
+
   /** Starts polling the mirrors for statements and evidence. */
   follow(consumer: MirrorConsumer): void {
     if (this.#mirrors.length > 0) this.#pollAfter(firstPollMs, consumer)
@@ -134,6 +144,7 @@ export class MirrorSet extends Resource {
     const { retryAfterMs } = facts
     const delayMs = typeof retryAfterMs === 'number' ? retryAfterMs : (cooldownMs[code] ?? HOUR)
     const untilMs = this.#deps.clock.steadyMs() + delayMs
+    this.#errors.set(mirror, code)
     this.#cooldowns.set(mirror, { code, text: message, untilMs })
     this.#deps.log('mirror-dropped', { mirror: mirror.name, code, text: message })
   }
@@ -162,6 +173,7 @@ export class MirrorSet extends Resource {
       if (this.#activeCooldown(mirror) !== null) continue
       const error = await attempt(() => this.#read(mirror, consumer))
       if (isOtaError(error)) this.drop(mirror, error)
+      else this.#errors.delete(mirror)
     }
     this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs, consumer)
   }

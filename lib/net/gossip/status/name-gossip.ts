@@ -68,14 +68,14 @@ export class NameGossip {
   }
 
   /** Starts to publish this node's status, with its name only if the network is known to be public. */
-  report({ pair, read }: StatusSource): void {
+  report({ pair, read, systemMs }: StatusSource): void {
     const readPublic = async (): Promise<StatusReport> => {
       const report = await read()
       if (this.#privacy === 'public') return report
       if (this.#privacy === 'private') this.#publishName(pair, report)
       return { ...report, ...anonymous }
     }
-    this.#deps.status.report({ pair, read: readPublic })
+    this.#deps.status.report({ pair, read: readPublic, systemMs })
   }
 
   /** All status reports, with their private names. What a node publishes must not quote these. */

@@ -113,10 +113,20 @@ export class StatusGossip {
   /** Sends this node's status without delay, for a program that is about to exit. True if it is new. */
   async flush(): Promise<boolean> {
     const isChanged = (await this.#reporter?.report()) ?? false
-    // Most of its peers may be about to exit too, so a sample could miss the one that stays.
+    this.#sendOwnToAll()
+    return isChanged
+  }
+
+  /** Says that this server stops in good order, so that nobody takes it for lost. */
+  leave(): void {
+    this.#reporter?.leave()
+    this.#sendOwnToAll()
+  }
+
+  /** Most of its peers may be about to exit too, so a sample could miss the one that stays. */
+  #sendOwnToAll(): void {
     if (this.#ownId !== null) for (const { outbox } of this.#links.values()) outbox.add(this.#ownId)
     this.#sendOutboxes()
-    return isChanged
   }
 
   /** Asks every reachable node for its current status, and for its changes in the next minute. */

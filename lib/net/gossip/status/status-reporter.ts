@@ -18,6 +18,8 @@ const confirmMs = 3 * SECOND
 export interface StatusSource {
   readonly pair: KeyPair
   readonly read: () => StatusReport | Promise<StatusReport>
+  /** For a server: its system clock. Its records then also say whether it has stopped in order. */
+  readonly systemMs?: (() => number) | undefined
 }
 
 type ReporterContext = Pick<GossipContext, 'clock' | 'log' | 'network'>
@@ -33,6 +35,7 @@ export class StatusReporter {
   #cloneSeenMs = -Infinity
   #seq = 0
   #body: Bytes | null = null
+  #last: StatusReport | null = null
   #isDue = false
   #isClosed = false
   #readMs = -Infinity
@@ -108,17 +111,31 @@ export class StatusReporter {
 
   /** Publishes the status now if it has changed or is due. Returns whether it had changed. */
   async report(): Promise<boolean> {
-    const { clock, network } = this.#context
-    const { pair, read } = this.#source
-    const body = encodeStatusReport(await read())
+    const report = await this.#source.read()
+    const body = encodeStatusReport(report)
     const isChanged = this.#body === null || !equal(body, this.#body)
     if (this.#isClosed || !(isChanged || this.#isDue)) return false
     this.#isDue = false
     this.#body = body
+    this.#last = report
+    this.#publish(this.#sign(report, false), isChanged)
+    return isChanged
+  }
+
+  /** Publishes the last status again as the final one. It reads nothing, since all is closing. */
+  leave(): void {
+    if (this.#last !== null && !this.#isClosed) this.#publish(this.#sign(this.#last, true), true)
+    this.close()
+  }
+
+  #sign(report: StatusReport, hasStopped: boolean): StatusRecord {
+    const { clock, network } = this.#context
+    const { pair, systemMs } = this.#source
+    const server = systemMs && { hasStopped, clockMs: Math.max(0, Math.floor(systemMs())) }
+    const body = encodeStatusReport({ ...report, ...server })
     this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
     const signed = { key: pair.key, seq: this.#seq, body }
     const signature = sign(statusSigningInput(network, signed), pair)
-    this.#publish({ ...signed, signature, ageMs: 0 }, isChanged)
-    return isChanged
+    return { ...signed, signature, ageMs: 0 }
   }
 }

@@ -1,12 +1,22 @@
 // Cleaning of the app's TMPDIR.
-import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { TemporaryFiles } from '../../../../lib/host/deploy/home/temporary-files.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { newHome, TestHost } from '../../../support/host/test-host.ts'
+import { skipWithout } from '../../../support/programs.ts'
 import { until } from '../../../support/wait.ts'
 
 const nowMs = Date.now()
@@ -41,6 +51,22 @@ test('what nobody has used for ten days goes, and no link is followed', async (t
   await files.clean()
   t.alike(list(), ['mixed', 'mixed/written', 'pipe', 'read'])
   t.ok(existsSync(join(folder, '../outside/old')))
+})
+
+test('a sticky file stays, and so does whatever is locked', async (t) => {
+  if (skipWithout(t, 'flock')) return
+  const { folder, files, list } = await cleanerAt(t, 11)
+  for (const name of ['sticky', 'lock', 'held/deep/old', 'shared/old']) write(join(folder, name), 0)
+  for (const name of ['sticky', 'shared']) chmodSync(join(folder, name), 0o1700)
+  const locks = ['lock', 'flock', '--shared', 'held', 'sh', '-c', 'echo; exec cat']
+  const holder = spawn('flock', locks, { cwd: folder })
+  await once(holder.stdout, 'data')
+  await files.clean()
+  t.alike(list(), ['held', 'held/deep', 'held/deep/old', 'lock', 'sticky'])
+  holder.stdin.end()
+  await once(holder, 'exit')
+  await files.clean()
+  t.alike(list(), ['sticky'])
 })
 
 test('a file that was just unpacked with old times stays while the app runs', async (t) => {

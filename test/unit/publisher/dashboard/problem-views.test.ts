@@ -127,7 +127,7 @@ test('a row shows faults, names other nodes, and tells a revoked node from a str
     known: new Map([[toZ32(keys[2]!), { name: 'c', isRevoked: true }]]),
     census: [],
     releases: [],
-    pool: { memberOf: () => null },
+    pool: { memberOf: () => null, isOpen: false },
     nowMs: 0,
     ageMaxMs: SECOND
   })

@@ -187,7 +187,7 @@ test('rows show reasons, rates, silent nodes and nodes without status', (t) => {
     ],
     census: [id(1), id(3)].map((key) => ({ ...census, key, hex: toHex(key) })),
     releases: [],
-    pool: { memberOf: () => ({ ...openMember, labels: { tier: 'critical' } }) },
+    pool: { isOpen: false, memberOf: () => ({ ...openMember, labels: { tier: 'critical' } }) },
     nowMs: 600_000,
     ageMaxMs: 30_000
   })

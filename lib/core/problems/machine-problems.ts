@@ -1,0 +1,52 @@
+/** The faults of a machine that leave its app running: a wrong clock, and optional parts. */
+import { formatDuration } from '../base/quantities.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
+import type { PartFault } from '../records/node-faults.ts'
+import { onNode, type Subject } from './remedies.ts'
+import type { Problem } from './types.ts'
+
+type Finding = Omit<Problem, 'channel' | 'node'>
+
+export function clockFault(subject: Subject): Finding | null {
+  const { clock } = subject.node.faults ?? {}
+  if (clock === undefined) return null
+  const offMs = Math.abs(clock.aheadMs)
+  const unit = [DAY, HOUR].find((ms) => offMs >= 2 * ms) ?? MINUTE
+  const side = clock.aheadMs > 0 ? 'ahead of' : 'behind'
+  const reference = subject.isLocal ? 'the network' : "this machine's"
+  const difference = `${formatDuration(Math.round(offMs / unit) * unit)} ${side} ${reference}`
+  return {
+    kind: 'clock',
+    severity: 'warning',
+    release: null,
+    text: `its clock is ${difference}, so it can miss a halt or its turn`,
+    figure: { value: Math.round(clock.aheadMs / SECOND), unit: 'seconds' },
+    remedies: [onNode(subject, 'to set the clock', 'timedatectl set-ntp true')]
+  }
+}
+
+export function partsFault(subject: Subject): Finding | null {
+  const { parts: all = [], disk } = subject.node.faults ?? {}
+  // A fault of the disk explains that of the cache, and is listed itself.
+  const parts = all.filter(({ part }) => part !== 'cache' || disk === undefined)
+  if (parts.length === 0) return null
+  const ports = onNode(subject, 'to see which program has the port', 'ss -tulpn')
+  return {
+    kind: 'parts',
+    severity: 'warning',
+    release: null,
+    text: `${parts.map(describePart).join('; ')}; the node keeps trying`,
+    figure: null,
+    remedies: [
+      ...(parts.some(({ code }) => code === 'EADDRINUSE') ? [ports] : []),
+      onNode(subject, 'to find the cause', 'ota-node doctor')
+    ]
+  }
+}
+
+function describePart({ part, number, code }: PartFault): string {
+  if (part === 'tcp' || part === 'udp')
+    return `cannot accept peers on ${part.toUpperCase()} port ${number} (${code})`
+  if (part === 'cache') return `cannot open its cache, so it downloads no release (${code})`
+  return part === 'mirror' ? `cannot use its mirror ${number} (${code})` : `${part} fails (${code})`
+}
