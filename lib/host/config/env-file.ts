@@ -8,6 +8,7 @@ import { isReservedEnv, pathPlaceholders } from '../../core/records/ota-json/com
 import { readBounded } from '../system/read-bounded.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import { envFileVariablesMax, userFileBytesMax } from '../../core/base/limits.ts'
+import { continuesSecret } from './wrapped-secret.ts'
 
 /** These never quote a value or a malformed line, either of which may be a secret. */
 export interface LineError {
@@ -29,6 +30,29 @@ interface Ambiguity {
   readonly text: string
   /** The value keeps characters that were almost certainly meant as syntax. */
   readonly isMisread?: boolean
+}
+
+export interface EnvEntry {
+  readonly name: string
+  readonly value: string
+  /** The value as the file has it, with its quotes and comment. */
+  readonly written: string
+  /** Whether it has a placeholder and follows `# upswell: literal`. */
+  readonly isLiteral: boolean
+}
+
+/** An assignment, a line that is left out with a warning, or the error that ends the file. */
+type ScannedLine = { readonly line: number } & (
+  | ({ readonly ambiguities: readonly Ambiguity[] } & (EnvEntry | { readonly isLeftOut: true }))
+  | { readonly error: string }
+)
+
+/** A value, and the number of characters that it takes in the file. */
+export interface QuotedValue {
+  readonly value: string
+  readonly length: number
+  /** How programs differ on it, with the remedy. */
+  readonly ambiguity?: Ambiguity | null
 }
 
 /** A comment, so that dotenv, systemd and older nodes still read the file. */
@@ -67,39 +91,89 @@ export async function envFileWarnings(
 export function parseEnvFile(bytes: Bytes): EnvFile {
   const text = decodeUserText(bytes)
   if (typeof text !== 'string') return failure(text.line, `${text.reason}; ${text.hint}`)
-  const lines = text.split('\n')
   const env = new Map<string, string>()
   const ambiguities: (LineError & Ambiguity)[] = []
   const literal = new Set<string>()
-  let mode: string | null = null
-  for (let index = 0; index < lines.length; index++) {
-    const line = lines[index] ?? ''
-    mode = directive.exec(line)?.[1]?.toLowerCase() ?? mode
-    if (/^\s*(?:[#;]|$)/.test(line)) continue
-    const fail = (why: string): EnvFile => ({ ...failure(index + 1, why), ambiguities })
-    const [start = '', name] = assignment.exec(line) ?? []
-    if (name === undefined) return fail('expected NAME=value')
-    if (isReservedEnv(name)) return fail(`the variable ${name} is reserved`)
-    const parsed = parseValue(line.slice(start.length), lines.slice(index + 1))
-    if (typeof parsed === 'string') return fail(`the value of ${name} ${parsed}`)
-    const problem = textProblem(parsed.value, name)
-    if (problem !== null) return fail(`the value of ${name.slice(0, 64)} ${problem}`)
-    if (parsed.ambiguity !== null) {
-      const why = `the value of ${name} ${parsed.ambiguity.text}`
-      ambiguities.push({ ...parsed.ambiguity, line: index + 1, text: why })
+  for (const entry of scanEnvText(text)) {
+    const { line } = entry
+    const fail = (why: string): EnvFile => ({ ...failure(line, why), ambiguities })
+    if ('error' in entry) return fail(entry.error)
+    if ('name' in entry) {
+      const { name, value, isLiteral } = entry
+      if (isReservedEnv(name)) return fail(`the variable ${name} is reserved`)
+      const problem = textProblem(value, name)
+      if (problem !== null) return fail(`the value of ${name.slice(0, 64)} ${problem}`)
+      if (isLiteral) literal.add(name)
+      else literal.delete(name)
+      env.set(name, value)
     }
-    const placeholder = findPlaceholder(parsed.value)
-    if (placeholder !== null && mode === null) {
-      ambiguities.push({ line: index + 1, text: describePlaceholder(name, placeholder) })
-    }
-    if (placeholder !== null && mode === 'literal') literal.add(name)
-    else literal.delete(name)
-    env.set(name, parsed.value)
+    ambiguities.push(...entry.ambiguities.map((ambiguity) => ({ ...ambiguity, line })))
     if (env.size > envFileVariablesMax) return fail(`more than ${envFileVariablesMax} variables`)
-    index += parsed.extraLines
   }
   const marked = literal.size > 0 && { literal: [...literal] }
   return { env: Object.fromEntries(env), ...marked, errors: [], ambiguities }
+}
+
+/** Reads the syntax alone. `readOther` may read a quoted value that is otherwise an error. */
+export function scanEnvText(
+  text: string,
+  readOther: (rest: string) => QuotedValue | null = () => null
+): readonly ScannedLine[] {
+  const scanned: ScannedLine[] = []
+  let mode: string | null = null
+  let above: EnvEntry | null = null
+  let line = 1
+  for (let offset = 0; offset < text.length;) {
+    const current = firstLine(text.slice(offset))
+    const [start = '', name] = assignment.exec(current) ?? []
+    let { length } = current
+    let entry: EnvEntry | null = null
+    mode = directive.exec(current)?.[1]?.toLowerCase() ?? mode
+    if (continuesSecret(current, above?.written.trim() ?? '')) {
+      const why = describeWrappedLine(above)
+      if (name === undefined) return [...scanned, { line, error: `expected NAME=value: ${why}` }]
+      scanned.push({
+        line,
+        isLeftOut: true,
+        ambiguities: [{ text: `this line is left out: ${why}` }]
+      })
+    } else if (!/^\s*(?:[#;]|$)/.test(current)) {
+      if (name === undefined) return [...scanned, { line, error: 'expected NAME=value' }]
+      const rest = text.slice(offset + start.length)
+      const own = parseValue(rest)
+      const parsed = typeof own === 'string' ? (readOther(rest) ?? own) : own
+      if (typeof parsed === 'string')
+        return [...scanned, { line, error: `the value of ${name} ${parsed}` }]
+      const isLiteral = mode === 'literal' && findPlaceholder(parsed.value) !== null
+      entry = { name, value: parsed.value, written: rest.slice(0, parsed.length), isLiteral }
+      scanned.push({ ...entry, line, ambiguities: ambiguitiesOf(name, parsed, mode) })
+      length = start.length + parsed.length
+    }
+    above = entry
+    if (text[offset + length] === '\n') length++
+    line += text.slice(offset, offset + length).split('\n').length - 1
+    offset += length
+  }
+  return scanned
+}
+
+function firstLine(text: string): string {
+  const end = text.indexOf('\n')
+  return end < 0 ? text : text.slice(0, end)
+}
+
+function describeWrappedLine(above: EnvEntry | null): string {
+  const what = above === null ? 'part of a secret' : `the rest of the value of ${above.name}`
+  return `it looks like ${what}; join the lines, or write an empty variable as NAME=""`
+}
+
+function ambiguitiesOf(name: string, parsed: QuotedValue, mode: string | null): Ambiguity[] {
+  const { value, ambiguity } = parsed
+  const placeholder = mode === null ? findPlaceholder(value) : null
+  return [
+    ...(ambiguity ? [{ ...ambiguity, text: `the value of ${name} ${ambiguity.text}` }] : []),
+    ...(placeholder === null ? [] : [{ text: describePlaceholder(name, placeholder) }])
+  ]
 }
 
 function findPlaceholder(value: string): string | null {
@@ -123,27 +197,21 @@ export function inlineWarning(name: string, value: string): string | null {
   return `the value of ${name} contains ${stray[0]}, which the node replaces with a path; to keep the text, move it to app.envFile, below the line "# upswell: literal"`
 }
 
-interface Value {
-  readonly value: string
-  readonly extraLines: number
-  /** How dotenv and systemd differ on it, with the remedy. */
-  readonly ambiguity: Ambiguity | null
-}
-
-/** A string result describes a syntax error. */
-function parseValue(text: string, following: readonly string[]): Value | string {
+/** `rest` runs to the end of the file. A string result describes a syntax error. */
+function parseValue(rest: string): QuotedValue | string {
+  const text = firstLine(rest)
   if (/^\s*[“”„‘’«]/.test(text)) return 'starts with a typographic quote; use " or \''
   if (!/^\s*["']/.test(text)) {
     const value = text.replace(/\s#.*/, '').trim()
-    return { value, extraLines: 0, ambiguity: unquotedAmbiguity(text) }
+    return { value, length: text.length, ambiguity: unquotedAmbiguity(text) }
   }
-  const found = quoted.exec([text, ...following].join('\n'))
+  const found = quoted.exec(rest)
   if (found === null) return 'has no closing quote, or text after it'
   const [all, single, double = '', comment] = found
   const value =
     single ?? double.replaceAll(/\\([nrt"\\$])/g, (_, key: string) => escapes[key] ?? key)
   const ambiguity = escapeAmbiguity(double) ?? (comment === undefined ? null : commented)
-  return { value, extraLines: all.split('\n').length - 1, ambiguity }
+  return { value, length: all.length, ambiguity }
 }
 
 const commented = {

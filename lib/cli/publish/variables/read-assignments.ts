@@ -2,13 +2,18 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { textProblem } from '../../../core/base/command-limits.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import { userFileBytesMax } from '../../../core/base/limits.ts'
+import { envFileVariablesMax, userFileBytesMax } from '../../../core/base/limits.ts'
 import { decodeUserText } from '../../../core/base/user-text.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
-import { parseEnvFile } from '../../../host/config/env-file.ts'
+import type { LineError } from '../../../host/config/env-file.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import type { Assignment } from '../../../publisher/variables/draft-change.ts'
 import type { CommandContext } from '../../shared/program.ts'
+import { isColumns, readColumnExport } from './formats/column-export.ts'
+import { readEnvLines } from './formats/env-lines.ts'
+import { refusal, type Imported } from './formats/imported.ts'
+import { isJson, readJsonExport } from './formats/json-export.ts'
+import { isYaml, readYamlExport } from './formats/yaml-export.ts'
 
 const sources = 'type it at the prompt, or give a file, or - for a pipe'
 
@@ -61,23 +66,51 @@ export async function readValue(
   return { name, value, action: 'set' }
 }
 
-/** The file is read as a server reads its own environment file. */
+/** What 1Password, vals, Google's and AWS's secret managers, dotenvx and SOPS resolve at a start. */
+const secretReference =
+  /^(?:op:\/\/|ref\+\w+:\/\/|(?:sm|berglas):\/\/|\{\{\s*(?:op|resolve):|encrypted:|ENC\[)/
+
+function readAnyFormat(bytes: Bytes): Imported {
+  const text = decodeUserText(bytes)
+  if (typeof text !== 'string') return refusal(text.line, `${text.reason}; ${text.hint}`)
+  if (isJson(text)) return readJsonExport(text)
+  if (isColumns(text)) return readColumnExport(text)
+  return isYaml(text) ? readYamlExport(text) : readEnvLines(text)
+}
+
+/** Reads an environment file, or the export of a hosting service or a secrets manager. */
 export function parseAssignments(
-  { out }: Pick<CommandContext, 'out'>,
+  { out }: { readonly out: Pick<CommandContext['out'], 'warn'> },
   bytes: Bytes,
   path: string
 ): readonly Assignment[] {
-  const { env, errors, ambiguities, literal = [] } = parseEnvFile(bytes)
+  const { variables, warnings, error } = readAnyFormat(bytes)
   const source = path === '-' ? 'standard input' : path
-  const located = ({ line, text }: (typeof errors)[number]): string =>
+  const located = ({ line, text }: LineError): string =>
     `${source}${line === null ? '' : `:${line}`}: ${text}`
-  const [error] = [...errors, ...ambiguities.filter(({ isMisread }) => isMisread)]
   if (error !== undefined) throw new OtaError('USAGE', located(error))
-  for (const ambiguity of ambiguities) out.warn(located(ambiguity))
-  if (Object.keys(env).length === 0) throw new OtaError('USAGE', `${source} sets no variable`)
-  return Object.entries(env).map(([name, value]) => ({
-    name: checkName(name),
-    value,
-    action: value.includes('{') && !literal.includes(name) ? 'expand' : 'set'
-  }))
+  for (const warning of warnings) out.warn(located(warning))
+  const assignments = new Map<string, Assignment>()
+  for (const { name, value, line, expands } of variables) {
+    const warn = (text: string): void => out.warn(located({ line, text }))
+    if (isReservedEnv(name)) {
+      warn(`${name} is left out, because the name is reserved for the server`)
+      continue
+    }
+    const problem = textProblem(value, name)
+    if (problem !== null)
+      throw new OtaError(
+        'USAGE',
+        located({ line, text: `the value of ${name.slice(0, 64)} ${problem}` })
+      )
+    if (secretReference.test(value))
+      warn(`the value of ${name} refers to a secret, and the app gets that text, not the secret`)
+    if ((assignments.get(name)?.value ?? value) !== value)
+      warn(`${name} has several values, of which the last is imported`)
+    assignments.set(name, { name: checkName(name), value, action: expands ? 'expand' : 'set' })
+  }
+  if (assignments.size === 0) throw new OtaError('USAGE', `${source} sets no variable`)
+  if (assignments.size > envFileVariablesMax)
+    throw new OtaError('USAGE', `${source}: more than ${envFileVariablesMax} variables`)
+  return [...assignments.values()]
 }
