@@ -14,18 +14,15 @@ import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { releaseName } from '../../publisher/release/select.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
-import { syncUntil, withPeer } from '../../publisher/network/peer-session.ts'
-import { online } from './network-options.ts'
-import { mayPublish } from './publish-draft.ts'
-import { queryPeers } from './query-evidence.ts'
+import { syncUntil } from '../../publisher/network/peer-session.ts'
+import { withSyncedView, type SyncedView } from './synced-view.ts'
 
-/** How long to query peers for a release that is not stored locally. */
+/** How long to wait for a release that the first peers to answer lack too. */
 const FIND_MS = 10 * SECOND
 
 /**
- * Resolves the release that a command names, querying peers if needed unless `--alone` is set.
- * Throws `USAGE` if it is unknown, and `THRESHOLD_NOT_MET` without a quorum, since nodes ignore
- * evidence about such releases.
+ * Syncs, and resolves the release that a command names. Throws `USAGE` if it is unknown, and
+ * `THRESHOLD_NOT_MET` without a quorum, since nodes ignore evidence about such releases.
  */
 export async function findAdmittedRelease(
   context: CommandContext,
@@ -36,13 +33,13 @@ export async function findAdmittedRelease(
   const isDone = () =>
     labelledReleases(authority.trustState, arg).length > 0 ||
     orNull(() => resolveReleaseArgument(authority.trustState, arg), 'USAGE') !== null
-  if (!isDone() && !context.flags.has('alone')) {
+  const request = { subject: 'releases', isOnline: !context.dryRun || !isDone() } as const
+  const release = await withSyncedView(context, home, request, async (view) => {
     const withinMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
-    await withPeer(context, { ...(await online(context, home)), feeds: false }, (peer) =>
-      syncUntil(context, { publisher, peer }, { what: 'looking up the release', withinMs, isDone })
-    )
-  }
-  const release = await findNamedRelease(context, home, !context.flags.has('alone'))
+    const lookup = { what: 'looking up the release', withinMs, isDone }
+    if (view.result === 'synced') await syncUntil(context, { publisher, peer: view.peer }, lookup)
+    return await findNamedRelease(context, home, view)
+  })
   if (authority.trustState.releases.some(({ id }) => equal(id, release.id))) return release
   throw new OtaError(
     'THRESHOLD_NOT_MET',
@@ -55,10 +52,11 @@ export async function findAdmittedRelease(
 export async function findControlledRelease(
   context: CommandContext,
   home: PublisherHome,
+  view: SyncedView,
   action: string
 ): Promise<KnownRelease> {
-  const { flags, args } = context
-  const release = await findNamedRelease(context, home, mayPublish(context) && !flags.has('alone'))
+  const { args } = context
+  const release = await findNamedRelease(context, home, view)
   if (action !== 'abort') return release
   const { trustState } = home.authority
   const [newest] = labelledReleases(trustState, args[0] ?? '')
@@ -76,13 +74,12 @@ export async function findControlledRelease(
 async function findNamedRelease(
   context: CommandContext,
   home: PublisherHome,
-  asksPeers: boolean
+  { result, peer, askFleet }: SyncedView
 ): Promise<KnownRelease> {
   const [arg = ''] = context.args
   const isShared = labelledReleases(home.authority.trustState, arg).length > 1
-  const timeoutMs = Math.min(context.timeoutMs ?? FIND_MS, FIND_MS)
-  const scope =
-    isShared && asksPeers ? { pool: await queryPeers({ ...context, timeoutMs }, home) } : {}
+  if (isShared) await askFleet()
+  const scope = isShared && result === 'synced' ? { pool: peer.pool } : {}
   const { trustState } = home.authority
   const release = requireRelease(
     trustState,

@@ -17,8 +17,19 @@ export interface SyncRequest extends SyncNeed {
    * offline unless a flag says where to connect, as an air-gapped signer must.
    */
   readonly isOnline?: boolean
+  /** Whether it waits as long for a peer as if `isOnline` were set. */
+  readonly isPatient?: boolean
+  /** Set if `--alone` has another meaning, and so does not prevent a sync. */
+  readonly ignoresAlone?: boolean
   /** Set if `--peers` and the like have another meaning, and so do not ask for a sync. */
   readonly ignoresFlags?: boolean
+}
+
+export interface ViewRequest extends SyncRequest {
+  /** Whether the command also decides from the reports and the status of nodes. */
+  readonly needsFleet?: boolean
+  /** Whether to fetch the memberships of nodes that have left too. */
+  readonly syncsDeparted?: boolean
 }
 
 export interface SyncedHome extends PublisherHome {
@@ -26,7 +37,7 @@ export interface SyncedHome extends PublisherHome {
 }
 
 /** `asked`: the command or its flags need peers. `known`: the home has peers that it can try. */
-export type Reach = 'asked' | 'known' | 'none'
+type Reach = 'asked' | 'known' | 'none'
 
 /** Does not sync. Throws `TRUST_GAP` if the home has joined no network. */
 export async function openHome(context: CommandContext): Promise<PublisherHome> {
@@ -37,7 +48,7 @@ export async function openHome(context: CommandContext): Promise<PublisherHome> 
 /** Opens the home and brings it up to date, or else warns or refuses. */
 export async function openSyncedHome(
   context: CommandContext,
-  request: SyncRequest
+  request: ViewRequest
 ): Promise<SyncedHome> {
   return await syncOpenHome(context, await openHome(context), request)
 }
@@ -45,7 +56,7 @@ export async function openSyncedHome(
 export async function syncOpenHome(
   context: CommandContext,
   home: PublisherHome,
-  request: SyncRequest
+  request: ViewRequest
 ): Promise<SyncedHome> {
   if ((await chooseReach(context, home, request)) === 'none') {
     await warnOffline(context, home, request)
@@ -61,10 +72,10 @@ export async function syncOpenHome(
 export async function chooseReach(
   { flags }: CommandContext,
   { publisher }: PublisherHome,
-  { isOnline = false, ignoresFlags = false }: SyncRequest
+  { isOnline = false, ignoresAlone = false, ignoresFlags = false }: SyncRequest
 ): Promise<Reach> {
   await recoverRestoredHome(publisher)
-  if (flags.isGiven('alone')) return 'none'
+  if (flags.isGiven('alone') && !ignoresAlone) return 'none'
   const isNamed = ['peers', 'bootstrap', 'port', 'config'].some((name) => flags.isGiven(name))
   if (isOnline || (isNamed && !ignoresFlags)) return 'asked'
   const hasSettings = (await publisher.disk.stat(`${publisher.paths.home}/swarm.toml`)) !== null

@@ -19,7 +19,6 @@ import { makeInvite, writeInvite } from '../../publisher/drafts/invite.ts'
 import { withObserver, type Observation } from '../../publisher/fleet/with-observer.ts'
 import { readerPairOf } from '../../publisher/keys/reader-key.ts'
 import { syncUntil } from '../../publisher/network/peer-session.ts'
-import { syncStatements } from '../../publisher/network/sync.ts'
 import { writeKeyRecord } from '../../publisher/private/key-record.ts'
 import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
 import {
@@ -53,13 +52,12 @@ export async function moveServers(
   context: CommandContext,
   request: Request
 ): Promise<InviteFile | null> {
-  const { publisher, authority, key, from, path } = request
+  const { authority, key, from, path } = request
   const reader = await orNull(() => readerPairOf(currentTrust(authority.trustState).body, key))
   const options = await online(context, request)
   return await withObserver({ ...context, timeoutMs: null }, options, async (observation) => {
     const { observer, peer, session, sync } = observation
     if (reader !== null) peer.proveReader(reader)
-    await syncStatements(context, publisher, { peer, authority })
     await sync('rollouts')
     context.signal.throwIfAborted()
     const list = observer.nodes.read()

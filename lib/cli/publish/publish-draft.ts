@@ -2,15 +2,14 @@
 import { equal } from '../../core/base/bytes.ts'
 import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
-import { escapeText, pluralize } from '../../core/base/format-text.ts'
+import { escapeText } from '../../core/base/format-text.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { findOrphans, type ReleaseAnswer } from '../../publisher/drafts/orphaned-releases.ts'
 import { draftFromStatement, draftName, type Draft } from '../../publisher/drafts/request.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
-import { outdatedError } from '../../publisher/drafts/outdated-draft.ts'
-import { isUnsynced } from '../../publisher/home/restored-home.ts'
-import { hasOtherSigners, type SyncNeed, type SyncResult } from '../../publisher/home/sync-need.ts'
+import { refuseNews } from '../../publisher/drafts/outdated-draft.ts'
+import { isShared, type SyncNeed, type SyncResult } from '../../publisher/home/sync-need.ts'
 import {
   isUrgent,
   syncNeedOf,
@@ -31,6 +30,7 @@ import { commitDraft } from './commit-draft.ts'
 import { openHome, syncOpenHome } from './home.ts'
 import { wroteMessage, writeRequest } from './io.ts'
 import { Passphrases, openKey } from './open-key.ts'
+import { hasTerminal, isAskedToPublish } from './publish-intent.ts'
 import { readSeedCount } from './signing-helpers.ts'
 import { DelegatingError } from '../../core/base/delegating-error.ts'
 import type { OutputValue } from '../shared/output.ts'
@@ -43,9 +43,11 @@ export interface Decision {
   /** Completes "sign and publish". */
   readonly subject: string
   /** The result of the sync that came before the draft. */
-  readonly sync?: SyncResult
+  readonly sync: SyncResult
   /** As `--alone` does. */
   readonly staysOffline?: boolean
+  /** Runs once the draft is published. `sign` uses the keys that signed it, which are still open. */
+  readonly afterPublish?: (sign: (draft: Draft) => Promise<readonly Entry[]>) => Promise<void>
   /** Printed once the request is written. */
   readonly result: {
     readonly tag: string
@@ -62,24 +64,9 @@ interface SigningJob {
   readonly others: readonly string[] | null
 }
 
-/** Scripts that only draft a request pass none of these. */
-const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
-/** Such a script may have a terminal too, so the first prompt waits only this long. */
+/** A script that only drafts a request may have a terminal too, so the first prompt waits only this long. */
 const passphraseWaitMs = 20 * SECOND
 const confirmationWaitMs = MINUTE
-
-/** Whether the command is asked to sign, or may find a person who wants it to. */
-export function mayPublish(context: CommandContext): boolean {
-  return !context.dryRun && (isAskedToPublish(context) || hasTerminal(context))
-}
-
-function isAskedToPublish({ flags }: CommandContext): boolean {
-  return publishingFlags.some((name) => flags.has(name))
-}
-
-function hasTerminal({ terminal, out, flags }: CommandContext): boolean {
-  return terminal.stdin.isTTY === true && !out.options.json && !flags.has('output')
-}
 
 /** Writes and describes a draft's request, and then publishes the draft if it should. */
 export async function decide(
@@ -105,7 +92,7 @@ export async function decide(
 async function publishDraft(
   context: CommandContext,
   publisher: PublisherContext,
-  { draft, subject, sync = 'synced', staysOffline = false }: Decision,
+  { draft, subject, sync, staysOffline = false, afterPublish }: Decision,
   path: string
 ): Promise<boolean> {
   const { flags, out, terminal } = context
@@ -117,7 +104,7 @@ async function publishDraft(
   const others = jobs.find((job) => job.others !== null)?.others ?? null
   out.note(wroteMessage(context, path))
   if (context.dryRun) return false
-  const signing = { loaded, jobs, others, subject, path, wait, sync }
+  const signing = { loaded, jobs, others, subject, path, wait, sync, afterPublish }
   if (isAskedToPublish(context)) return await signAndPublish(context, signing)
   const canSign = others === null && !jobs.some(({ keys }) => keys.some((key) => key.isExternal))
   if (canSign && hasTerminal(context) && (await terminal.isInBackground?.()) !== true) {
@@ -161,12 +148,13 @@ interface Signing extends Pick<Decision, 'subject'>, Pick<SigningJob, 'others'> 
   /** The request file. */
   readonly path: string
   readonly wait: 'alone' | number
+  readonly afterPublish: Decision['afterPublish']
   readonly sync: SyncResult
 }
 
 async function signAndPublish(
   context: CommandContext,
-  { loaded, jobs, others, subject, path, wait, sync }: Signing
+  { loaded, jobs, others, subject, path, wait, sync, afterPublish }: Signing
 ): Promise<true> {
   const { publisher, draft } = loaded
   if (!(await context.confirm(`${others === null ? 'sign and publish' : 'sign'} ${subject}?`)))
@@ -191,6 +179,12 @@ async function signAndPublish(
       if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
     })
     context.out.note(`published ${subject}`)
+    await afterPublish?.(async (next) => {
+      const { named } = await loadTrusts(publisher, next)
+      const signed: Entry[] = []
+      for (const key of keys) signed.push(await signDraft(publisher, next, { key, trust: named }))
+      return signed
+    })
   } finally {
     for (const key of keys) wipeKey(key)
   }
@@ -209,13 +203,11 @@ async function planSecondSync(
   const need: SyncNeed = { ...syncNeedOf(draft), refuses: 'if-shared' }
   if (first === 'synced') return { need }
   const home = await openHome(context)
-  if (!(await hasOtherSigners(home)) && !(await isUnsynced(home.publisher, 'statements')))
-    return { isSynced: first === 'unanswered' }
-  const known = new Set(home.authority.trustState.held.keys())
+  if (!(await isShared(home))) return { isSynced: first === 'unanswered' }
+  const before = home.authority.trustState
   await syncOpenHome(context, home, { ...need, isOnline: true })
-  const arrived = [...home.authority.trustState.held.keys()].filter((id) => !known.has(id))
-  if (arrived.length === 0) return { need }
-  throw outdatedError(draft, `a peer has sent ${pluralize(arrived.length, 'statement')} since`)
+  refuseNews(draft, before, home.authority.trustState)
+  return { need }
 }
 
 function nextSteps(path: string, others: readonly string[] | null): string {

@@ -16,15 +16,13 @@ import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../publisher/drafts/invite.ts'
-import { lastSignMs, readKnownNodes, type KnownNode } from '../../publisher/members/known-nodes.ts'
-import { withObserver } from '../../publisher/fleet/with-observer.ts'
-import { readSeederRecord } from '../../publisher/network/seeder-record.ts'
+import { lastSignMs, readKnownNodes, readWatchedTime, type KnownNode } from '../../publisher/members/known-nodes.ts'
+import { confirmedSilenceMs } from '../../publisher/members/watched-time.ts'
 import type { SlotClaim } from '../../core/records/authority/revoked-claims.ts'
 import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { online } from './network-options.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { DAY, HOUR } from '../../core/base/units.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
@@ -57,17 +55,12 @@ export async function resolveRevokeTargets(
     })
   const targets: Target[] = []
   const unresolved: Unresolved[] = []
-  let known = await readKnownNodes(publisher)
+  const known = await readKnownNodes(publisher)
   for (const text of context.args) {
     const result = await resolveInviteArgument(publisher, authority.trustState, text)
     if ('text' in result) unresolved.push(result)
     else targets.push(requireUnambiguous(result, text, findNode(known, text, authority.trustState)))
   }
-  // Nodes may have moved to another invite since this home last saw them.
-  const hasMembers = targets.some(({ invite, slot }) =>
-    known.some(({ slots }) => slot === null && slots.some((one) => one.invite === invite))
-  )
-  if (unresolved.length > 0 || hasMembers) known = await lookUpNodes(context, home)
   const { trustState } = authority
   const nodes = new Set<KnownNode>()
   for (const { text, error } of unresolved) {
@@ -104,7 +97,7 @@ export async function findDeparted(
   if (context.args.length > 0) throw new OtaError('USAGE', '--departed takes no node or invite')
   const absentMs = context.flags.duration('departed') ?? 0
   if (absentMs < DAY) throw new OtaError('USAGE', '--departed must be at least 1d')
-  const known = await lookUpNodes(context, home)
+  const known = await readKnownNodes(publisher)
   const { trustState } = authority
   const nowMs = publisher.clock.wallMs()
   const seenWithin = (ms: number): number =>
@@ -118,22 +111,39 @@ export async function findDeparted(
     throw new OtaError('OVER_LIMIT', 'so many nodes are only sampled: name those to revoke')
   const issued = await listIssuedInvites(publisher, trustState.network)
   const single = [...issued, ...listedInvites(trustState)].filter(({ slots }) => slots === 1)
-  const isGone = (node: KnownNode): boolean =>
-    node.seenMs > 0 && nowMs - lastSignMs(node) >= absentMs
+  const watched = await readWatchedTime(publisher)
+  const unseenMs = (node: KnownNode): number => (node.seenMs > 0 ? nowMs - lastSignMs(node) : 0)
+  const silentMs = (node: KnownNode): number =>
+    watched === null || node.seenMs === 0
+      ? unseenMs(node)
+      : confirmedSilenceMs(watched, { lastSignMs: lastSignMs(node), isAlone: node.isAlone === true })
   const invitesOf = (nodes: readonly KnownNode[]): ReadonlySet<string> =>
     new Set(nodes.flatMap((node) => liveSlots(node, trustState)).map(({ invite }) => invite))
-  const [gone, inUse] = [
-    invitesOf(known.filter(isGone)),
-    invitesOf(known.filter((node) => !isGone(node)))
-  ]
-  const targets = single
-    .map(({ invite }) => ({ invite: toZ32(invite), slot: null }))
-    .filter(({ invite }) => gone.has(invite) && !inUse.has(invite))
-  if (targets.length > 0) return { targets: groupByInvite(targets), nodes: [] }
-  throw new OtaError(
-    'NOTHING_TO_DO',
-    `this home knows of no machine with an invite of its own that has been gone for ${formatDuration(absentMs)}`
+  const own = new Set(single.map(({ invite }) => toZ32(invite)))
+  const candidates = known.filter((node) => [...invitesOf([node])].some((one) => own.has(one)))
+  const inUse = invitesOf(candidates.filter((node) => silentMs(node) < absentMs))
+  const gone = [...invitesOf(candidates)].filter((invite) => own.has(invite) && !inUse.has(invite))
+  const unsure = candidates.filter(
+    (node) => silentMs(node) < absentMs && (node.seenMs === 0 || unseenMs(node) >= absentMs)
   )
+  const span = formatDuration(absentMs)
+  const names = listFirst(unsure.map((node) => nodeLabel(node)), shownMax)
+  const doubt = `this home has not seen ${names} for ${span}, but they may have been online while it was not`
+  if (gone.length > 0) {
+    if (watched === null)
+      context.out.warn('these machines may have been online while this home was not')
+    if (unsure.length > 0) context.out.warn(doubt)
+    return { targets: groupByInvite(gone.map((invite) => ({ invite, slot: null }))), nodes: [] }
+  }
+  if (unsure.length === 0) {
+    const message = `this home knows of no machine with an invite of its own that has been gone for ${span}`
+    throw new OtaError('NOTHING_TO_DO', message)
+  }
+  const days = Math.floor(Math.max(...unsure.map(silentMs)) / DAY)
+  const shorter = days === 0 ? '' : `, or use --departed ${days}d`
+  throw new OtaError('NOTHING_TO_DO', doubt, {
+    hint: `nothing was revoked; revoke those that are gone by name${shorter}`
+  })
 }
 
 /** The one invite that `--move-to` replaces. */
@@ -185,22 +195,6 @@ function warnOfMembers(
   if (members.length === 0) return
   const names = members.map((node) => nodeLabel(node))
   out.warn(`no other invite is known for ${listFirst(names, shownMax)}`)
-}
-
-/** Asks the peers, which updates the known nodes. `--alone` does so only beside a running seeder. */
-async function lookUpNodes(
-  context: CommandContext,
-  home: PublisherHome
-): Promise<readonly KnownNode[]> {
-  if (!context.flags.has('alone') || (await readSeederRecord(home.publisher)) !== null) {
-    // `--timeout` is for the copies of the revocation.
-    const operation = { ...context, timeoutMs: null }
-    const { network, ...rest } = await online(context, home)
-    const options = { ...rest, network: { ...network, syncsDeparted: true } }
-    await withObserver(operation, options, ({ sync }) => sync('rollouts'))
-    context.signal.throwIfAborted()
-  }
-  return await readKnownNodes(home.publisher)
 }
 
 /** A node must not get an invite revoked by taking its name. */

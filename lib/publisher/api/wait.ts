@@ -29,14 +29,12 @@ export async function waitForRollout(
   const { clock } = publisher
   const endMs = clock.steadyMs() + timeoutMs
   const authority = await requireAuthority(publisher)
-  const named = requireRelease(
-    authority.trustState,
-    await resolveInHome(publisher, authority.trustState, name)
-  )
   const options = { publisher, authority, network: await network() }
   const limited = { ...operation, timeoutMs: Math.min(timeoutMs, syncMsMax) }
   return await withObserver(limited, options, async ({ observer, sync, session }) => {
     await sync('rollouts')
+    const { trustState } = authority
+    const named = requireRelease(trustState, await resolveInHome(publisher, trustState, name))
     const watcher = new ClashWatcher(operation, session, { release: named, observer, openKey })
     let shown = ''
     while (clock.steadyMs() < endMs) {

@@ -1,7 +1,7 @@
 /** Refuses a draft that statements signed since have made wrong. */
 import { compare, toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { escapeText, listFirst } from '../../core/base/format-text.ts'
+import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { retirementOf, type Control } from '../../core/records/authority/control.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
@@ -30,6 +30,13 @@ export function outdatedError(draft: Draft, reason: string): OtaError {
   return new OtaError('OUTDATED_DRAFT', `${draftName(draft)} is outdated: ${reason}`, {
     hint: 'nothing was published; this home is up to date now, so draft it again'
   })
+}
+
+/** For a draft made before any peer answered: anything that has arrived may have changed it. */
+export function refuseNews(draft: Draft, before: TrustState, now: TrustState): void {
+  const { length } = [...now.held.keys()].filter((id) => !before.held.has(id))
+  if (length > 0)
+    throw outdatedError(draft, `a peer has sent ${pluralize(length, 'statement')} since`)
 }
 
 function whyReleaseOutdated(trustState: TrustState, release: Release): string | null {

@@ -6,6 +6,8 @@ import { tryHomeLock } from '../home/home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { RolloutObserver } from './rollout-observer.ts'
 import { withPeer, type PeerSession } from '../network/peer-session.ts'
+import type { SyncNeed, SyncResult } from '../home/sync-need.ts'
+import { syncHome } from '../network/sync-home.ts'
 import type { PublisherHome } from '../trust-store.ts'
 
 /** By default, allowed once for finding a peer and once more for the sync. */
@@ -23,7 +25,9 @@ export interface Observation {
   readonly observer: RolloutObserver
   readonly peer: PublisherPeer
   readonly session: PeerSession
-  /** Waits until the view is current. A timeout is not an error. */
+  /** As the function of that name. Only the first call syncs: the connection keeps the home current. */
+  readonly syncHome: (need: SyncNeed, timeoutMs: number | null) => Promise<SyncResult>
+  /** Waits until the statements and the view are current. A timeout is not an error. */
   readonly sync: (needs: 'nodes' | 'rollouts') => Promise<void>
 }
 
@@ -41,11 +45,23 @@ export async function withObserver<T>(
     async (peer, session) => {
       const observer = new RolloutObserver(publisher, authority, peer)
       await observer.load()
+      let synced: Promise<SyncResult> | null = null
+      const syncOnce: Observation['syncHome'] = (need, limitMs) =>
+        (synced ??= syncHome({ ...context, timeoutMs: limitMs }, { ...options, peer }, need))
       const sync: Observation['sync'] = async (needs) => {
-        await syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+        const need = { subject: 'statements', reportsNoPeers: true } as const
+        const view = (): Promise<void> =>
+          syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+        const { trustState } = authority
+        const statements = syncOnce(need, context.timeoutMs ?? timeoutMs).catch((error: unknown) => {
+          if (!context.signal.aborted) throw error
+        })
+        await Promise.all([statements, view()])
+        // Reports about a statement are accepted only once it has arrived.
+        if (authority.trustState !== trustState) await view()
         await observer.load()
       }
-      return await work({ observer, peer, session, sync })
+      return await work({ observer, peer, session, sync, syncHome: syncOnce })
     }
   )
 }
@@ -71,9 +87,11 @@ async function syncView(
     if (nowMs - startMs >= (context.timeoutMs ?? (peers === 0 ? 1 : 2) * timeoutMs)) return
     if (peers === 0 || nodes.length !== count) [count, changedMs] = [nodes.length, nowMs]
     const hasEvidence = !needsEvidence || peer.isSettled(startMs)
-    if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence) return
+    if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence)
+      return peer.markStatusesComplete()
     // Evidence is accepted only after its memberships, which takes a second round.
-    if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.gossip?.startSyncRound()
+    const askedForMs = Math.min(observer.nodes.connectedForMs, nowMs - startMs)
+    if (tick % 4 === 0 && askedForMs < 3 * SECOND) peer.gossip?.startSyncRound()
     context.out.progress('syncing with peers', pluralize(peers, 'peer'))
     await sleep(clock, SECOND / 4, context.signal)
   }

@@ -22,6 +22,8 @@ export interface SyncNeed {
    * has just joined or was restored, and shared if it is new or others hold keys of the trust.
    */
   readonly refuses?: 'always' | 'if-new' | 'if-shared'
+  /** Set if the command's own output says so when there is no peer. */
+  readonly reportsNoPeers?: boolean
 }
 
 /** `offline`: no peer was asked. */
@@ -40,9 +42,14 @@ export async function hasOtherSigners({ publisher, authority }: PublisherHome): 
   return members.some(({ key }) => !local.some((own) => equal(own.key, key)))
 }
 
+/** Whether others may have signed what this home lacks. */
+export async function isShared(home: PublisherHome): Promise<boolean> {
+  return (await isUnsynced(home.publisher, 'statements')) || (await hasOtherSigners(home))
+}
+
 /** Whether this home created the network, has all its keys and has never met a peer. */
 export async function isOnlySource(home: PublisherHome): Promise<boolean> {
   const { publisher, authority } = home
   if (authority.trustState.trust === null || (await hasMetPeers(publisher))) return false
-  return !(await isUnsynced(publisher, 'statements')) && !(await hasOtherSigners(home))
+  return !(await isShared(home))
 }

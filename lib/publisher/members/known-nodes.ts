@@ -1,12 +1,13 @@
 /** Remembers the names and slots of the nodes that this home has seen, in `nodes.json`. */
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { DAY, MINUTE } from '../../core/base/units.ts'
+import { DAY } from '../../core/base/units.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import * as json from '../../core/records/json-format.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { revokedSlotsOf, type Revocations } from '../../core/trust/revocations.ts'
+import { awayAfterMs, extendWatched, watchedFormat, type WatchedTime } from './watched-time.ts'
 
 const maxNodes = 8_192
 /** Members that have not been seen for `departedAfterMs`, besides one for each invite in use. */
@@ -16,9 +17,6 @@ const maxNames = 8
 const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
 export const retentionMs = 7 * DAY
-
-/** A node that is online renews its status every ten minutes. */
-const awayAfterMs = 15 * MINUTE
 
 export interface Sighting {
   readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
@@ -47,7 +45,7 @@ const nodeFormat = json.struct({
   joinedMs: json.optional(json.number),
   seenMs: json.number
 })
-const file = json.struct({ nodes: json.array(nodeFormat) }, { v: 1 })
+const file = json.struct({ nodes: json.array(nodeFormat), watched: json.optional(watchedFormat) }, { v: 1 })
 
 export type KnownSlot = json.Infer<typeof slotFormat>
 export type KnownNode = json.Infer<typeof nodeFormat>
@@ -55,20 +53,32 @@ export type KnownNode = json.Infer<typeof nodeFormat>
 const pathOf = ({ paths }: PublisherContext): string => `${paths.home}/nodes.json`
 
 /** A damaged file counts as empty, since peers supply most of it again. */
-export async function readKnownNodes(publisher: PublisherContext): Promise<readonly KnownNode[]> {
+async function readFile(publisher: PublisherContext): Promise<json.Infer<typeof file>> {
   const bytes = await publisher.disk.read(pathOf(publisher))
-  return bytes === null ? [] : json.parseOr(file, toText(bytes), () => ({ nodes: [] })).nodes
+  return bytes === null ? { nodes: [] } : json.parseOr(file, toText(bytes), () => ({ nodes: [] }))
 }
 
+export async function readKnownNodes(publisher: PublisherContext): Promise<readonly KnownNode[]> {
+  return (await readFile(publisher)).nodes
+}
+
+/** Null if a version before 0.19.0 wrote the file. */
+export async function readWatchedTime(publisher: PublisherContext): Promise<WatchedTime | null> {
+  return (await readFile(publisher)).watched ?? null
+}
+
+/** `isComplete`: the statuses are all that the peers have. */
 export async function rememberNodes(
   publisher: PublisherContext,
-  seen: Sighting,
+  seen: Sighting & { readonly isComplete?: boolean },
   trustState: Revocations
 ): Promise<void> {
   const nowMs = publisher.clock.wallMs()
-  const merged = mergeNodes(await readKnownNodes(publisher), seen, nowMs)
+  const { nodes: known, watched: before = {} } = await readFile(publisher)
+  const watched = seen.isComplete === true ? extendWatched(before, seen.statuses, nowMs) : before
+  const merged = mergeNodes(known, seen, nowMs)
   const nodes = withoutDeparted(merged, seen, trustState, nowMs)
-  const text = `${json.stringify(file, { nodes })}\n`
+  const text = `${json.stringify(file, { nodes, watched })}\n`
   await publisher.disk.writeDurable(pathOf(publisher), fromText(text))
 }
 

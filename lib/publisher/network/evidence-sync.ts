@@ -14,21 +14,6 @@ const POLL_MS = SECOND
 /** For this many seconds, peers are polled every other second. */
 const BURST_SECONDS = 12
 
-/** Waits for two sync rounds or the timeout. Having no peers is not an error. */
-export async function waitForInitialSync(
-  context: OperationOptions,
-  publisher: PublisherContext,
-  peer: PublisherPeer
-): Promise<void> {
-  const startMs = publisher.clock.steadyMs()
-  const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
-  while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
-    if (peer.isSettled(startMs)) return
-    context.out.progress('syncing with peers', pluralize(peer.gossip?.peers().length ?? 0, 'peer'))
-    await sleep(publisher.clock, POLL_MS / 4, context.signal)
-  }
-}
-
 /**
  * Syncs until the count is stable or time runs out. One round may be incomplete, because
  * memberships arrive before the evidence that depends on them.

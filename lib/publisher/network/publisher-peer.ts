@@ -5,6 +5,8 @@ import { Resource, inBackground, type Closable } from '../../core/base/resource.
 import type { Authority } from '../../core/authority/authority.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
+import { MINUTE } from '../../core/base/units.ts'
+import { statusRecordsMax } from '../../core/records/frames/status.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
@@ -88,6 +90,8 @@ export class PublisherPeer extends Resource {
   #reader: BoxPair | null = null
   #knowsNodes = false
   #hasLostFeed = false
+  /** From when on the status table has all that the peers have, on the steady clock. */
+  #completeMs = Infinity
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
@@ -147,6 +151,7 @@ export class PublisherPeer extends Resource {
     await connectReplica(deps, { onChange }, this.#ownConnected)
     if (gossip === null) return
     this.#gossip = gossip
+    this.#completeMs = clock.steadyMs() + MINUTE
     if (this.#reader !== null) gossip.names.proveReader(this.#reader)
     this.#connected.push({ close: async () => await this.saveCensus() })
     this.#connected.push({ close: async () => await this.rememberNodes(gossip) })
@@ -321,6 +326,11 @@ export class PublisherPeer extends Resource {
     return this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
   }
 
+  /** Call once the nodes have answered a poll. Without one, their statuses arrive within a minute. */
+  markStatusesComplete(): void {
+    this.#completeMs = -Infinity
+  }
+
   /** Adds the nodes that peers have told of to those that this home remembers. */
   async rememberNodes(gossip = this.#gossip): Promise<void> {
     if (gossip === null) return
@@ -328,7 +338,11 @@ export class PublisherPeer extends Resource {
     const memberships = this.memberships()
     if (status.table.size === 0 && memberships.length === 0) return
     const { rememberNodes } = await import('../members/known-nodes.ts')
-    const seen = { statuses: names.list(), memberships }
+    const isComplete =
+      this.#publisher.clock.steadyMs() >= this.#completeMs &&
+      status.table.size < statusRecordsMax &&
+      gossip.peers().some(({ ready }) => ready)
+    const seen = { statuses: names.list(), memberships, isComplete }
     await rememberNodes(this.#publisher, seen, this.#authority.trustState)
   }
 

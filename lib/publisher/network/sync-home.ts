@@ -52,7 +52,8 @@ export async function syncHome(
       hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
     })
   }
-  if (!isUnused) operation.out.warn(describeMissed('unanswered', need))
+  const isReported = need.reportsNoPeers === true && (peer.gossip?.peers().length ?? 0) === 0
+  if (!isUnused && !isReported) operation.out.warn(describeMissed('unanswered', need))
   return 'unanswered'
 }
 

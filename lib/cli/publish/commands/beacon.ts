@@ -10,10 +10,8 @@ import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
-import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { beaconEveryMs, runBeacon } from '../../../publisher/network/beacon-loop.ts'
-import { waitForInitialSync } from '../../../publisher/network/evidence-sync.ts'
-import { readNetworkOptions } from '../network-options.ts'
+import { withSyncedView } from '../synced-view.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 import { tryHomeLock } from '../../../publisher/home/home-locks.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
@@ -59,10 +57,9 @@ async function publishBeacons(
   const { label } = keyInfo
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
-    const network = await readNetworkOptions(context, publisher)
-    await withPeer(context, { publisher, authority, network, feeds: false }, async (peer) => {
-      // Sync first to learn of a newer trust or sequence numbers used elsewhere.
-      await waitForInitialSync(context, publisher, peer)
+    // The fleet knows of sequence numbers that were used elsewhere.
+    const request = { subject: 'statements', isOnline: true, needsFleet: true } as const
+    await withSyncedView(context, { publisher, authority }, request, async ({ peer }) => {
       warnSkew(context, peer)
       out.note(`publishing a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
       const ports = {

@@ -23,7 +23,11 @@ import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
 import { findControlledRelease } from '../find-release.ts'
 import { decide } from '../publish-draft.ts'
-import { openHome } from '../home.ts'
+import { openHome, openSyncedHome } from '../home.ts'
+import { syncBeforeDecision } from '../publish-intent.ts'
+import { withSyncedView } from '../synced-view.ts'
+import type { Pool } from '../../../core/evidence/pool.ts'
+import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
 import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
@@ -75,7 +79,8 @@ export async function resumeRelease(context: CommandContext): Promise<CommandRes
 export async function retireChannel(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args } = context
   const [channel = ''] = args
-  const { publisher, authority } = await openHome(context)
+  const request = { ...syncBeforeDecision(context, 'releases'), needsFleet: true }
+  const { publisher, authority, sync } = await openSyncedHome(context, request)
   const nowMs = publisher.clock.wallMs()
   const reason = normaliseReason(flags.text('reason'))
   const draft = draftRetirement(authority.trustState, channel, { reason, nowMs })
@@ -90,6 +95,7 @@ export async function retireChannel(context: CommandContext): Promise<CommandRes
   const text = `${draftName(draft)} retires channel ${channel}: its nodes keep their app, and new ones install nothing`
   return await decide(context, publisher, {
     draft,
+    sync,
     file: `retire-${channel}.req`,
     subject: `the retirement of channel ${channel}`,
     result: { tag: 'retire', data: { control: draft.id, channel }, text }
@@ -112,10 +118,16 @@ async function control(
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const release = await findControlledRelease(context, home, action)
+  const needsFleet = action === 'resume' || action === 'widen'
+  const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet }
+  const { release, pool, sync } = await withSyncedView(context, home, asked, async (view) => ({
+    release: await findControlledRelease(context, home, view, action),
+    pool: view.peer.pool,
+    sync: view.result
+  }))
   const { trustState } = authority
   const isResume = action === 'resume'
-  const blockers = isResume ? await loadBlockers(context, home, release) : []
+  const blockers = isResume ? findBlockers(home, pool, release) : []
   const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
   const { network } = trustState
   const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
@@ -141,9 +153,10 @@ async function control(
     const stages = release.body.policy.plan.stages.length
     out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
   }
-  if (action === 'widen') await warnOfIdleWiden(context, home, release, isForAll ? 'all' : stage)
+  if (action === 'widen') warnOfIdleWiden(context, { ...home, pool }, release, isForAll ? 'all' : stage)
   return await decide(context, publisher, {
     draft,
+    sync,
     file: `${action}-${out.id(release.id)}.req`,
     subject: `the ${action} of ${releaseName(release)}`,
     result: { tag: action, data, text }
@@ -151,14 +164,12 @@ async function control(
 }
 
 /** The widen is signed all the same: this home's evidence may be old, and scripts expect it. */
-async function warnOfIdleWiden(
+function warnOfIdleWiden(
   context: CommandContext,
-  home: PublisherHome,
+  { pool, ...home }: PublisherHome & { readonly pool: Pool },
   release: KnownRelease,
   target: WidenTarget
-): Promise<void> {
-  const { loadEvidence } = await import('../query-evidence.ts')
-  const pool = await loadEvidence(context, home)
+): void {
   const { trustState } = home.authority
   const fleet = { trustState, pool, nowMs: home.publisher.clock.wallMs() }
   const reason = whyWidenMovesNothing(fleet, release, target)
@@ -172,15 +183,11 @@ function normaliseReason(text: string | null): string {
   throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${REASON_BYTES}`)
 }
 
-/** Loads the release's blockers, querying peers if any are configured. */
-async function loadBlockers(
-  context: CommandContext,
+function findBlockers(
   home: PublisherHome,
+  pool: Pool,
   release: KnownRelease
-): Promise<readonly ReleaseBlocker[]> {
-  const { releaseObjections } = await import('../../../publisher/network/evidence-sync.ts')
-  const { loadEvidence } = await import('../query-evidence.ts')
-  const pool = await loadEvidence(context, home)
+): readonly ReleaseBlocker[] {
   const objections = releaseObjections(pool, release, home.publisher.clock.wallMs())
   return activeBlockers(home.authority.trustState, release.id, objections)
 }

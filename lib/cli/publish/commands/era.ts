@@ -8,7 +8,8 @@ import {
 } from '../../../publisher/drafts/era.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { syncUntilStable } from '../../../publisher/network/evidence-sync.ts'
 import {
   collectEraReports,
   eraReadiness,
@@ -22,9 +23,10 @@ import { parseDateTime } from '../../../host/system/date-time.ts'
 import { createPublisherContext } from '../io.ts'
 import { eraData, eraRow } from '../review/era.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
-import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import { decide } from '../publish-draft.ts'
-import { openHome } from '../home.ts'
+import { openHome, type SyncRequest } from '../home.ts'
+import { syncBeforeDecision } from '../publish-intent.ts'
+import { withSyncedView, type SyncedView } from '../synced-view.ts'
 
 /** Longer than for `watch`, since the date affects the whole fleet. */
 const CENSUS_TIMEOUT_MS = MINUTE
@@ -39,7 +41,7 @@ export async function eraAnnounce(context: CommandContext): Promise<CommandResul
     thresholdPpm: flags.share('share') ?? defaultEraTerms.thresholdPpm,
     censuses: flags.count('censuses', 1, 4) ?? defaultEraTerms.censuses
   }
-  return await writeEraDraft(context, ({ trustState }, name, drafting) =>
+  return await writeEraDraft(context, (trustState, name, drafting) =>
     draftAnnounce(trustState, name, { terms, ...drafting })
   )
 }
@@ -54,19 +56,20 @@ export async function eraDate(context: CommandContext): Promise<CommandResult> {
   }
   const publisher = createPublisherContext(context)
   const date = readEraDate(context, publisher.clock.wallMs())
-  return await writeEraDraft(context, async (authority, name, drafting) => {
-    const { trustState } = authority
+  const drafter: Drafter = async (trustState, name, drafting, view) => {
     const plan = eraPlans(trustState).find((candidate) => candidate.name === name)
-    const reports = await collectCensuses(context, { publisher, authority })
+    const reports = await collectCensuses(context, view)
     const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, reports)
     return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
-  })
+  }
+  // Only peers can tell how many nodes support the era, so `--alone` only skips the delivery.
+  return await writeEraDraft(context, drafter, { isOnline: true, ignoresAlone: true })
 }
 
 /** `era cancel`: drafts the cancellation of an era that has not begun. */
 export async function eraCancel(context: CommandContext): Promise<CommandResult> {
   const late = context.flags.has('force')
-  return await writeEraDraft(context, ({ trustState }, name, drafting) =>
+  return await writeEraDraft(context, (trustState, name, drafting) =>
     draftCancel(trustState, name, { late, ...drafting })
   )
 }
@@ -75,12 +78,16 @@ export async function eraCancel(context: CommandContext): Promise<CommandResult>
 export async function eraShow(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const home = await openHome(context)
-  const plans = eraPlans(home.authority.trustState)
-  if (plans.length === 0) {
+  const readPlans = () => eraPlans(home.authority.trustState)
+  const request = { subject: 'eras', isOnline: readPlans().length > 0 } as const
+  const reports = await withSyncedView(context, home, request, async (view) =>
+    readPlans().length === 0 ? null : await collectCensuses(context, view)
+  )
+  if (reports === null) {
     out.note('no era is announced')
     return { data: { eras: 0 } }
   }
-  const reports = await collectCensuses(context, home)
+  const plans = readPlans()
   const nowMs = home.publisher.clock.wallMs()
   const rows = plans.map((plan) => {
     const readiness = eraReadiness(plan, reports)
@@ -94,36 +101,49 @@ export async function eraShow(context: CommandContext): Promise<CommandResult> {
 }
 
 type Drafter = (
-  authority: Authority,
+  trustState: TrustState,
   name: string,
-  drafting: { readonly nowMs: number; readonly signed: number }
+  drafting: { readonly nowMs: number; readonly signed: number },
+  view: SyncedView
 ) => Draft | Promise<Draft>
 
-async function writeEraDraft(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
+async function writeEraDraft(
+  context: CommandContext,
+  drafter: Drafter,
+  reach: Pick<SyncRequest, 'isOnline' | 'ignoresAlone'> = {}
+): Promise<CommandResult> {
   const [name = ''] = context.args
-  const { publisher, authority } = await openHome(context)
-  const signed = await highestSigned(publisher, authority.trustState.network, { tag: 'era', name })
-  const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
-  const draft = await drafter(authority, name, drafting)
+  const home = await openHome(context)
+  const { publisher, authority } = home
+  const request = { ...syncBeforeDecision(context, 'eras'), ...reach }
+  const { draft, sync } = await withSyncedView(context, home, request, async (view) => {
+    const { trustState } = authority
+    const signed = await highestSigned(publisher, trustState.network, { tag: 'era', name })
+    const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
+    return { draft: await drafter(trustState, name, drafting, view), sync: view.result }
+  })
   if (draft.body.tag !== 'era') throw new Error('expected an era draft')
   const { action, seq, bit } = draft.body.era
   const data = { era: name, action, seq, bit, statement: draft.id }
   const change = `${action} ${escapeText(name)}`
   return await decide(context, publisher, {
     draft,
+    sync,
     file: `era-${name}-${seq}.req`,
     subject: `${draftName(draft)}, "${change}"`,
     result: { tag: `era-${action}`, data, text: `${draftName(draft)}: ${change}, seq ${seq}` }
   })
 }
 
-async function collectCensuses(context: CommandContext, home: PublisherHome): Promise<EraReports> {
-  const { queryPeers } = await import('../query-evidence.ts')
+async function collectCensuses(
+  context: CommandContext,
+  { result, peer, session: { publisher } }: SyncedView
+): Promise<EraReports> {
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
-  const nowMs = (): number => home.publisher.clock.wallMs()
-  const counted = (synced: Pool): number => synced.eraCensus(nowMs()).now.length
-  const pool = await queryPeers({ ...context, timeoutMs }, home, counted)
-  return collectEraReports(pool, nowMs())
+  const nowMs = (): number => publisher.clock.wallMs()
+  const counted = (pool: Pool): number => pool.eraCensus(nowMs()).now.length
+  if (result === 'synced') await syncUntilStable({ ...context, timeoutMs }, publisher, peer, counted)
+  return collectEraReports(peer.pool, nowMs())
 }
 
 function readEraDate({ flags }: CommandContext, nowMs: number): EraDate {

@@ -23,14 +23,15 @@ import { releaseName } from '../../../publisher/release/select.ts'
 import { loadStoredEvidence } from '../../../publisher/home/stored-evidence.ts'
 import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { exportPath } from '../../shared/bundle-path.ts'
-import { openHome } from '../home.ts'
+import { openSyncedHome } from '../home.ts'
 
 /** `export`: writes statements and release data to a bundle or mirror, for nodes without peers. */
 export async function exportRelease(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args, signal } = context
-  const { publisher, authority } = await openHome(context)
   const mirror = flags.text('mirror')
   const file = exportPath(flags, 'give either -o FILE or --mirror DIR')
+  const request = { subject: 'releases', needsFleet: true } as const
+  const { publisher, authority } = await openSyncedHome(context, request)
   const pool = await loadStoredEvidence(publisher, authority)
   const nowMs = (): number => publisher.clock.wallMs()
   const release = selectExportRelease({ authority, pool, nowMs }, args[0] ?? '')

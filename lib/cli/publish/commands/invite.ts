@@ -21,14 +21,12 @@ import { pluralize } from '../../../core/base/format-text.ts'
 import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
 import { wroteMessage } from '../io.ts'
-import {
-  addressesForInvite,
-  resolveSettings,
-  toNetworkOptions
-} from '../../../publisher/network/settings.ts'
+import { addressesForInvite, resolveSettings } from '../../../publisher/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
-import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { withSyncedView, type SyncedView } from '../synced-view.ts'
+import { sendKeyRecord } from './rekey.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { decodeInviteFile } from '../../../core/records/signer-exchange.ts'
 import { openHome } from '../home.ts'
@@ -37,8 +35,21 @@ import { OtaError } from '../../../core/base/errors.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
-  const { flags } = context
   const home = await openHome(context)
+  const { trustState } = home.authority
+  // Before the first release, the key record can travel with it.
+  const isOnline = !context.dryRun && isPrivateNetwork(trustState) && trustState.releases.length > 0
+  // The addresses in the flags are for the invite's nodes, and may be out of this machine's reach.
+  const request = { subject: 'members', isOnline, ignoresFlags: true } as const
+  return await withSyncedView(context, home, request, (view) => inviteFrom(context, home, view))
+}
+
+async function inviteFrom(
+  context: CommandContext,
+  home: PublisherHome,
+  view: SyncedView
+): Promise<CommandResult> {
+  const { flags } = context
   const { publisher, authority } = home
   const { trustState } = authority
   const slots = flags.count('slots', 1, 65_535) ?? 1
@@ -62,18 +73,10 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
     throw new OtaError('USAGE', '--env needs a private network, since only that has variables')
   const options = { channels, slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
-  await withEnrolKey(context, home, keyInfo, async (key) => {
-    const issue = (): Promise<void> =>
-      issueInvites(context, publisher, paths, { ...key, options, authority })
-    // Before the first release, the key record can travel with it.
-    if (!isPrivateNetwork(trustState) || trustState.releases.length === 0 || flags.has('alone'))
-      return await issue()
-    const { shareKeyRecord } = await import('./rekey.ts')
-    const seeder = await readSeederRecord(publisher)
-    const own = await resolveSettings(publisher, readAddressFlags(context), null, seeder)
-    const network = await toNetworkOptions(publisher, own, null)
-    await shareKeyRecord(context, { ...home, network }, issue)
-  })
+  await withEnrolKey(context, home, keyInfo, (key) =>
+    issueInvites(context, publisher, paths, { ...key, options, authority })
+  )
+  if (isPrivateNetwork(authority.trustState)) await sendKeyRecord(context, view)
   return { data }
 }
 

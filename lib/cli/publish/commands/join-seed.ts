@@ -18,7 +18,7 @@ import { markUnsynced } from '../../../publisher/home/restored-home.ts'
 import { withPeer } from '../../../publisher/network/peer-session.ts'
 import { syncStatements } from '../../../publisher/network/sync.ts'
 import { openSeeder, uploadBytesPerSecondMin } from '../../../publisher/api/seeder.ts'
-import { openHome, syncOpenHome } from '../home.ts'
+import { openHome, openSyncedHome, syncOpenHome } from '../home.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -79,7 +79,7 @@ async function fetchTrust(context: CommandContext, home: PublisherHome): Promise
 }
 
 async function printJoin(context: CommandContext): Promise<CommandResult> {
-  const { publisher, authority } = await openHome(context)
+  const { publisher, authority } = await openSyncedHome(context, { subject: 'statements' })
   const { network, trust } = authority.trustState
   const newest = trust && { version: trust.body.version, id: trust.id }
   const text = formatJoin(network, newest ?? (await readJoin(publisher))?.checkpoint ?? null)

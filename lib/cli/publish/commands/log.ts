@@ -14,7 +14,7 @@ import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
 import { keyPartOf } from '../../../core/trust/private/held-records.ts'
 import type { Output } from '../../shared/output.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
-import { openHome } from '../home.ts'
+import { openSyncedHome } from '../home.ts'
 import { entriesOf, isMerged } from '../../../core/trust/merged-revokes.ts'
 import { retirementOf } from '../../../core/records/authority/control.ts'
 
@@ -35,7 +35,7 @@ interface Line {
 /** `log`: lists stored statements and evidence, oldest first. */
 export async function log(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const home = await openHome(context)
+  const home = await openSyncedHome(context, { subject: 'statements', needsFleet: true })
   const { trustState } = home.authority
   const statements = [...trustState.held.values()].map((one) => statementLine(out, trustState, one))
   const views = (await storedEvidence(home)).map((view) => evidenceLine(out, view))
@@ -73,7 +73,7 @@ function evidenceLine(
 /** `show ID`: prints a statement or piece of evidence with its signers. */
 export async function show(context: CommandContext): Promise<CommandResult> {
   const { args } = context
-  const home = await openHome(context)
+  const home = await openSyncedHome(context, { subject: 'statements', needsFleet: true })
   const { trustState } = home.authority
   const all = [...trustState.held.values()]
   const views = await storedEvidence(home)

@@ -7,16 +7,11 @@ import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../../publisher/keys/reader-key.ts'
-import { syncStatements } from '../../../publisher/network/sync.ts'
-import {
-  syncUntil,
-  withPeer,
-  type SessionOptions
-} from '../../../publisher/network/peer-session.ts'
+import { syncUntil } from '../../../publisher/network/peer-session.ts'
 import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
+import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { decodeInviteFile, type InviteFile } from '../../../core/records/signer-exchange.ts'
 import { findInviteError } from '../../../core/trust/invites.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
@@ -28,14 +23,24 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
-import { onlineUnlessAlone } from '../network-options.ts'
+import { withSyncedView, type SyncedView } from '../synced-view.ts'
 import { openHome } from '../home.ts'
 import { readFileOfKind } from '../../../publisher/keys/file-kinds.ts'
 
 const DELIVERY_MS = 10 * SECOND
 
 export async function rekey(context: CommandContext): Promise<CommandResult> {
-  const { publisher, authority } = await openHome(context)
+  const home = await openHome(context)
+  const request = { subject: 'members', isOnline: !context.dryRun } as const
+  return await withSyncedView(context, home, request, (view) => rekeyHome(context, home, view))
+}
+
+async function rekeyHome(
+  context: CommandContext,
+  home: PublisherHome,
+  view: SyncedView
+): Promise<CommandResult> {
+  const { publisher, authority } = home
   const trust = currentTrust(authority.trustState).body
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', `${escapeText(trust.name)} is not private`, {
@@ -47,9 +52,8 @@ export async function rekey(context: CommandContext): Promise<CommandResult> {
     added.push(await readLiveInvite(publisher, authority.trustState, path))
   const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
   if (context.dryRun) return { data: { dryRun: true } }
-  const home = await onlineUnlessAlone(context, { publisher, authority })
   return await withEnrolKey(context, home, keyInfo, (key) =>
-    publishKeyRecord(context, home, { ...key, added })
+    publishKeyRecord(context, home, view, { ...key, added })
   )
 }
 
@@ -69,8 +73,11 @@ export async function rekeyWith(
       const trust = lastTrustOf(trustState, other.key)
       if (trust !== null) formerReaders.push(await readerPairOf(trust, other))
     }
-    const home = await onlineUnlessAlone(context, { publisher, authority })
-    await publishKeyRecord(context, home, { key, formerReaders })
+    const home = { publisher, authority }
+    const publish = (view: SyncedView | null): Promise<CommandResult> =>
+      publishKeyRecord(context, home, view, { key, formerReaders })
+    if (context.flags.has('alone')) await publish(null)
+    else await withSyncedView(context, home, { subject: 'members', isOnline: true }, publish)
   } catch (error) {
     if (!isOtaError(error)) throw error
     context.out.warn(`${error.message}; an enroller must run: ota-publish rekey`)
@@ -81,12 +88,12 @@ export async function rekeyWith(
 
 async function publishKeyRecord(
   context: CommandContext,
-  home: SessionOptions,
+  home: PublisherHome,
+  view: SyncedView | null,
   { key, ...change }: EnrolKey & KeyChange
 ): Promise<CommandResult> {
-  const { record, isRotated } = await shareKeyRecord(context, home, () =>
-    writeKeyRecord(home.publisher, home.authority, key, change)
-  )
+  const { record, isRotated } = await writeKeyRecord(home.publisher, home.authority, key, change)
+  if (view !== null) await sendKeyRecord(context, view)
   const [signers, invites] = [record.signers.length, record.invites.length]
   const data = { signers, invites, rotated: isRotated }
   const readers = `${pluralize(signers, 'signer')} and the nodes of ${pluralize(invites, 'invite')}`
@@ -96,24 +103,17 @@ async function publishKeyRecord(
   return { data }
 }
 
-/** Runs `write` on the newest statements, and hands its record to a peer. Null stays offline. */
-export async function shareKeyRecord<T>(
+/** Waits until a peer has the key record that was just written, unless the command is offline. */
+export async function sendKeyRecord(
   context: CommandContext,
-  home: SessionOptions,
-  write: () => Promise<T>
-): Promise<T> {
-  if (home.network === null) return await write()
-  const { publisher, authority } = home
-  return await withPeer(context, { ...home, feeds: false }, async (peer) => {
-    const isSynced = await syncStatements(context, publisher, { peer, authority })
-    const result = await write()
-    const isDone = (): boolean => peer.countSyncedPeers() > 0
-    const request = { what: 'sending the key record', withinMs: DELIVERY_MS, isDone }
-    if (isSynced) await syncUntil(context, { publisher, peer }, request)
-    if (!isDone())
-      context.out.warn('no peer has the new key record: nodes get it from "seed" or "release"')
-    return result
-  })
+  { result, peer, session }: SyncedView
+): Promise<void> {
+  if (result === 'offline') return
+  const isDone = (): boolean => peer.countSyncedPeers() > 0
+  const request = { what: 'sending the key record', withinMs: DELIVERY_MS, isDone }
+  if (result === 'synced') await syncUntil(context, session, request)
+  if (!isDone())
+    context.out.warn('no peer has the new key record: nodes get it from "seed" or "release"')
 }
 
 export async function readLiveInvite(

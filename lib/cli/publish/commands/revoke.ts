@@ -21,7 +21,8 @@ import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { commitDraft } from '../commit-draft.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { findDeparted, resolveRevokeTargets, resolveWholeInvite } from '../revoke-targets.ts'
-import { openHome } from '../home.ts'
+import { openHome, syncOpenHome, type SyncedHome } from '../home.ts'
+import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { warnOfExposedVariables } from '../variables/review.ts'
 import { isMerged, mergedRevokesSince } from '../../../core/trust/merged-revokes.ts'
 import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
@@ -32,7 +33,7 @@ const singlesMax = 256
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
-  const home = await openHome(context)
+  const home = await syncMembers(context, await openHome(context))
   const { publisher, authority } = home
   const path = context.flags.text('move-to')
   if (path === null) return await revokeTargets(context, home, null)
@@ -43,14 +44,25 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   return await withEnrolKey(context, home, keyInfo, async (key) => {
     const file = await moveServers(context, { ...home, ...key, from, path })
     if (file === null) return { data: { revoked: [{ invite: from, slots: [] }], dryRun: true } }
-    return await revokeTargets(context, home, { ...key, added: [file] })
+    return await revokeTargets(context, await syncMembers(context, home), { ...key, added: [file] })
+  })
+}
+
+/** Asking the fleet updates the known nodes. `--alone` does so only beside a running seeder. */
+async function syncMembers(context: CommandContext, home: PublisherHome): Promise<SyncedHome> {
+  return await syncOpenHome(context, home, {
+    subject: 'members',
+    isOnline: true,
+    ignoresAlone: (await readSeederRecord(home.publisher)) !== null,
+    needsFleet: true,
+    syncsDeparted: true
   })
 }
 
 /** `opened` is the enrol key, if the caller has it already, with invites to add to the key record. */
 async function revokeTargets(
   context: CommandContext,
-  home: PublisherHome,
+  home: SyncedHome,
   opened: (EnrolKey & KeyChange) | null
 ): Promise<CommandResult> {
   const { out, flags } = context
@@ -100,8 +112,9 @@ async function revokeTargets(
       out.warn(`${written.message}; releases are refused until "ota-publish rekey" succeeds`)
   }
   await (opened === null ? withEnrolKey(context, home, keyInfo, signAll) : signAll(opened))
-  for (const { draft, entry } of signed) {
-    const commit = { draft, entries: [entry], requestName: 'the revoke', wait }
+  for (const [index, { draft, entry }] of signed.entries()) {
+    const isSynced = index > 0 || home.sync !== 'synced' || wait === 'alone'
+    const commit = { draft, entries: [entry], requestName: 'the revoke', wait, isSynced }
     // Already confirmed, so skip the countdown.
     await commitDraft({ ...context, yes: true }, publisher, commit)
   }

@@ -19,6 +19,9 @@ import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
 import { resolveAllInHome } from '../../../publisher/home/release-argument.ts'
 import { readDraft } from '../../../publisher/drafts/read-draft.ts'
 import { openAuthority } from '../../../publisher/trust-store.ts'
+import { isUnsynced } from '../../../publisher/home/restored-home.ts'
+import type { SyncResult } from '../../../publisher/home/sync-need.ts'
+import { syncOpenHome } from '../home.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
@@ -169,9 +172,9 @@ export async function verify(context: CommandContext): Promise<CommandResult> {
 /** `commit`: publishes a statement that has its quorum. */
 export async function commit(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const loaded = await loadDraft(context)
-  const { publisher, draft, trustState } = loaded
   const wait = readSeedCount(context, 2)
+  const loaded = await loadDraft(context, !context.dryRun)
+  const { publisher, draft, trustState, sync } = loaded
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
     throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
@@ -185,16 +188,25 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     entries: [...draft.statement.entries, ...own],
     requestName: context.args[0] ?? 'REQ',
     wait,
+    // A new home gets a longer second try, and refuses if that fails too.
+    isSynced:
+      sync === 'offline' || (sync === 'unanswered' && !(await isUnsynced(publisher, 'statements'))),
     carryover: { dropped: ids, answers: releases }
   })
 }
 
-async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
+/** A home that has joined no network has nothing to sync. */
+async function loadDraft(
+  context: CommandContext,
+  isOnline = false
+): Promise<LoadedDraft & { readonly sync: SyncResult }> {
   const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
+  const request = { subject: 'statements', isOnline } as const
+  const home = authority && (await syncOpenHome(context, { publisher, authority }, request))
   const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
-  return await loadTrusts(publisher, draft, trustState)
+  return { ...(await loadTrusts(publisher, draft, trustState)), sync: home?.sync ?? 'offline' }
 }
 
 async function readAnswerArgs({ args }: CommandContext, loaded: LoadedDraft): Promise<Answers> {

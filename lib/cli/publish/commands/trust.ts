@@ -25,8 +25,8 @@ import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 import { saveProposedTrust } from '../../../publisher/home/proposed-trust.ts'
 import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
-import type { PublisherHome } from '../../../publisher/trust-store.ts'
-import { openHome } from '../home.ts'
+import { openSyncedHome, type SyncedHome } from '../home.ts'
+import { syncBeforeDecision } from '../publish-intent.ts'
 import { readerKeys, signerRoles } from '../../../core/trust/private/readers.ts'
 import { trustLifetimeMs } from '../../../publisher/drafts/trust-renewal.ts'
 
@@ -34,7 +34,7 @@ const FEEDS_MAX = 4
 
 /** `trust show`: prints the current roles and thresholds. */
 export async function trustShow(context: CommandContext): Promise<CommandResult> {
-  const { publisher, authority } = await openHome(context)
+  const { publisher, authority } = await openSyncedHome(context, { subject: 'statements' })
   const { trustState } = authority
   warnOfExpiry(context, publisher, trustState)
   const { body, id } = currentTrust(trustState)
@@ -55,7 +55,7 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
 
 /** `trust propose`: drafts the next trust, which the root keys of both trusts must sign. */
 export async function trustPropose(context: CommandContext): Promise<CommandResult> {
-  const home = await openHome(context)
+  const home = await openSyncedHome(context, syncBeforeDecision(context, 'trust'))
   const { publisher } = home
   const { flags } = context
   const add = []
@@ -78,7 +78,7 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
 
 /** `trust rotate`: replaces a signer in every role. */
 export async function trustRotate(context: CommandContext): Promise<CommandResult> {
-  const home = await openHome(context)
+  const home = await openSyncedHome(context, syncBeforeDecision(context, 'trust'))
   const { publisher, authority } = home
   const { body } = currentTrust(authority.trustState)
   const label = context.flags.required('drop')
@@ -91,7 +91,7 @@ export async function trustRotate(context: CommandContext): Promise<CommandResul
 
 /** `trust revoke`: removes signers from every role. */
 export async function trustRevoke(context: CommandContext): Promise<CommandResult> {
-  const home = await openHome(context)
+  const home = await openSyncedHome(context, syncBeforeDecision(context, 'trust'))
   const { body } = currentTrust(home.authority.trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
   return await writeTrustDraft(context, home, { add: [], drop, feeds: readFeeds(context) })
@@ -101,7 +101,7 @@ type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate
 
 async function writeTrustDraft(
   context: CommandContext,
-  { publisher, authority: { trustState } }: PublisherHome,
+  { publisher, authority: { trustState }, sync }: SyncedHome,
   edits: TrustEdits
 ): Promise<CommandResult> {
   const { flags, out } = context
@@ -132,6 +132,7 @@ async function writeTrustDraft(
     (await import('../variables/review.ts')).warnOfExposedVariables(out, trustState, null)
   return await decide(context, publisher, {
     draft: request,
+    sync,
     file: `t${next.version}.req`,
     subject: `${draftName(request)} of ${escapeText(next.name)}`,
     result: { tag: 'propose', data, text }

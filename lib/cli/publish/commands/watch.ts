@@ -42,15 +42,14 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const { signal, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const releaseId =
-    context.args[0] === undefined
-      ? null
-      : await resolveInHome(publisher, authority.trustState, context.args[0])
   const printer = new StatusPrinter(context, home)
   const prompted = new Set<string>()
   const options = { ...(await online(context, home)), mayOpenStore: flags.has('once') }
   return await withObserver(context, options, async ({ observer, sync }) => {
     await sync('rollouts')
+    const [name] = context.args
+    const releaseId =
+      name === undefined ? null : await resolveInHome(publisher, authority.trustState, name)
     do {
       const list = observer.nodes.read()
       const all = observer.poll(list)

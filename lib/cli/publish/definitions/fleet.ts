@@ -1,7 +1,7 @@
 /** Commands that serve releases to the fleet and show its state. */
 import { hidden, option, outputFlag, repeatable, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
-import { keyFlags, networkFlags, signFlags } from './shared-flags.ts'
+import { keyFlags, networkFlags, signFlags, syncFlags } from './shared-flags.ts'
 
 const optionalRelease = { min: 0, max: 1, what: 'one release' }
 
@@ -38,7 +38,8 @@ string.`,
         `update a mirror folder with the last ten releases of each channel, or only RELEASE. Serve
         it from a web server or file share and list it under [mirrors] urls in the node
         configuration`
-      )
+      ),
+      ...syncFlags
     },
     examples: ['-o r8.bundle'],
     args: optionalRelease,

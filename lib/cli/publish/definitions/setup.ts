@@ -7,7 +7,8 @@ import {
   keyFlags,
   networkFlags,
   signerFlags,
-  swarmFlags
+  swarmFlags,
+  syncFlags
 } from './shared-flags.ts'
 
 const memory = option(
@@ -155,6 +156,7 @@ prints the current join string, with which others can join.`,
   {
     name: 'trust show',
     description: 'Shows the current roles and expiry. "review" shows a trust that is proposed.',
+    flags: syncFlags,
     run: async (context) => (await import('../commands/trust.ts')).trustShow(context)
   },
   {
@@ -213,7 +215,7 @@ given.`,
       env: repeatable('CHANNEL', "its nodes can read only this channel's variables; default all"),
       until: option('D', 'the invite cannot be redeemed after D'),
       vote: toggle('each of its slots may vote on releases that ask for votes'),
-      alone: toggle('in a private network, do not send the new key record to peers now'),
+      alone: toggle('stay offline; in a private network, "seed" or "release" sends the key record later'),
       'no-addresses': toggle('leave out the addresses'),
       output: outputFlag('FILE', 'default NAME.invite'),
       ...addressFlags,
@@ -251,7 +253,7 @@ expired.`,
       ),
       departed: option(
         'DURATION',
-        'revoke the single-slot invites of machines that have been silent this long'
+        'revoke the single-slot invites of machines that peers have not heard for this long'
       ),
       ...decisionFlags
     },

@@ -27,6 +27,9 @@ export const networkFlags = section('Network', {
   invite: option('FILE', 'claim a slot in a members-only network; needed only once')
 })
 
+/** Flags of commands that sync first if they can, and also work offline. */
+export const syncFlags = { alone: toggle('do not sync with peers first'), ...networkFlags }
+
 /** Flags for signing with a key file or an external signer. */
 export const signerFlags = section('Signing', {
   'passphrase-fd': option(

@@ -8,7 +8,8 @@ import {
   ownBuildFlags,
   reachFlags,
   signerFlags,
-  signFlags
+  signFlags,
+  syncFlags
 } from './shared-flags.ts'
 
 const request = { min: 1, max: 1, what: 'a request file or the id of a statement' }
@@ -26,7 +27,8 @@ roles.`,
         '[P=]DIR',
         'your own build, for platform P: its digest and core key must match the release'
       ),
-      ...ownBuildFlags
+      ...ownBuildFlags,
+      ...syncFlags
     },
     examples: ['r1.req --build ./my-build'],
     args: request,
@@ -38,7 +40,7 @@ roles.`,
     description: `Shows the review, asks for confirmation and writes a signature file for each
 eligible local key. Works offline. A key listed only in the next trust can also sign a release: pass
 its signature when committing that trust.`,
-    flags: { ...signFlags, ...keyFlags },
+    flags: { ...signFlags, ...keyFlags, ...syncFlags },
     examples: ['r1.req --build ./my-build -o r1.b.sig'],
     args: request,
     run: async (context) => (await import('../commands/sign.ts')).sign(context)
@@ -47,6 +49,7 @@ its signature when committing that trust.`,
     name: 'verify',
     synopsis: ['REQ|ID [SIG]...'],
     description: 'Lists present and missing signatures. Exits 10 if the quorum is not met.',
+    flags: syncFlags,
     examples: ['r1.req r1.a.sig r1.b.sig'],
     args: requestAndSignatures,
     run: async (context) => (await import('../commands/sign.ts')).verify(context)
@@ -61,7 +64,7 @@ When you commit a trust, you can also pass the new signers' signatures on existi
 signatures count under the new trust, and are published after it.`,
     flags: {
       seeds: option('N', 'the number of peers to wait for; default 2'),
-      alone: toggle('do not wait for peers, as for the first release'),
+      alone: toggle('stay offline, as for the first release'),
       drop: repeatable('RELEASE', 'allow a new trust to leave RELEASE without a quorum'),
       timeout: option('D', 'how long to wait for peers; default 10m'),
       ...networkFlags
@@ -125,13 +128,14 @@ an update. A beacon can make nodes wait, but cannot make them install anything.`
   {
     name: 'log',
     description: 'Lists stored statements, brakes, attestations and beacons, oldest first.',
+    flags: syncFlags,
     run: async (context) => (await import('../commands/log.ts')).log(context)
   },
   {
     name: 'show',
     synopsis: ['ID'],
     description: 'Shows a statement, brake, attestation or beacon, and its signers.',
-    flags: { output: outputFlag('REQ', 'write the statement as a request for another signer') },
+    flags: { output: outputFlag('REQ', 'write the statement as a request for another signer'), ...syncFlags },
     examples: ['cque4cxk -o r1.req'],
     args: { min: 1, max: 1, what: 'the id of a statement' },
     run: async (context) => (await import('../commands/log.ts')).show(context)

@@ -89,6 +89,9 @@ import {
 import { candidateKeys } from '../../../publisher/drafts/sign.ts'
 import { onlineUnlessAlone } from '../network-options.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
+import { refuseNews } from '../../../publisher/drafts/outdated-draft.ts'
+import { isShared } from '../../../publisher/home/sync-need.ts'
+import { syncHome } from '../../../publisher/network/sync-home.ts'
 import { offerRenewal } from './renew-trust.ts'
 import { requireRoomForChannel } from '../../../publisher/drafts/retire.ts'
 
@@ -139,9 +142,10 @@ export async function beginRelease(
 export async function publishRelease(
   context: CommandContext,
   publisher: PublisherContext,
-  origin: ReleaseOrigin,
+  kind: ReleaseOrigin | 'promotion',
   select: (session: PeerSession) => Promise<Selection>
 ): Promise<CommandResult> {
+  const origin = kind === 'promotion' ? 'files' : kind
   const authority = await requireAuthority(publisher)
   const home = await onlineUnlessAlone(context, { publisher, authority })
   // They are kept until the rollout ends, in case the release must be signed under another number.
@@ -150,9 +154,13 @@ export async function publishRelease(
     return await withSession(context, home, async (session) => {
       await proveSigner(context, session)
       await startSeeding(context, session)
-      await syncFleet(context, session)
+      const sync = await syncFleet(context, session)
+      const draftedFrom = authority.trustState
       const selection = await unblock(context, session, await select(session))
-      return await publishSelection(context, session, selection, { origin, passphrases })
+      // Which files a rollback or promotion names depends on what this home knows.
+      const needsPeer = sync === 'unanswered' && (kind === 'rollback' || kind === 'promotion')
+      const options = { origin, passphrases, unconfirmed: needsPeer ? draftedFrom : null }
+      return await publishSelection(context, session, selection, options)
     })
   } finally {
     passphrases.wipe()
@@ -165,11 +173,16 @@ export async function publishRelease(
   }
 }
 
+interface PublishOptions extends Pick<FollowedRelease, 'origin' | 'passphrases'> {
+  /** The statements that the draft was made from, if a peer must confirm them before the commit. */
+  readonly unconfirmed: TrustState | null
+}
+
 async function publishSelection(
   context: CommandContext,
   session: PeerSession,
   { prepare, ...pending }: Selection,
-  { origin, passphrases }: Pick<FollowedRelease, 'origin' | 'passphrases'>
+  { origin, passphrases, unconfirmed }: PublishOptions
 ): Promise<CommandResult> {
   const { out } = context
   const { publisher, authority } = session
@@ -183,6 +196,10 @@ async function publishSelection(
     : pending.draft
   const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
+  if (unconfirmed !== null && (await isShared(session))) {
+    await syncHome(context, session, { subject: 'releases', refuses: 'if-shared' })
+    refuseNews(draft, unconfirmed, authority.trustState)
+  }
   if (!isNew) await restoreCores(context, session, published, prepare)
   // A draft that is both admitted and pending was interrupted before it reached the feeds.
   if (isNew || (await findPending(publisher, id)) !== null)

@@ -1,0 +1,25 @@
+/** Tells from the flags and the terminal whether a command publishes, or only writes a request. */
+import type { SyncNeed } from '../../publisher/home/sync-need.ts'
+import type { CommandContext } from '../shared/program.ts'
+import type { SyncRequest } from './home.ts'
+
+/** Scripts that only draft a request pass none of these. */
+const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
+
+export function isAskedToPublish({ flags }: CommandContext): boolean {
+  return publishingFlags.some((name) => flags.has(name))
+}
+
+/** Whether the command may find a person who wants it to publish. */
+export function hasTerminal({ terminal, out, flags }: CommandContext): boolean {
+  return terminal.stdin.isTTY === true && !out.options.json && !flags.has('output')
+}
+
+/** The sync that comes before a draft for `decide`. */
+export function syncBeforeDecision(
+  context: CommandContext,
+  subject: SyncNeed['subject']
+): SyncRequest {
+  const isOnline = !context.dryRun && isAskedToPublish(context)
+  return { subject, isOnline, isPatient: hasTerminal(context) }
+}
