@@ -88,8 +88,7 @@ export async function warnOffline(
   home: PublisherHome,
   { ignoresFlags = false, ...need }: SyncRequest
 ): Promise<void> {
-  const missed = describeMissed('offline', need)
-  if (flags.isGiven('alone')) out.warn(missed)
-  else if (!(await isOnlySource(home)))
-    out.warn(ignoresFlags ? missed : `${missed}; to sync, add --peers or --bootstrap`)
+  if (await isOnlySource(home)) return
+  const hint = flags.isGiven('alone') || ignoresFlags ? '' : '; to sync, add --peers or --bootstrap'
+  out.warn(describeMissed('offline', need) + hint)
 }

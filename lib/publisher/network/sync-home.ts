@@ -33,7 +33,7 @@ export async function syncHome(
 ): Promise<SyncResult> {
   const { publisher, peer } = home
   if (peer.gossip === null) {
-    operation.out.warn(describeMissed('offline', need))
+    if (!(await isOnlySource(home))) operation.out.warn(describeMissed('offline', need))
     return 'offline'
   }
   const isNew = await isUnsynced(publisher, 'statements')
