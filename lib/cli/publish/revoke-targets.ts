@@ -16,7 +16,12 @@ import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../publisher/drafts/invite.ts'
-import { lastSignMs, readKnownNodes, readWatchedTime, type KnownNode } from '../../publisher/members/known-nodes.ts'
+import {
+  lastSignMs,
+  readKnownNodes,
+  readWatchedTime,
+  type KnownNode
+} from '../../publisher/members/known-nodes.ts'
 import { confirmedSilenceMs } from '../../publisher/members/watched-time.ts'
 import type { SlotClaim } from '../../core/records/authority/revoked-claims.ts'
 import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
@@ -116,7 +121,10 @@ export async function findDeparted(
   const silentMs = (node: KnownNode): number =>
     watched === null || node.seenMs === 0
       ? unseenMs(node)
-      : confirmedSilenceMs(watched, { lastSignMs: lastSignMs(node), isAlone: node.isAlone === true })
+      : confirmedSilenceMs(watched, {
+          lastSignMs: lastSignMs(node),
+          isAlone: node.isAlone === true
+        })
   const invitesOf = (nodes: readonly KnownNode[]): ReadonlySet<string> =>
     new Set(nodes.flatMap((node) => liveSlots(node, trustState)).map(({ invite }) => invite))
   const own = new Set(single.map(({ invite }) => toZ32(invite)))
@@ -127,7 +135,10 @@ export async function findDeparted(
     (node) => silentMs(node) < absentMs && (node.seenMs === 0 || unseenMs(node) >= absentMs)
   )
   const span = formatDuration(absentMs)
-  const names = listFirst(unsure.map((node) => nodeLabel(node)), shownMax)
+  const names = listFirst(
+    unsure.map((node) => nodeLabel(node)),
+    shownMax
+  )
   const doubt = `this home has not seen ${names} for ${span}, but they may have been online while it was not`
   if (gone.length > 0) {
     if (watched === null)

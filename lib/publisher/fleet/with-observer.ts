@@ -53,9 +53,11 @@ export async function withObserver<T>(
         const view = (): Promise<void> =>
           syncView(context, publisher, { peer, observer }, needs === 'rollouts')
         const { trustState } = authority
-        const statements = syncOnce(need, context.timeoutMs ?? timeoutMs).catch((error: unknown) => {
-          if (!context.signal.aborted) throw error
-        })
+        const statements = syncOnce(need, context.timeoutMs ?? timeoutMs).catch(
+          (error: unknown) => {
+            if (!context.signal.aborted) throw error
+          }
+        )
         await Promise.all([statements, view()])
         // Reports about a statement are accepted only once it has arrived.
         if (authority.trustState !== trustState) await view()

@@ -45,7 +45,10 @@ const nodeFormat = json.struct({
   joinedMs: json.optional(json.number),
   seenMs: json.number
 })
-const file = json.struct({ nodes: json.array(nodeFormat), watched: json.optional(watchedFormat) }, { v: 1 })
+const file = json.struct(
+  { nodes: json.array(nodeFormat), watched: json.optional(watchedFormat) },
+  { v: 1 }
+)
 
 export type KnownSlot = json.Infer<typeof slotFormat>
 export type KnownNode = json.Infer<typeof nodeFormat>

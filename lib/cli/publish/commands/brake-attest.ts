@@ -39,12 +39,12 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const release = await findAdmittedRelease(context, home)
-  const { trustState } = authority
-  const trust = currentTrust(trustState).body
   const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
   checkBrakeTime(request.forMs)
   const delivery = readDeliveryOptions(context)
+  const release = await findAdmittedRelease(context, home)
+  const { trustState } = authority
+  const trust = currentTrust(trustState).body
   const keyInfo = await selectRoleKey(context, publisher, trust, 'brake')
   const { label } = keyInfo
   const { network } = trustState
@@ -73,12 +73,12 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const release = await findAdmittedRelease(context, home)
-  const { trustState } = authority
-  const trust = currentTrust(trustState).body
   checkBuildFlags(context)
   const dispute = flags.has('dispute')
   const delivery = readDeliveryOptions(context)
+  const release = await findAdmittedRelease(context, home)
+  const { trustState } = authority
+  const trust = currentTrust(trustState).body
   const keyInfo = await selectRoleKey(context, publisher, trust, 'build')
   const { label } = keyInfo
   const member = roleMembers(trust, 'build').find((one) => one.label === label)

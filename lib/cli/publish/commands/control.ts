@@ -153,7 +153,8 @@ async function control(
     const stages = release.body.policy.plan.stages.length
     out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
   }
-  if (action === 'widen') warnOfIdleWiden(context, { ...home, pool }, release, isForAll ? 'all' : stage)
+  if (action === 'widen')
+    warnOfIdleWiden(context, { ...home, pool }, release, isForAll ? 'all' : stage)
   return await decide(context, publisher, {
     draft,
     sync,

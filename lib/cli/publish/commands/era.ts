@@ -142,7 +142,8 @@ async function collectCensuses(
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
   const nowMs = (): number => publisher.clock.wallMs()
   const counted = (pool: Pool): number => pool.eraCensus(nowMs()).now.length
-  if (result === 'synced') await syncUntilStable({ ...context, timeoutMs }, publisher, peer, counted)
+  if (result === 'synced')
+    await syncUntilStable({ ...context, timeoutMs }, publisher, peer, counted)
   return collectEraReports(peer.pool, nowMs())
 }
 

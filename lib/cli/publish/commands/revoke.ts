@@ -112,12 +112,7 @@ async function revokeTargets(
       out.warn(`${written.message}; releases are refused until "ota-publish rekey" succeeds`)
   }
   await (opened === null ? withEnrolKey(context, home, keyInfo, signAll) : signAll(opened))
-  for (const [index, { draft, entry }] of signed.entries()) {
-    const isSynced = index > 0 || home.sync !== 'synced' || wait === 'alone'
-    const commit = { draft, entries: [entry], requestName: 'the revoke', wait, isSynced }
-    // Already confirmed, so skip the countdown.
-    await commitDraft({ ...context, yes: true }, publisher, commit)
-  }
+  await commitRevokes(context, home, signed, wait)
   const revokes = signed.map(({ draft }) => draft.id)
   out.result('revoke', { revoked: data, revokes, key: label }, `revoked ${names}`)
   warnOfExposedVariables(
@@ -130,6 +125,21 @@ async function revokeTargets(
   warnOfExposure(context, after)
   await warnOfSpentInvites(context, publisher, after, targets)
   return { data: { revoked: data, revokes, key: label } }
+}
+
+/** One more sync serves for all of them. */
+async function commitRevokes(
+  context: CommandContext,
+  { publisher, sync }: SyncedHome,
+  signed: readonly { readonly draft: Draft; readonly entry: Entry }[],
+  wait: 'alone' | number
+): Promise<void> {
+  for (const [index, { draft, entry }] of signed.entries()) {
+    const isSynced = index > 0 || sync !== 'synced' || wait === 'alone'
+    const commit = { draft, entries: [entry], requestName: 'the revoke', wait, isSynced }
+    // Already confirmed, so skip the countdown.
+    await commitDraft({ ...context, yes: true }, publisher, commit)
+  }
 }
 
 function warnOfFirstMerge({ out }: CommandContext, { revokes }: TrustState): void {

@@ -215,7 +215,9 @@ given.`,
       env: repeatable('CHANNEL', "its nodes can read only this channel's variables; default all"),
       until: option('D', 'the invite cannot be redeemed after D'),
       vote: toggle('each of its slots may vote on releases that ask for votes'),
-      alone: toggle('stay offline; in a private network, "seed" or "release" sends the key record later'),
+      alone: toggle(
+        'stay offline; in a private network, "seed" or "release" sends the key record later'
+      ),
       'no-addresses': toggle('leave out the addresses'),
       output: outputFlag('FILE', 'default NAME.invite'),
       ...addressFlags,

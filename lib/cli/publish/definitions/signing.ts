@@ -135,7 +135,10 @@ an update. A beacon can make nodes wait, but cannot make them install anything.`
     name: 'show',
     synopsis: ['ID'],
     description: 'Shows a statement, brake, attestation or beacon, and its signers.',
-    flags: { output: outputFlag('REQ', 'write the statement as a request for another signer'), ...syncFlags },
+    flags: {
+      output: outputFlag('REQ', 'write the statement as a request for another signer'),
+      ...syncFlags
+    },
     examples: ['cque4cxk -o r1.req'],
     args: { min: 1, max: 1, what: 'the id of a statement' },
     run: async (context) => (await import('../commands/log.ts')).show(context)
