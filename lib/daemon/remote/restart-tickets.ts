@@ -10,7 +10,7 @@ const ticketMs = 2 * MINUTE
 interface RestartDeps {
   readonly clock: Clock
   readonly random: Random
-  /** Rejects with the reason if the app has not restarted. */
+  /** Rejects with the reason if the app has not restarted. A text that it returns is sent. */
   readonly restart: () => Promise<unknown>
 }
 
@@ -40,7 +40,10 @@ export class RestartTickets {
     this.#open = null
     this.#used = used
     restart().then(
-      () => onEnd((used.reply = { state: 'restarted' })),
+      (message) =>
+        onEnd(
+          (used.reply = { state: 'restarted', ...(typeof message === 'string' && { message }) })
+        ),
       (error: unknown) =>
         onEnd(
           (used.reply = {

@@ -296,7 +296,7 @@ export class Deployer extends Resource {
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     this.#isLauncherOld = view.anyEnvironment !== true
-    this.#runsProcesses = view.processes !== undefined
+    this.#runsProcesses = view.runsProcesses === true
     const processes = new ProcessExecutor({
       ...this.#parts(),
       client,

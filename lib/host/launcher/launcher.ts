@@ -39,6 +39,7 @@ import {
 import { RouteMemory } from './measure/route-memory.ts'
 import { TimedOutputLog } from './output-times.ts'
 import { endStrays } from './process-group.ts'
+import { ProcessSet } from './processes/process-set.ts'
 import { Confinement } from './confinement.ts'
 import { ControlServer } from './control-server.ts'
 import { AppSlot, type ShutdownOptions } from './slot.ts'
@@ -67,6 +68,7 @@ export class Launcher {
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
   readonly #front: Frontend
   readonly #confinement: Confinement
+  readonly #processes: ProcessSet
   readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
   #output: TimedOutputLog | null = null
@@ -93,6 +95,15 @@ export class Launcher {
     })
     this.#confinement = new Confinement(config, log)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
+    this.#processes = new ProcessSet({
+      pids: this.#pids,
+      confinement: this.#confinement,
+      incarnation: () => this.#counter().last,
+      output: (bytes, release) => {
+        this.#output?.writeLines(bytes, release)
+        this.#onOutput('further', bytes)
+      }
+    })
     this.#front = new Frontend({
       pids: this.#pids,
       slots: this.#slots,
@@ -119,7 +130,8 @@ export class Launcher {
       start: async ({ order, ending }) => {
         this.#ending = ending
         await this.#spawn('a', order, true)
-        await this.#front.route('a')
+        await this.#route('a')
+        this.#processes.activate('a')
       }
     })
     this.#daemon = new DaemonSupervisor(config, {
@@ -168,7 +180,7 @@ export class Launcher {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const allMs = this.#config.stopMs ?? stopMs
     const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
-    await Promise.all([this.#daemon.stop(), ...ends])
+    await Promise.all([this.#daemon.stop(), this.#processes.stop(), ...ends])
     this.#front.stop()
     this.#routes.save()
     this.#output?.close()
@@ -239,6 +251,11 @@ export class Launcher {
     })
   }
 
+  async #route(slot: 'a' | 'b' | null): Promise<void> {
+    this.#processes.onRoute(slot)
+    await this.#front.route(slot)
+  }
+
   #counter(): Incarnation {
     if (this.#inc === null) throw new Error('the launcher is not started')
     return this.#inc
@@ -252,7 +269,8 @@ export class Launcher {
     const warm = this.#slots[armed.to]
     if (warm.target === null) return false
     warm.send('OTA=resume')
-    void this.#front.route(armed.to)
+    void this.#route(armed.to)
+    this.#processes.activate(armed.to)
     this.#server.emit({ slot: exited, what: 'took-back', to: armed.to })
     return true
   }
@@ -297,7 +315,7 @@ export class Launcher {
       case 'signal':
         return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
       case 'route':
-        await this.#front.route(slot === null ? null : parseSlot(slot))
+        await this.#route(slot === null ? null : parseSlot(slot))
         return {}
       case 'split':
         return { applied: this.#front.setSplit(parseSplit(request['split'])) }
@@ -313,6 +331,8 @@ export class Launcher {
       case 'manners':
         this.#ending = parseShutdownOptions(request)
         return {}
+      case 'processes':
+        return this.#processes.perform(request)
       case 'quit':
         return this.#quit(request['app'] === 'keep')
       default:
@@ -325,7 +345,7 @@ export class Launcher {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const app = keep ? slots[0] : undefined
     const pid = app?.view()?.pid ?? null
-    const refused = keep ? detachBlocker(slots, pid) : null
+    const refused = keep ? detachBlocker(slots, pid, this.#processes) : null
     if (refused !== null) return { refused }
     setImmediate(() => {
       app?.detach()
@@ -364,6 +384,7 @@ export class Launcher {
     if (release !== undefined) this.#saved.ended(release)
     this.#saveApp(name === 'a' ? 'b' : 'a')
     this.#front.setSplit(null)
+    this.#processes.onEnd(name)
     void slot.end(how)
   }
 
@@ -384,6 +405,7 @@ export class Launcher {
       throw new OtaError('HELD', `slot ${name} is in use by release ${view?.release}`)
     }
     slot.ending = this.#ending
+    this.#processes.onSpawn(name, order)
     const { terms } = this.#server
     try {
       await slot.start(order, restart)
@@ -418,7 +440,11 @@ export class Launcher {
       slots: { a: a.view(), b: b.view() },
       routed: this.#front.routed,
       split: this.#front.split,
-      requests: { a: a.requests, b: b.requests },
+      requests: {
+        a: { ...a.requests, ...this.#processes.outputOf('a') },
+        b: { ...b.requests, ...this.#processes.outputOf('b') }
+      },
+      runsProcesses: true,
       armed: this.#armed,
       listens: this.#front.addresses,
       traffic: { a: a.traffic, b: b.traffic },
@@ -432,7 +458,12 @@ export class Launcher {
 }
 
 /** The reason the app cannot keep running without the launcher; null if it can. */
-function detachBlocker(slots: readonly AppSlot[], pid: number | null): string | null {
+function detachBlocker(
+  slots: readonly AppSlot[],
+  pid: number | null,
+  others: ProcessSet
+): string | null {
+  if (!others.isIdle) return "the release's further processes cannot run without the launcher"
   if (slots.length > 1) return 'a hand-over is in progress'
   if (pid === null) return 'no app is running'
   const isProxied = slots.some(({ serving }) => serving === 'relay' || serving === 'hold')
@@ -449,7 +480,8 @@ function policyOf({ home, user = null, addresses = null }: LaunchConfig): Launch
  * a container of such a folder.
  */
 function checkSpawn(config: LaunchConfig, order: SpawnOrder): void {
-  const { argv, env, container, release, gen } = order
+  const { argv, env, container, release, gen, processes = [] } = order
+  for (const { run } of processes) checkSpawn(config, run)
   const { uid = null, gid = null } = config.user ?? {}
   const cwd = isAbsolute(order.cwd) ? realpathSync(order.cwd) : order.cwd
   refuse(

@@ -5,6 +5,7 @@ import { OutputLog, type OutputPosition } from './output-log.ts'
 export const outputTimesName = 'app-times'
 /** Output within this time shares a mark. */
 const resolutionMs = 20
+const newline = 0x0a
 
 /** Writes `log/app.log`, which holds only what the app printed, and a mark for each burst in it. */
 export class TimedOutputLog {
@@ -12,12 +13,21 @@ export class TimedOutputLog {
   readonly #times: OutputLog
   #last: (OutputPosition & { readonly atMs: number; readonly release: string }) | null = null
 
+  #isInLine = false
+
   constructor(folder: string) {
     this.#output = new OutputLog(folder, 'app')
     this.#times = new OutputLog(folder, outputTimesName, { fileBytesMax: MIB, filesKept: 1 })
   }
 
+  /** For whole lines, which must not continue an unfinished line of another process. */
+  writeLines(bytes: Uint8Array, release: string): void {
+    if (this.#isInLine) this.#output.write(Uint8Array.of(newline))
+    this.write(bytes, release)
+  }
+
   write(bytes: Uint8Array, release: string): void {
+    this.#isInLine = bytes.at(-1) !== newline
     const position = this.#output.write(bytes)
     if (position === null) return
     const [last, atMs] = [this.#last, Date.now()]

@@ -36,8 +36,11 @@ export interface LaunchConfig {
   readonly own?: PackagedDaemon | null
 }
 
-/** Receives what the app writes to stdout and stderr, in chunks that need not be whole lines. */
-export type OutputListener = (slot: 'a' | 'b', bytes: Uint8Array) => void
+/**
+ * Receives what the app writes to stdout and stderr, in chunks that need not be whole lines.
+ * The further processes send whole lines.
+ */
+export type OutputListener = (source: 'a' | 'b' | 'further', bytes: Uint8Array) => void
 
 /** The daemon that was installed with this launcher. */
 export interface PackagedDaemon {
@@ -224,8 +227,8 @@ export interface LauncherView {
   readonly proxyProtocol?: true
   /** It takes long requests, `literalEnv`, and all names but reserved ones; an older one does not. */
   readonly anyEnvironment?: true
-  /** An older launcher runs no further processes, and omits this. */
-  readonly processes?: ProcessesView
+  /** It takes `processes`, in an order and as a request; an older launcher does not. */
+  readonly runsProcesses?: true
   /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null
   /** Older launchers omit this and `split`. */

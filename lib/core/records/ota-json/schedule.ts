@@ -11,7 +11,10 @@ export interface Schedule {
 /** The first time after `afterMs` at which a run is due; null if there is none. */
 export function nextDueMs({ cron, tz }: Schedule, afterMs: number): number | null {
   // Without a callback, no timer is started.
-  const job = new Cron(cron, { timezone: tz, mode: '5-part' })
+  const job = new Cron(cron, {
+    mode: '5-part',
+    ...(tz === 'UTC' ? { utcOffset: 0 } : { timezone: tz })
+  })
   // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
   return job.nextRun(new Date(afterMs))?.getTime() ?? null
 }

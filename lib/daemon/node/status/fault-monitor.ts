@@ -2,6 +2,7 @@ import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
+import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
@@ -22,12 +23,14 @@ const stepMs = 5 * SECOND
 /** Times how long the node has been without a healthy app, and behind a completed release. */
 export class FaultMonitor {
   readonly #deps: FaultMonitorDeps
+  readonly #startedMs: number
   #unservedMs: number | null = null
   /** When this process learned that each release had completed. */
   readonly #completedMs = new Map<string, number>()
 
   constructor(deps: FaultMonitorDeps) {
     this.#deps = deps
+    this.#startedMs = deps.clock.steadyMs()
   }
 
   /** Call it when the app or the known releases may have changed. */
@@ -54,7 +57,9 @@ export class FaultMonitor {
     this.update()
     const state = this.#deps.state()
     const health = state.pointer === null ? 'none' : appHealth(state, nowMs)
-    const isUnserved = this.#unservedMs !== null || health === 'failing'
+    // Without this, a node that has yet to receive the releases would seem to be ignoring them.
+    const isJoining = state.pointer === null && this.#since(this.#startedMs) < graceMs
+    const isUnserved = this.#unservedMs !== null || health === 'failing' || isJoining
     const behindMs = state.pointer && this.#behindSinceMs(state.pointer.release)
     return {
       ...(isUnserved && { app: { health, forMs: this.#since(this.#unservedMs ?? Infinity) } }),

@@ -52,7 +52,10 @@ export function withSelection(spec: RunSpec, selected: readonly string[] | undef
   }
 }
 
-export function isSelected({ selected }: Pick<RunSpec, 'selected'>, name: string): boolean {
+export function isSelected(
+  { selected }: { readonly selected?: RunSpec['selected'] | undefined },
+  name: string
+): boolean {
   return selected?.includes(name) ?? true
 }
 
