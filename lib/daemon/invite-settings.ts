@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import {
   addressesOf,
@@ -52,7 +51,8 @@ export async function withInviteSettings(
 
 /**
  * An enrolled node no longer needs its invite, so the configured path may now hold anything, such
- * as the invite of another app. That file is ignored unless this command line names it.
+ * as the invite of another app, or be closed to a seeder's user. Such a file is ignored unless this
+ * command line names it.
  */
 export async function withoutReplacedInvite(
   home: string,
@@ -65,7 +65,8 @@ export async function withoutReplacedInvite(
   const own = await readMembership(disk, home)
   if (own === null) return loaded
   // A file that is put back later can still replace a contested slot.
-  if (!existsSync(resolve(home, config.invite))) return loaded
+  const path = resolve(home, config.invite)
+  if (await orNull(async () => (await disk.stat(path)) === null)) return loaded
   const file = await configuredInvite(disk, home, config)
   if (file !== null && equal(file.invite.network, own.certificate.network)) return loaded
   return { config: { ...config, invite: null }, origins }

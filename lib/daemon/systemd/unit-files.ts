@@ -4,6 +4,8 @@
  */
 import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../core/base/errors.ts'
+import { isRestrictionLine, restrictionLines, type Restriction } from './restricted-service.ts'
+import { quoteArg, quotePath } from './unit-syntax.ts'
 
 export interface UnitOptions {
   /** The instance name in `ota-node@NAME.service`. */
@@ -18,6 +20,8 @@ export interface UnitOptions {
   /** `journal` logs readable events and the app's output; `json` logs only JSON events. */
   readonly log: 'journal' | 'json'
 }
+
+export type SeederOptions = Omit<UnitOptions, 'sockets' | 'log'>
 
 /** A unit's file name and content. */
 export interface UnitFile {
@@ -47,8 +51,8 @@ export function serviceUnit(unit: UnitOptions): UnitFile {
   return { file: serviceFile(unit.name), text: serviceText(unit) }
 }
 
-/** The unit of a seeder, which has no app to wait for. Throws like `serviceUnit`. */
-export function seederUnit(unit: Omit<UnitOptions, 'sockets' | 'log'>): UnitFile {
+/** The unit of a seeder. Without a restriction it runs as root. Throws like `serviceUnit`. */
+export function seederUnit(unit: SeederOptions, restriction: Restriction | null): UnitFile {
   const options = { ...unit, sockets: [], log: 'journal' } as const
   checkUnit(options)
   const text = joinLines([
@@ -64,6 +68,7 @@ export function seederUnit(unit: Omit<UnitOptions, 'sockets' | 'log'>): UnitFile
     'UMask=0077',
     `SyslogIdentifier=ota-node@${unit.name}`,
     journalLine,
+    ...(restriction === null ? [] : restrictionLines(restriction)),
     '',
     '[Install]',
     'WantedBy=multi-user.target'
@@ -98,10 +103,12 @@ const versionLines = [
 ]
 
 function stableLines(unit: string): string {
+  const isSeeder = /^Description=Upswell seeder /m.test(unit)
   return unit
     .replace(/^ExecStart=(?:"[^"]*"|\S+) (?:"[^"]*|\S*)\/ota-node\.js"? /m, 'ExecStart=')
     .split('\n')
     .filter((line) => !versionLines.some((pattern) => pattern.test(line)))
+    .filter((line) => !isSeeder || !isRestrictionLine(line))
     .join('\n')
 }
 
@@ -135,7 +142,7 @@ function unitSection({ name, home, config, program }: UnitOptions, role: string)
     `Description=Upswell ${role} ${name}`,
     'Wants=network-online.target',
     'After=network-online.target',
-    `RequiresMountsFor=${mounted.map((path) => quote(path.replaceAll('%', '%%'))).join(' ')}`,
+    `RequiresMountsFor=${mounted.map(quotePath).join(' ')}`,
     // Removing the package leaves the unit.
     `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',
@@ -209,16 +216,6 @@ function socketText(
 
 function joinLines(lines: readonly string[]): string {
   return `${lines.join('\n')}\n`
-}
-
-/** Quotes an `ExecStart` argument, escaping `%` specifiers and `$` variables. */
-function quoteArg(arg: string): string {
-  return quote(arg.replaceAll('%', '%%').replaceAll('$', '$$$$'))
-}
-
-function quote(safe: string): string {
-  if (/^[\w@%+=:,./$-]+$/.test(safe)) return safe
-  return `"${safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }
 
 function isListenStream(address: string): boolean {

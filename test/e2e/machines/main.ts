@@ -22,6 +22,7 @@ import {
 } from './debian.ts'
 import { productionScenario } from './production-scenario.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
+import { seederScenario } from './seeder-scenario.ts'
 import { setupScenario } from './setup-scenario.ts'
 
 const scenarios = {
@@ -30,6 +31,7 @@ const scenarios = {
   archive: archiveScenario,
   arm64: arm64Scenario,
   activate: activateScenario,
+  seeder: seederScenario,
   daily: dailyScenario,
   production: productionScenario
 }
@@ -55,8 +57,8 @@ const packages = {
 /** Does everything that needs the network. */
 function prepare(): void {
   prepareContainers()
-  // This case runs the working tree.
-  if (names.every((name) => name === 'activate')) return
+  // These cases run the working tree.
+  if (names.every((name) => name === 'activate' || name === 'seeder')) return
   installPrograms()
   if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
   if (names.includes('production')) for (const fetch of [dailyDownloads, pgModules]) fetch()

@@ -200,6 +200,10 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const { signal, out } = context
   const log = await createLog(context)
   await logIgnoredDropIns(context, log)
+  if (logsToJournal(context) && process.getuid?.() === 0) {
+    const command = `ota-node setup --seed --home ${resolveHome(context)}`
+    log('seeder-runs-as-root', { text: `this seeder runs as root; to change that, run: ${command}` })
+  }
   await runSeeder(resolveHome(context), config, {
     log,
     signal,

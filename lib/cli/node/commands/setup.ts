@@ -13,18 +13,9 @@ import {
   type InstalledService
 } from '../../../daemon/systemd/installed-services.ts'
 import { queryStatus } from '../../../daemon/systemd/readiness.ts'
-import {
-  isActive,
-  requireServiceManager,
-  systemctl
-} from '../../../daemon/systemd/service-manager.ts'
-import {
-  isOutdatedUnit,
-  seederUnit,
-  serviceUnit,
-  type UnitFile
-} from '../../../daemon/systemd/unit-files.ts'
-import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
+import { isActive, requireServiceManager } from '../../../daemon/systemd/service-manager.ts'
+import { serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
+import { ownProgram } from '../../../daemon/systemd/write-units.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
@@ -47,8 +38,8 @@ import {
   type HomePlan
 } from '../setup/prepare-home.ts'
 import { waitForApp, waitForDaemon, type StartedUnit } from '../setup/wait-for-app.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
-import { waitForSeeder } from '../setup/wait-for-seeder.ts'
+import { installUnit, restartUnit } from '../setup/install-unit.ts'
+import { planSeeder, startSeeder } from '../setup/setup-seeder.ts'
 
 export async function run(given: CommandContext): Promise<CommandResult> {
   const { flags, out } = given
@@ -61,9 +52,9 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   const config = given.config === null ? service.config : resolve(given.config)
   const context = { ...given, home, config }
   const options = { name, home: resolveHome(context), config, program: ownProgram }
-  const isSeeder = flags.has('seed')
-  const unit = (isSeeder ? seederUnit : serviceUnit)({ ...options, sockets: [], log: 'journal' })
-  const user = isNew && !isSeeder ? userName(name) : null
+  const seeder = flags.has('seed') ? await planSeeder(context, disk, options) : null
+  const unit = seeder?.unit ?? serviceUnit({ ...options, sockets: [], log: 'journal' })
+  const user = isNew && seeder === null ? userName(name) : null
   const plan = await planHome(context, disk, { request, user })
   const data = { service: name, unit: unit.file, home: plan.home, config: plan.file }
   if (context.dryRun) {
@@ -74,10 +65,8 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   if (isNew) requireStopped(plan.home)
   const sinceMs = Date.now()
   const revert = await prepareHome(disk, plan)
-  if (isSeeder) {
-    const started = await installUnit(context, disk, unit)
-    await restart(context, started)
-    const line = `${name}: ${escapeText(await waitForSeeder(context, started))}`
+  if (seeder !== null) {
+    const line = `${name}: ${await startSeeder(context, disk, seeder, revert)}`
     out.result('setup', data, [line, `  log  journalctl -u ota-node@${name}`])
     return { data }
   }
@@ -195,40 +184,8 @@ async function startService(
   const isNewUnit = modifiedMs(path) > modifiedMs(join(change.plan.home, 'run', 'launch.json'))
   const isRunning = !isNewUnit && (await isActive(unit.file))
   if (!isRunning || !(await applySettings(context, { ...started, ...change })))
-    await restart(context, started)
+    await restartUnit(context, started)
   return started
-}
-
-async function installUnit(
-  { out }: CommandContext,
-  disk: Disk,
-  unit: UnitFile
-): Promise<StartedUnit> {
-  const started = { unit: unit.file.replace(/\.service$/, ''), sinceMs: Date.now() }
-  const path = join(unitFolder, unit.file)
-  const existing = await readUnit(disk, unitFolder, unit.file)
-  if (existing === '') {
-    throw new OtaError('CONFIG_INVALID', `${unit.file} is masked`, {
-      hint: `run: systemctl unmask ${started.unit}`
-    })
-  }
-  if (existing !== unit.text) {
-    if (existing === null || isOutdatedUnit(existing, unit.text)) {
-      await writeUnit(disk, unitFolder, unit)
-    } else out.warn(`${path} differs from the generated unit and was kept`)
-  }
-  await systemctl(['daemon-reload'])
-  await systemctl(['enable', unit.file])
-  return started
-}
-
-async function restart({ out, signal }: CommandContext, { unit }: StartedUnit): Promise<void> {
-  const file = `${unit}.service`
-  out.progress(`starting ${unit}`, '')
-  await systemctl(['restart', file], signal).catch(async (error: unknown) => {
-    // A failed start is reported from the journal, which has its cause.
-    if (signal.aborted || (await isActive(file))) throw error
-  })
 }
 
 async function summary(

@@ -85,6 +85,7 @@ const warnings: typeof formatters = {
   'env-file-empty': ownText,
   'variable-not-applied': ownText,
   'drop-in-ignored': ownText,
+  'seeder-runs-as-root': ownText,
   'config-not-saved': ownText,
   'notify-failed': ownText,
   'files-not-persisted': ({ path }) =>
