@@ -28,7 +28,7 @@ const modules = {
     ['stages'],
     ['decide']
   ],
-  net: [['feed', 'gossip', 'control'], ['replica'], ['offline']],
+  net: [['dial'], ['feed', 'gossip', 'control'], ['replica'], ['offline']],
   host: [
     ['system'],
     ['sandbox'],

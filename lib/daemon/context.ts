@@ -33,6 +33,7 @@ import { joinOfInvite, readInvite } from '../core/trust/z32-file.ts'
 import { readHomeNetwork } from '../net/offline/read-trust-state.ts'
 import { saveKeyBackup } from './identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from './identity/open-identity.ts'
+import { dialEnvironment } from './dial-environment.ts'
 import { openHomeAuthority } from './open-authority.ts'
 import type { Own } from '../net/replica/replication.ts'
 
@@ -83,7 +84,11 @@ export async function openDaemonContext(
   clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const ports = { clock, random, disk, log }
-  const mirrors = new MirrorSet(ports, { urls: config.mirrors.urls, network: networkJoin.network })
+  const proxyEnv = dialEnvironment(home, config.swarm)
+  const mirrors = new MirrorSet(
+    { ...ports, proxyEnv },
+    { urls: config.mirrors.urls, network: networkJoin.network }
+  )
   return { ...ports, home, config, join: networkJoin, identity, authority, pool, mirrors }
 }
 
@@ -131,9 +136,7 @@ export async function createNodeNetwork(
     searchesLan: 'known',
     port: swarm.port === 0 ? null : swarm.port,
     tcp: swarm.tcp === 0 ? null : swarm.tcp,
-    ...(swarm.proxy !== null && {
-      proxyEnv: { HTTPS_PROXY: swarm.proxy, NO_PROXY: swarm.noProxy ?? '' }
-    }),
+    proxyEnv: dialEnvironment(home, swarm),
     bootstrap: Array.isArray(swarm.bootstrap)
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,

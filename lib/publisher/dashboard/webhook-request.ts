@@ -1,13 +1,11 @@
 /** One webhook request, signed as the Standard Webhooks specification describes. */
 import { createHmac } from 'node:crypto'
-import { once } from 'node:events'
-import { request as httpRequest, type IncomingMessage } from 'node:http'
-import { request as httpsRequest } from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import { fromText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { noop } from '../../core/base/noop.ts'
 import { VERSION } from '../../core/base/package-version.ts'
 import { SECOND } from '../../core/base/units.ts'
+import { sendRequest } from '../../net/dial/http-request.ts'
 import { retryDelayMs } from '../../net/feed/mirror/http-response.ts'
 import type { FleetEvent } from './events.ts'
 import { webhookBody, type WebhookFormat } from './webhook-formats.ts'
@@ -43,20 +41,20 @@ export async function postEvent(
   nowMs: number
 ): Promise<WebhookResponse> {
   const payload = webhookBody(format, event)
-  const request = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, {
+  const response = await sendRequest(url, {
     method: 'POST',
     headers: {
       'content-type': 'application/json',
       'user-agent': `upswell/${VERSION}`,
       ...(key === null ? {} : signatureHeaders(key, event.id, payload, nowMs))
     },
+    body: payload,
+    env: process.env,
     signal: AbortSignal.timeout(requestTimeoutMs)
   })
-  const [response] = (await once(request.end(payload), 'response')) as [IncomingMessage]
-  request.on('error', noop)
   const { statusCode = 0 } = response
   const body = statusCode > 299 || format === 'teams' ? await readStart(response) : ''
-  request.destroy()
+  response.destroy()
   // A Teams connector answers 200 and reports the real status in the body.
   const [, reported] = /Teams endpoint returned HTTP error (\d{3})/.exec(body) ?? []
   const status = reported === undefined ? statusCode : Number(reported)

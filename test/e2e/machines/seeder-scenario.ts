@@ -98,6 +98,7 @@ export async function seederScenario(context: CaseContext): Promise<void> {
       start: ['node', 'server.cjs'],
       listen: [{ name: 'http', default: '127.0.0.1:8080' }],
       health: { probe: { http: 'http:/' } },
+      handover: { class: 'overlap', proxy: 'bytes', warm: 2, observe: 2 },
       state: { class: 'none' }
     }),
     'server.cjs': `require('node:http').createServer((_, response) => response.end('1'))

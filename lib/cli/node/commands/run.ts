@@ -202,7 +202,9 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   await logIgnoredDropIns(context, log)
   if (logsToJournal(context) && process.getuid?.() === 0) {
     const command = `ota-node setup --seed --home ${resolveHome(context)}`
-    log('seeder-runs-as-root', { text: `this seeder runs as root; to change that, run: ${command}` })
+    log('seeder-runs-as-root', {
+      text: `this seeder runs as root; to change that, run: ${command}`
+    })
   }
   await runSeeder(resolveHome(context), config, {
     log,

@@ -33,7 +33,10 @@ export async function installUnit(
   return started
 }
 
-export async function restartUnit({ out, signal }: CommandContext, { unit }: StartedUnit): Promise<void> {
+export async function restartUnit(
+  { out, signal }: CommandContext,
+  { unit }: StartedUnit
+): Promise<void> {
   const file = `${unit}.service`
   out.progress(`starting ${unit}`, '')
   await systemctl(['restart', file], signal).catch(async (error: unknown) => {
@@ -41,4 +44,3 @@ export async function restartUnit({ out, signal }: CommandContext, { unit }: Sta
     if (signal.aborted || (await isActive(file))) throw error
   })
 }
-

@@ -12,7 +12,8 @@ import { formatConfigError, readConfig } from '../../../host/config/read-config.
 import { readMembership } from '../../../daemon/identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-identity.ts'
 import { addressesOf } from '../../../core/records/authority/invite-addresses.ts'
-import { proxySettings } from './proxy-settings.ts'
+import { privateAuthorities, proxySettings } from './proxy-settings.ts'
+import { authorityPath } from '../../../daemon/dial-environment.ts'
 import { readInviteAddresses, saveInviteAddresses } from '../../../daemon/invite-settings.ts'
 import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
@@ -38,6 +39,8 @@ export interface HomePlan {
   readonly env: Bytes | null
   /** The variables that an empty file replaces, perhaps by accident. */
   readonly envBackup?: Bytes | null
+  /** The certificates of private authorities. Null keeps those in the home. */
+  readonly authorities?: Bytes | null
   /** A user to create. */
   readonly user: string | null
   readonly invite: JoinRequest['invite']
@@ -85,10 +88,9 @@ export async function planHome(
   const envFile = env === null ? undefined : join(dirname(file) === home ? '' : home, envFileName)
   const invited =
     invite === null ? await readInviteAddresses(disk, home) : addressesOf(invite.file.invite)
-  const proxy = proxySettings(
-    [...config.swarm.peers, ...(invited?.peers ?? [])],
-    context.terminal.env
-  )
+  const addresses = [...config.swarm.peers, ...(invited?.peers ?? []), ...config.mirrors.urls]
+  const warn = (warning: string): void => out.warn(warning)
+  const proxy = proxySettings(addresses, context.terminal.env, warn)
   const swarm = { ...(isTable(layer['swarm']) ? layer['swarm'] : {}), ...proxy }
   const changes = { ...settings, swarm, app: { ...app, envFile, user: newUser ?? undefined } }
   const { sources } = await readConfigFiles(file, false)
@@ -101,6 +103,7 @@ export async function planHome(
     text,
     env,
     envBackup: env === null ? null : await checkEmptyEnv(context, disk, env),
+    authorities: await privateAuthorities(context.terminal.env, warn),
     user: isOwnUser ? config.app.user : newUser,
     invite,
     slot: config.slot
@@ -120,6 +123,7 @@ export async function prepareHome(
   const files = [
     [join(home, envBackupName), plan.envBackup ?? null],
     [join(home, envFileName), plan.env],
+    [authorityPath(home), plan.authorities ?? null],
     [file, fromText(plan.text)]
   ] as const
   for (const [path, bytes] of files) {

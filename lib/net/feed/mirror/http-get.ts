@@ -1,27 +1,22 @@
-/** GET requests with proxies, redirects and content decoding. Loaded on the first request. */
-import type { Agent, IncomingMessage } from 'node:http'
+/** GET requests with redirects and content decoding. Loaded on the first request. */
+import type { IncomingMessage } from 'node:http'
 import { pipeline, type Readable } from 'node:stream'
 import { createBrotliDecompress, createUnzip } from 'node:zlib'
-import { errorCode, errorMessage, OtaError } from '../../../core/base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import { proxyFor } from '../../../core/base/proxy-settings.ts'
+import { sendRequest, type HttpRequest } from '../../dial/http-request.ts'
 
 const maxRedirects = 5
 const redirectStatuses: readonly unknown[] = [301, 302, 303, 307, 308]
-
-interface RequestOptions {
-  readonly headers: Readonly<Record<string, string>>
-  readonly signal: AbortSignal
-}
 
 /**
  * Follows redirects within the origin and from HTTP to HTTPS on the same host. Any other throws
  * `UNSUPPORTED`: a mirror must not direct requests or credentials to another service.
  */
-export async function httpGet(address: string, options: RequestOptions): Promise<IncomingMessage> {
+export async function httpGet(address: string, options: HttpRequest): Promise<IncomingMessage> {
   let url = new URL(address)
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
-    const response = await send(url, options)
+    const response = await sendRequest(url, options)
     const { location } = response.headers
     if (!redirectStatuses.includes(response.statusCode) || location === undefined) return response
     response.destroy()
@@ -44,27 +39,4 @@ export function decodedBody(response: IncomingMessage): Readable {
   if (encoding === 'br') return pipeline(response, createBrotliDecompress(), noop)
   const isZipped = ['gzip', 'x-gzip', 'deflate'].includes(encoding)
   return isZipped ? pipeline(response, createUnzip(), noop) : response
-}
-
-async function send(url: URL, { headers, signal }: RequestOptions): Promise<IncomingMessage> {
-  const { get } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
-  const proxy = proxyFor(url, process.env)
-  const agent = proxy === null ? undefined : await proxyAgent(url, proxy, signal)
-  signal.throwIfAborted()
-  return await new Promise((resolve, reject) => {
-    const request = get(url, { headers, agent }, resolve).on('error', (cause) => {
-      const route = proxy === null ? '' : ` through the proxy ${proxy.host}`
-      const reason = errorCode(cause) ?? errorMessage(cause)
-      reject(new OtaError('NO_PEERS', `the server is unreachable${route}: ${reason}`, { cause }))
-    })
-    // The `signal` option would also close a connection that has been returned to the pool.
-    signal.addEventListener('abort', () => request.destroy(), { once: true })
-  })
-}
-
-/** The signal closes a connection to a proxy that has not answered yet. */
-async function proxyAgent(url: URL, proxy: URL, signal: AbortSignal): Promise<Agent> {
-  return url.protocol === 'https:'
-    ? new (await import('https-proxy-agent')).HttpsProxyAgent(proxy, { signal })
-    : new (await import('http-proxy-agent')).HttpProxyAgent(proxy, { signal })
 }

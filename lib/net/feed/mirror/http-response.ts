@@ -53,12 +53,6 @@ function statusError(head: Head, nowMs: number): OtaError {
     const facts = { retryAfterMs: retryAfterMs ?? MINUTE }
     return new OtaError('NO_PERMISSION', `${text}: upload "index", or ${login}`, { facts })
   }
-  if (status === 407) {
-    return new OtaError(
-      'NO_PERMISSION',
-      `${text}: give the proxy as http://USER:PASSWORD@HOST:PORT`
-    )
-  }
   const isTemporary = status >= 500 || status === 408 || status === 429
   return new OtaError(isTemporary ? 'NO_PEERS' : 'UNSUPPORTED', text, { facts: { retryAfterMs } })
 }

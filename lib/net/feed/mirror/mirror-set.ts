@@ -8,7 +8,7 @@ import type { CoreRef } from '../../../core/records/authority/release.ts'
 import type { AuthId } from '../../../core/records/frames/authority.ts'
 import { withoutLogin } from '../../../core/records/mirror-location.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
-import { createMirrorTransport } from './transport.ts'
+import { createMirrorTransport, type MirrorTransportDeps } from './transport.ts'
 import { MirrorClient } from './mirror-client.ts'
 import { noop } from '../../../core/base/noop.ts'
 
@@ -42,7 +42,7 @@ export interface MirrorSetOptions {
   readonly network: Bytes
 }
 
-export interface MirrorSetDeps {
+export interface MirrorSetDeps extends Pick<MirrorTransportDeps, 'proxyEnv'> {
   readonly clock: Clock
   readonly random: Random
   readonly disk: Disk

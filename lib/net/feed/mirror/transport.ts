@@ -1,7 +1,8 @@
 /** Reads byte ranges of mirror files over HTTP or from a local folder. */
-import { alloc, concat, fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
 import { errorCode, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
+import type { Environment } from '../../../core/base/proxy-settings.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { parseMirrorLocation } from '../../../core/records/mirror-location.ts'
 import { bodyOffset, isWebPage, sniffBytes } from './http-response.ts'
@@ -34,6 +35,8 @@ export type MirrorTransport = (
 export interface MirrorTransportDeps {
   readonly clock: Clock
   readonly disk: Disk
+  /** Replaces the process's proxy settings. */
+  readonly proxyEnv?: Environment
   /** Aborts all requests. */
   readonly signal: AbortSignal
 }
@@ -42,8 +45,8 @@ export interface MirrorTransportDeps {
 export function createMirrorTransport(deps: MirrorTransportDeps, address: string): MirrorTransport {
   const location = parseMirrorLocation(address)
   if (location.tag !== 'web') return createFolderTransport(deps.disk, location.path)
-  const login = btoa(String.fromCharCode(...fromText(location.login)))
-  const auth = location.login === '' ? {} : { authorization: `Basic ${login}` }
+  const { authorization } = location
+  const auth = authorization === null ? {} : { authorization }
   return (name, from, to) => requestRange(deps, { base: location.url, auth }, { name, from, to })
 }
 
@@ -80,6 +83,7 @@ async function requestRange(
   try {
     const { httpGet, decodedBody } = await import('./http-get.ts')
     const response = await httpGet(`${base}${name}`, {
+      env: deps.proxyEnv ?? process.env,
       signal: stop.signal,
       headers: {
         ...auth,

@@ -1,4 +1,5 @@
 /* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
+import { isIPv4 } from 'node:net'
 import HyperDHT, {
   type ConnectOptions,
   type DhtAddress,
@@ -56,17 +57,37 @@ export class DirectDialDht extends HyperDHT {
   #tableRefreshes = 0
   #renewals = 0
   readonly #addresses = new Map<string, DhtAddress>()
+  /** By key: the peers that are known by a host name, and whether a lookup is under way. */
+  readonly #named = new Map<string, { readonly peer: StaticPeer; isResolving: boolean }>()
   #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
 
   /** Records a peer's address. Host names are resolved on every call, since they may change. */
-  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
-    const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
-    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
+  async addAddress(peer: StaticPeer): Promise<void> {
+    const { key, host, port } = peer
+    if (isIPv4(host)) return void this.#addresses.set(toHex(key), { host, port })
+    this.#named.set(toHex(key), { peer, isResolving: false })
+    await this.#resolve(peer)
+  }
+
+  async #resolve({ key, host, port }: StaticPeer): Promise<void> {
+    const resolved = await this.udx.lookup(host, { family: 4 })
+    const before = this.#addresses.get(toHex(key))
+    if (before !== undefined && before.host !== resolved.host) this.dialFailures.delete(key)
     this.#addresses.set(toHex(key), { host: resolved.host, port })
   }
 
   removeAddress(key: Bytes): void {
     this.#addresses.delete(toHex(key))
+    this.#named.delete(toHex(key))
+  }
+
+  /** A peer that stops answering may have moved. If the lookup fails, its old address stays. */
+  #resolveAgain(key: Bytes): void {
+    const named = this.#named.get(toHex(key))
+    if (named === undefined || named.isResolving || this.destroyed) return
+    named.isResolving = true
+    const end = (): void => void (named.isResolving = false)
+    this.#resolve(named.peer).then(end, end)
   }
 
   /** Tells whoever knows `topic` the swarm key, as a DHT would. */
@@ -118,6 +139,7 @@ export class DirectDialDht extends HyperDHT {
       if (openedMs === null) this.dialFailures.add(key, dialFailureOf(code))
     })
     stream.once('close', () => {
+      this.#resolveAgain(key)
       const isLate = openedMs !== null && performance.now() >= openedMs + noPathMs
       if (isLate && stream.rawBytesRead === 0) this.dialFailures.add(key, 'blocked')
     })

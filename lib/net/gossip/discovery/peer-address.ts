@@ -1,6 +1,5 @@
 /** Parses and formats peer addresses. */
 import { isIPv6 } from 'node:net'
-import ipaddr from 'ipaddr.js'
 import { fromHex, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError, orNull } from '../../../core/base/errors.ts'
 import { isTcpAddress, tcpScheme } from '../../../core/records/authority/invite-addresses.ts'
@@ -30,12 +29,6 @@ export function formatTcpPeer(peer: StaticPeer): string {
 /** Puts an IPv6 address in brackets. */
 export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-}
-
-export function isLoopback(host: string): boolean {
-  return (
-    host === 'localhost' || (ipaddr.isValid(host) && ipaddr.process(host).range() === 'loopback')
-  )
 }
 
 /** Parses `HOST:PORT#KEY`, with the key in z-base-32 or hex. Throws `USAGE`. */

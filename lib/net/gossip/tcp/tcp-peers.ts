@@ -6,21 +6,22 @@ import {
   tcpHandshakesMax,
   tcpIncompleteBytesMax
 } from '../../../core/base/limits.ts'
+import { isLoopback } from '../../../core/base/loopback.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { KeyPair } from '../../../core/trust/keys.ts'
 import type { ConnectionManager } from '../connection-manager.ts'
 import type { GossipContext } from '../context.ts'
-import { isLoopback, type StaticPeer } from '../discovery/peer-address.ts'
+import type { StaticPeer } from '../discovery/peer-address.ts'
 import type { GossipOptions } from '../options.ts'
 import { TcpListener } from './listener.ts'
 import { openNoiseStream, type NoiseStream } from './noise-stream.ts'
 import { TcpDialler, type TcpPeerFailure } from './tcp-dialler.ts'
 
 /**
- * Keep-alives are most of the traffic of an idle connection. They are frequent enough for proxies
- * that close one after a minute, and a dead one is replaced within a minute.
+ * Keep-alives are most of the traffic of an idle connection. They are frequent enough for load
+ * balancers that close one after 30 seconds, and a dead one is replaced within a minute.
  */
-const timing = { handshakeMs: 10 * SECOND, keepAliveMs: 30 * SECOND, silenceMs: 45 * SECOND }
+const timing = { handshakeMs: 10 * SECOND, keepAliveMs: 25 * SECOND, silenceMs: 45 * SECOND }
 
 type Context = Pick<GossipContext, 'clock' | 'random' | 'log'>
 type TcpOptions = Pick<GossipOptions, 'host' | 'tcp' | 'proxyEnv'>

@@ -135,7 +135,7 @@ test('HTTPS_PROXY carries a TCP peer, unless NO_PROXY names it', async (t) => {
   const direct = await start(t, { peers, proxyEnv: { HTTPS_PROXY, no_proxy: '127.0.0.0/8' } })
   await waitFor('the trust', () => sameTrustState(direct, hub))
   t.alike(targets, ['hub.test:443', '[2001:db8::1]:443'])
-  const refused = await start(t, { peers, proxyEnv: { https_proxy: `me:secret@${at}` } })
+  const refused = await start(t, { peers, proxyEnv: { https_proxy: at } })
   t.is(
     await failureOf(refused),
     `the proxy ${at}: it answered 407; give the proxy as http://USER:PASSWORD@HOST:PORT`
