@@ -1,11 +1,10 @@
 /** Opens a signer's key and finds the nodes for a command that sends them requests. */
 import { orNull, OtaError } from '../../core/base/errors.ts'
-import { escapeText } from '../../core/base/format-text.ts'
 import type { RemoteRequest } from '../../core/records/frames/remote.ts'
 import { maySend, remoteRoles } from '../../core/trust/queries/remote-permission.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { findNode } from '../../publisher/members/find-node.ts'
-import type { NodeList, NodeRow } from '../../publisher/fleet/types.ts'
+import { findServices } from '../../publisher/members/find-services.ts'
+import type { NodeRow } from '../../publisher/fleet/types.ts'
 import { withObserver } from '../../publisher/fleet/with-observer.ts'
 import { requireKeys, wipeKey } from '../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../publisher/keys/reader-key.ts'
@@ -58,7 +57,9 @@ export async function withRemoteNodes<T>(
         signal.throwIfAborted()
         const list = observer.nodes.read()
         requirePeers(list, 'nodes', session.whyNoPeers)
-        const named = [...new Set(args.map((text) => selectNode(list, text, authority.trustState)))]
+        const find = (text: string): readonly NodeRow[] =>
+          findServices(list.nodes, { text, channel: flags.text('channel') }, authority.trustState)
+        const named = [...new Set(args.flatMap(find))]
         const isMeant = ({ kind, state, channel, member }: NodeRow): boolean =>
           kind === 'daemon' &&
           state !== 'offline' &&
@@ -75,19 +76,4 @@ export async function withRemoteNodes<T>(
   } finally {
     wipeKey(key)
   }
-}
-
-export function selectNode({ nodes }: NodeList, text: string, trustState: TrustState): NodeRow {
-  const find = (rows: readonly NodeRow[]): string | undefined => {
-    const unseen = { slots: [], seenMs: 0 }
-    const known = rows.map(({ key, name }) => ({ ...unseen, key, names: [{ name, seenMs: 0 }] }))
-    return findNode(known, text, trustState)?.key
-  }
-  // A replaced machine stays listed for a week, often under the same name.
-  const key = find(nodes.filter(({ state }) => state !== 'offline')) ?? find(nodes)
-  const node = nodes.find((row) => row.key === key)
-  if (node !== undefined) return node
-  throw new OtaError('USAGE', `no node "${escapeText(text)}" is known`, {
-    hint: 'give a name or key that "ota-publish nodes" shows'
-  })
 }

@@ -8,3 +8,29 @@ export function nameNodes(text: string, names: ReadonlyMap<string, string>): str
     return name && name !== key ? `${name} (${key})` : key
   })
 }
+
+/** Whether a channel is not the default one, and so says which app is meant. */
+export function isOtherChannel(channel: string | null): boolean {
+  return channel !== null && channel !== 'stable'
+}
+
+/** A server can run one service for each channel, and all of them have its name. */
+export function serviceName(name: string, channel: string | null, hasChannels: boolean): string {
+  return channel !== null && (hasChannels || isOtherChannel(channel))
+    ? `${name} (${channel})`
+    : name
+}
+
+/** Nodes of one name on different channels are the services of one server. */
+export function countServers(
+  nodes: readonly { readonly name: string; readonly channel: string | null }[]
+): number {
+  const services = new Map<string, number>()
+  const servers = new Map<string, number>()
+  for (const { name, channel } of nodes) {
+    const count = (services.get(`${channel} ${name}`) ?? 0) + 1
+    services.set(`${channel} ${name}`, count)
+    servers.set(name, Math.max(count, servers.get(name) ?? 0))
+  }
+  return [...servers.values()].reduce((sum, count) => sum + count, 0)
+}

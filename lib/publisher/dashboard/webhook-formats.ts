@@ -1,4 +1,5 @@
 /** Request bodies for each kind of webhook receiver, and how to recognise the kind. */
+import { serviceName } from '../../core/problems/name-nodes.ts'
 import type { FleetEvent } from './events.ts'
 
 export const webhookFormats = ['json', 'slack', 'mattermost', 'discord', 'teams'] as const
@@ -114,9 +115,18 @@ function plainText(text: string): string {
 
 /** Commands stay as they are, so that they can be copied. No part of them comes from a node. */
 function describeProblems(problems: NonNullable<FleetEvent['problems']>): readonly string[] {
-  const lines = problems.slice(0, problemsInChatMax).map(({ node, text, remedies: [remedy] }) => {
+  const lines = problems.slice(0, problemsInChatMax).map((problem) => {
+    const {
+      node,
+      channel,
+      text,
+      remedies: [remedy]
+    } = problem
     const advice = remedy === undefined ? '' : `; ${plainText(remedy.purpose)}: ${remedy.command}`
-    return plainText(`${node === null ? '' : `${node.name}: `}${text}`) + advice
+    return (
+      plainText(`${node === null ? '' : `${serviceName(node.name, channel, false)}: `}${text}`) +
+      advice
+    )
   })
   return lines.length < problems.length ? [...lines, 'For the rest: ota-publish status'] : lines
 }

@@ -1,6 +1,8 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../../../core/base/errors.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { processOfLine } from '../../../core/records/ota-json/process-names.ts'
 import { AppLogReader } from '../../../host/deploy/diagnostics/log-reader.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -22,19 +24,26 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
       hint: 'specify the home with --home DIR'
     })
   }
+  const wanted = flags.text('process')
+  if (wanted !== null && flags.has('events'))
+    throw new OtaError('USAGE', 'pass either --process or --events')
+  const isWanted = (line: string): boolean => wanted === null || processOfLine(line) === wanted
   let printed = 0
   const print = (line: string): void => {
+    if (!isWanted(line)) return
     printed++
     out.result('log', { line }, terminal.stdout.isTTY === true ? printable(line) : line)
   }
   const reader = new AppLogReader(home, flags.has('events') ? 'events' : 'app')
   try {
-    const lines = (await reader.read()).split('\n')
-    const pending = flags.has('follow') || lines.at(-1) === '' ? (lines.pop() ?? '') : ''
+    const all = (await reader.read()).split('\n')
+    const pending = flags.has('follow') || all.at(-1) === '' ? (all.pop() ?? '') : ''
+    const lines = all.filter(isWanted)
+    const output = wanted === null ? 'app output' : `output of process "${escapeText(wanted)}"`
     for (const line of lines.slice(Math.max(0, lines.length - count))) print(line)
     if (flags.has('follow')) await follow(context, reader, pending, print)
     else if (lines.length === 0)
-      out.note(`no ${flags.has('events') ? 'events' : 'app output'} in ${join(home, 'log')}`)
+      out.note(`no ${flags.has('events') ? 'events' : output} in ${join(home, 'log')}`)
   } finally {
     await reader.close()
   }

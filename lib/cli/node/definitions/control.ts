@@ -29,6 +29,7 @@ a failed shadow run or hook, see ota-node why.`,
         short: 'f'
       },
       lines: { ...option('COUNT', 'start with the last COUNT lines; default 100'), short: 'n' },
+      process: option('NAME', 'only the output of this process; "web" is that of "start"'),
       events: toggle("print a service's events as JSON lines instead")
     },
     examples: ['-n 20'],
@@ -67,7 +68,7 @@ export const controlCommands: readonly Command[] = [
 target, isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0,
 or the code of the most severe condition: app stopped by an era (40), operator action required
 (22), app unhealthy (20), a problem with the trust (12), no recent beacon (13), a problem with the
-disk (30), held or halted (17).`,
+disk (30), held or halted (17). On a machine with several services, it shows all of them.`,
     run: async (context) => (await import('../commands/control.ts')).status(context)
   },
   {

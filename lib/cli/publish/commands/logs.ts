@@ -8,6 +8,7 @@ import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import { LogMerger, type MergedLine } from '../../../publisher/remote/log-merger.ts'
 import { RemoteSession } from '../../../publisher/remote/remote-session.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { serviceNames } from '../output/nodes.ts'
 import { withRemoteNodes, type RemoteNodes } from '../remote-nodes.ts'
 
 const defaultLines = 100
@@ -26,20 +27,24 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
   const sinceMs = flags.duration('since') ?? 0
   const lines = flags.count('lines', 0, linesMax) ?? (sinceMs > 0 ? linesMax : defaultLines)
   const follows = flags.has('follow')
+  const only = flags.text('process')
   return await withRemoteNodes(context, 'logs', async (remote) => {
     const { clock } = remote.link
-    const merger = new LogMerger()
+    const merger = new LogMerger(only)
     const session = new RemoteSession(remote.link, (reply) => merger.add(reply, clock.wallMs()))
-    const node = args.length === 0 ? null : fromZ32(remote.nodes()[0]?.key ?? '')
+    const expected = remote.nodes()
+    const targets = args.length === 0 ? [null] : expected.map(({ key }) => fromZ32(key))
     const query = {
       action: 'logs',
-      node,
       channel: flags.text('channel'),
-      lines,
+      // Nodes send the lines of all processes.
+      lines: only === null || lines === 0 ? lines : linesMax,
       sinceMs,
       follows
     } as const
-    const expected = remote.nodes()
+    const send = async (count = query.lines): Promise<void> => {
+      for (const node of targets) await session.send({ ...query, node, lines: count })
+    }
     const startMs = clock.steadyMs()
     const isCurrent = (): boolean => expected.every(({ key }) => merger.isCurrent(key))
     for (
@@ -49,9 +54,10 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
     ) {
       signal.throwIfAborted()
       if (clock.steadyMs() < nextMs) continue
-      await session.send(query)
+      await send()
       nextMs = clock.steadyMs() + retryMs
     }
+    if (only !== null) merger.keepLast(lines)
     let printed = print(context, remote, merger.take(Infinity))
     reportSilence(context, remote, merger)
     const closed = new AbortController()
@@ -64,7 +70,7 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
     for (let nextMs = startMs + renewMs; !isOver(); await sleep(clock, pollMs, signal)) {
       printed += print(context, remote, merger.take(clock.wallMs() - reorderMs))
       if (clock.steadyMs() < nextMs) continue
-      await session.send({ ...query, lines: 0 })
+      await send(0)
       nextMs = clock.steadyMs() + renewMs
     }
     return { data: { lines: printed + print(context, remote, merger.take(Infinity)) } }
@@ -74,13 +80,14 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
 /** Leaves out nodes that were not asked for, since anyone can answer a request for all. */
 function print({ out }: CommandContext, remote: RemoteNodes, lines: readonly MergedLine[]): number {
   if (lines.length === 0) return 0
-  const names = new Map(remote.nodes().map(({ key, name }) => [key, escapeText(name)]))
+  const names = serviceNames(remote.nodes())
+  const rows = new Map(remote.nodes().map((row) => [row.key, row]))
   const labels = new Map(
     remote.trustState().releases.map(({ id, body }) => [toShortZ32(id), body.label])
   )
   const width = Math.max(...[...names.values()].map(({ length }) => length))
   const shown = lines.filter(({ node }) => names.has(node))
-  for (const { node, atMs, release, text, missingBytes } of shown) {
+  for (const { node, atMs, release, process, text, missingBytes } of shown) {
     const name = names.get(node) ?? ''
     if (missingBytes !== undefined) {
       out.warn(
@@ -89,10 +96,11 @@ function print({ out }: CommandContext, remote: RemoteNodes, lines: readonly Mer
       continue
     }
     const [line, version] = [printable(text), escapeText(labels.get(release) || release) || '?']
+    const { name: server = '', channel = null } = rows.get(node) ?? {}
     const time = new Date(atMs).toISOString()
     out.result(
       'log',
-      { atMs, node, name, version, line },
+      { atMs, node, name: escapeText(server), channel, process, version, line },
       `${time} ${name.padEnd(width)} ${version} | ${line}`
     )
   }
@@ -102,15 +110,16 @@ function print({ out }: CommandContext, remote: RemoteNodes, lines: readonly Mer
 /** Throws if no node has sent its output. */
 function reportSilence({ out }: CommandContext, remote: RemoteNodes, merger: LogMerger): void {
   const nodes = remote.nodes()
+  const shown = serviceNames(nodes)
   const silent = nodes
     .filter(({ key }) => !merger.hasHeard(key))
-    .map(({ name }) => escapeText(name))
+    .map(({ key }) => shown.get(key) ?? '')
   const refusing = nodes.filter(({ key }) => merger.refusals.has(key))
   const errors = [...new Set(refusing.map(({ key }) => merger.refusals.get(key) ?? ''))].map(
     (reason) => {
       const names = refusing
         .filter(({ key }) => merger.refusals.get(key) === reason)
-        .map(({ name }) => escapeText(name))
+        .map(({ key }) => shown.get(key) ?? '')
       return new OtaError('NOT_ELIGIBLE', `no logs from ${listFirst(names, 8)}`, {
         hint: escapeText(reason)
       })

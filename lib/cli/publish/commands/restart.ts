@@ -2,10 +2,12 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import { MINUTE } from '../../../core/base/units.ts'
+import { countServers } from '../../../core/problems/name-nodes.ts'
 import { remoteSince } from '../../../core/records/frames/remote.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { restartNode, type RestartResult } from '../../../publisher/remote/restart-node.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { serviceNames } from '../output/nodes.ts'
 import { withRemoteNodes } from '../remote-nodes.ts'
 
 /** An upgrade that is under way finishes first. */
@@ -28,16 +30,20 @@ export async function restart(context: CommandContext): Promise<CommandResult> {
   const { out, args, signal, timeoutMs } = context
   return await withRemoteNodes(context, 'restart', async ({ link, nodes: list }) => {
     const nodes = list().filter(({ release }) => args.length > 0 || release !== null)
-    const names = nodes.map(({ name }) => escapeText(name))
+    const names = [...serviceNames(nodes).values()]
     if (context.dryRun)
-      return out.conclude('restart', { nodes: names }, `would restart ${names.join(', ')}`)
+      return out.conclude(
+        'restart',
+        { nodes: nodes.map(({ name }) => escapeText(name)) },
+        `would restart ${names.join(', ')}`
+      )
     if (
       args.length === 0 &&
       !(await context.confirm(`restart the app on ${listFirst(names, 8)}, one at a time?`))
     )
       throw new OtaError('USAGE', 'nothing was restarted')
     const restarted: string[] = []
-    for (const [index, { key }] of nodes.entries()) {
+    for (const [index, { key, name: server, channel }] of nodes.entries()) {
       const name = names[index] ?? ''
       out.progress('restarting', name)
       const { state, message } = await restartNode(link, fromZ32(key), {
@@ -50,14 +56,15 @@ export async function restart(context: CommandContext): Promise<CommandResult> {
       }
       if (state !== 'restarted') {
         const [code, text] = failures[state]
-        const left = nodes.length - index - 1
+        const left = countServers(nodes.slice(index + 1))
         throw new OtaError(code, `${name}: ${text}${escapeText(message)}`, {
           hint: `${left > 0 ? `${pluralize(left, 'server')} left as they were; ` : ''}see: ota-publish logs ${key.slice(0, 8)}`,
           facts: { restarted: restarted.join(' ') }
         })
       }
-      restarted.push(name)
-      out.result('restart', { node: key, name }, `${name}: a fresh process is serving`)
+      const data = { node: key, name: escapeText(server), channel }
+      restarted.push(data.name)
+      out.result('restart', data, `${name}: ${escapeText(message) || 'a fresh process is serving'}`)
     }
     return { data: { restarted } }
   })

@@ -34,7 +34,8 @@ export function statusLines(fleet: FleetSnapshot): readonly string[] {
   const rows = fleet.rollouts.flatMap((rollout) => channelRows(fleet, rollout))
   if (rows.length === 0) rows.push(['in service', 'nothing; run: ota-publish release DIR'])
   rows.push(['nodes', countLine(fleet, fleet.nodes)])
-  return formatTable([...problemRows(fleet.problems), ...rows])
+  const hasChannels = fleet.rollouts.length > 1
+  return formatTable([...problemRows(fleet.problems, { hasChannels }), ...rows])
 }
 
 function channelRows(

@@ -94,7 +94,7 @@ class StatusPrinter {
   constructor(context: CommandContext, home: PublisherHome) {
     this.#context = context
     this.#home = home
-    this.#problems = new ProblemPrinter(context.out)
+    this.#problems = new ProblemPrinter(context.out, () => home.authority.trustState)
   }
 
   noteOnce(text: string): void {

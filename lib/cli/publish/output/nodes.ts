@@ -1,6 +1,7 @@
 /** Formats node lists, and the line that says how current a view is. */
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import { formatAge } from '../../../core/base/quantities.ts'
+import { countServers, isOtherChannel, serviceName } from '../../../core/problems/name-nodes.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { Coverage, NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 import { OtaError } from '../../../core/base/errors.ts'
@@ -25,7 +26,7 @@ export function requirePeers(
 
 export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly string[] {
   if (nodes.length === 0) return []
-  const hasChannels = new Set(nodes.map(({ channel }) => channel)).size > 1
+  const hasChannels = nodes.some(({ channel }) => isOtherChannel(channel))
   const header = ['NAME', 'KEY', 'CHANNEL', 'LABELS', 'VERSION', 'STATE', 'LAST SEEN', 'REASON']
   const rows = nodes.map((node) => [
     node.member || node.revoked ? node.name : `${node.name} (no invite)`,
@@ -45,10 +46,24 @@ export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly 
   return formatTable(cells).map((line) => line.trimEnd())
 }
 
+/** The name of each node by its key, with its channel where that says which app is meant. */
+export function serviceNames(nodes: readonly NodeRow[]): ReadonlyMap<string, string> {
+  const hasChannels = new Set(nodes.map(({ channel }) => channel)).size > 1
+  return new Map(
+    nodes.map(({ key, name, channel }) => [
+      key,
+      escapeText(serviceName(name, channel, hasChannels))
+    ])
+  )
+}
+
 export function countLine({ nodes, sample, total }: NodeList, shown: readonly NodeRow[]): string {
+  const servers = countServers(nodes)
   const all = sample
     ? `a random sample of ${nodes.length} of about ${total} nodes`
-    : pluralize(nodes.length, 'node')
+    : servers < nodes.length
+      ? `${nodes.length} services on ${pluralize(servers, 'server')}`
+      : pluralize(nodes.length, 'node')
   const counts = [...new Set(shown.map(({ state }) => state))].map(
     (state) => `${shown.filter((node) => node.state === state).length} ${escapeText(state)}`
   )

@@ -1,3 +1,5 @@
+import { isOtherChannel } from '../../../core/problems/name-nodes.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { problemId, type Problem } from '../../../core/problems/types.ts'
 import type { Output } from '../../shared/output.ts'
 import { problemLines } from '../../shared/problem-rows.ts'
@@ -5,15 +7,18 @@ import { problemLines } from '../../shared/problem-rows.ts'
 /** Prints problems to a log: each when it appears, and not again when only its figure changes. */
 export class ProblemPrinter {
   readonly #out: Output
+  readonly #hasChannels: () => boolean | undefined
   #printed: ReadonlySet<string> = new Set()
 
-  constructor(out: Output) {
+  constructor(out: Output, trustState?: () => Pick<TrustState, 'releases'>) {
     this.#out = out
+    this.#hasChannels = () =>
+      trustState?.().releases.some(({ body }) => isOtherChannel(body.channel))
   }
 
   /** The lines for a status that is redrawn in place. */
   lines(problems: readonly Problem[]): readonly string[] {
-    return problemLines(problems).map((line) => this.#out.completeHints(line))
+    return problemLines(problems, this.#hasChannels()).map((line) => this.#out.completeHints(line))
   }
 
   /** With `--json`, every change prints the whole list. */

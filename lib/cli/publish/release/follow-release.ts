@@ -274,7 +274,7 @@ class ReleaseProgress {
     this.#release = release
     this.#origin = origin
     this.#observer = observer
-    this.#problems = new ProblemPrinter(context.out)
+    this.#problems = new ProblemPrinter(context.out, () => session.authority.trustState)
   }
 
   async update(): Promise<RolloutVerdict | null> {

@@ -66,8 +66,7 @@ function App(): ComponentChild {
       fleet && problemsCard(fleet),
       warnings(state).map((text) => h('p', { class: 'banner warn', role: 'alert' }, text)),
       fleet && [
-        h(Channels, { fleet }),
-        h(NodeTable, { list: fleet, extraAgeMs: lostForMs ?? 0 }),
+        h(Channels, { fleet, extraAgeMs: lostForMs ?? 0 }),
         el('div', 'columns', releasesCard(fleet), trustCard(fleet))
       ]
     )
@@ -104,12 +103,14 @@ function warnings({ fleet, lostForMs }: FleetState): string[] {
 const isOpen = ({ state }: RolloutSummary): boolean =>
   toneOf(state) === 'busy' || ['failing', 'hold', 'stalled', 'pending-halt'].includes(state)
 
-/** The channel to show unless one is chosen: where users are affected, or else where work goes on. */
+/** The channel to show unless one is chosen: where something is wrong, or else where work goes on. */
 function mostUrgent({ rollouts, problems, releases }: DashboardData): RolloutSummary | undefined {
   const isCritical = ({ channel }: RolloutSummary): boolean =>
     problems.some((problem) => problem.channel === channel && problem.severity === 'critical')
   const ranks: readonly ((rollout: RolloutSummary) => number | boolean)[] = [
     isCritical,
+    ({ channel }) => problems.some((problem) => problem.channel === channel),
+    ({ state }) => state === 'halted' || state === 'failing',
     isOpen,
     ({ nodes }) => nodes,
     ({ channel }) => channel === 'stable',
@@ -120,17 +121,22 @@ function mostUrgent({ rollouts, problems, releases }: DashboardData): RolloutSum
   )[0]
 }
 
-function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild {
+interface ChannelsProps {
+  readonly fleet: DashboardData
+  /** The age of the data. */
+  readonly extraAgeMs: number
+}
+
+function Channels({ fleet, extraAgeMs }: ChannelsProps): ComponentChild {
   const [chosen, choose] = useState<string | null>(null)
   const { rollouts } = fleet
   const rollout = rollouts.find(({ channel }) => channel === chosen) ?? mostUrgent(fleet)
+  const shown = rollouts.length > 1 ? (rollout?.channel ?? null) : null
+  const nodes = h(NodeTable, { key: 'nodes', list: fleet, channel: shown, extraAgeMs })
   if (rollout === undefined) {
     const command = el('code', '', 'ota-publish release DIR')
-    return el(
-      'section',
-      'card',
-      placeholder('No release yet', 'Publish the first one with ', command)
-    )
+    const empty = placeholder('No release yet', 'Publish the first one with ', command)
+    return [el('section', 'card', empty), nodes]
   }
   const tabs = rollouts.map((tab) =>
     h(
@@ -144,7 +150,8 @@ function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild 
   return [
     tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),
     rolloutCard(rollout),
-    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(fleet, rollout))
+    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(fleet, rollout)),
+    nodes
   ]
 }
 

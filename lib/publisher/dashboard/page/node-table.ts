@@ -11,18 +11,22 @@ const columns = ['Name', 'Labels', 'Version', 'State', 'Last seen', 'Reason']
 
 interface Props {
   readonly list: FleetSnapshot
+  /** Leaves out the nodes of the other tabs; null if there are none. */
+  readonly channel: string | null
   /** The age of the list itself. */
   readonly extraAgeMs: number
 }
 
 /** Lists problems first. Search covers all nodes, but only one page is rendered. */
-export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
+export function NodeTable({ list, channel, extraAgeMs }: Props): ComponentChild {
   const [filter, setFilter] = useState({ query: '', state: '', page: 0 })
-  const { nodes, sample, total } = list
-  if (nodes.length === 0) {
+  const { sample, total } = list
+  if (list.nodes.length === 0) {
     const command = el('code', '', 'ota-node setup INVITE')
     return card('Nodes', null, placeholder('No node has reported', 'Start one with ', command))
   }
+  const otherTabs = list.rollouts.map((one) => one.channel).filter((name) => name !== channel)
+  const nodes = list.nodes.filter((node) => !channel || !otherTabs.includes(node.channel ?? ''))
   const worst = new Map(list.problems.toReversed().map((problem) => [problem.node?.key, problem]))
   const urgency = (node: NodeRow): number => tones.indexOf(toneOfNode(node, worst.get(node.key)))
   const sorted = nodes.toSorted((a, b) => urgency(a) - urgency(b))
@@ -55,9 +59,10 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
       )
   )
   const size = formatCount(total, 'node')
+  const shown = channel === null ? size : `${formatCount(nodes.length, 'node')} on ${channel}`
   return card(
     'Nodes',
-    sample ? `A random sample of ${nodes.length.toLocaleString()} of about ${size}` : size,
+    sample ? `A random sample of ${list.nodes.length.toLocaleString()} of about ${size}` : shown,
     el('div', 'toolbar', search, el('div', 'buttons', buttons)),
     rows.length === 0
       ? placeholder('No node matches', 'Change the search or the state filter.')

@@ -45,6 +45,24 @@ test('several services are listed, and one is chosen by name', async (t) => {
   t.is((await run('version')).exit, 0)
 })
 
+test('status shows every service, also after one that is down', async (t) => {
+  const { run } = await machine(t, 'web', 'worker')
+  const { exit, stdout } = await run('status')
+  t.is(exit, 75)
+  t.ok(
+    /^service web .*start ota-node@web.*\nservice worker .*start ota-node@worker/s.test(stdout),
+    stdout
+  )
+})
+
+test('logs --process prints the lines of one process', async (t) => {
+  const { run, homeOf } = await machine(t, 'web')
+  writeFileSync(join(homeOf('web'), 'log/app.log'), 'mail.1 | a\nGET /\nmail.2 | b\nbeat.1 | c\n')
+  t.is((await run('logs --process mail -n 1')).stdout, 'mail.2 | b\n')
+  t.is((await run('logs --process web')).stdout, 'GET /\n')
+  t.ok((await run('logs --process mial')).stderr.includes('no output of process "mial"'))
+})
+
 test('an existing default home is still preferred', async (t) => {
   const { run, root } = await machine(t, 'web')
   mkdirSync(join(root, 'upswell/node/log'), { recursive: true })
