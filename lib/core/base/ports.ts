@@ -3,6 +3,8 @@ import type { Bytes } from './bytes.ts'
 import type { Facts } from './errors.ts'
 
 export interface Clock {
+  /** If positive, the system clock is known to be behind, and `wallMs` is only a lower bound. */
+  readonly behindMs?: number
   /** Unix time in milliseconds; may jump. Read once per step and passed along. */
   wallMs(): number
   /** Monotonic milliseconds since an arbitrary start. */

@@ -1,6 +1,6 @@
 // Restarting a node with a changed configuration or a failing daemon, and stopping it within a
 // service manager's timeout.
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -75,6 +75,24 @@ test('the launcher starts the app even if the daemon keeps failing', slow, async
     await late.close()
     await launcher.stop()
   }
+})
+
+test('the launcher starts the app after daemons that took control and died', slow, async (t) => {
+  const home = await newHome(t)
+  const [before, first] = [await launch(t, home), await openDaemon(t, home)]
+  await first.install('good')
+  const copy = join(home, 'app.json')
+  while (!(await readFile(copy, 'utf8').catch(() => '')).includes(releases.good)) await sleep(20)
+  await first.close()
+  await before.stop()
+  await rm(join(home, 'run'), { recursive: true })
+
+  const script = `require('node:net').connect('run/launcher.sock').on('data', () => process.exit(1))
+    .write('{"id":1,"do":"hello","proto":[1,1]}\\n')`
+  const daemon = [process.execPath, '-e', script]
+  await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
+  while (runningPid(join(home, 'run', 'pids'), 'a') === null) await sleep(20)
+  t.pass('from the copy of its record, since the folder run is lost too')
 })
 
 test('a launcher with no app exits when its daemon fails for good', slow, async (t) => {

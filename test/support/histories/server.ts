@@ -35,6 +35,8 @@ export class Server extends Host {
   /** The facts `stopped …` that its node has announced itself. */
   readonly hasStopped = new Set<string>()
   isHeld = false
+  /** How and when it last stopped. */
+  departure: { readonly atMs: number; readonly isOrderly: boolean } | null = null
   readonly #world: ServerWorld
   readonly #pair
   readonly #membership
@@ -125,6 +127,7 @@ export class Server extends Host {
       await this.network.run(2 * SECOND)
       await leaving
     }
+    this.departure = { atMs: this.network.nowMs, isOrderly }
     this.node = null
     this.kill()
   }

@@ -45,6 +45,12 @@ export class RemoteExchange extends RequestRelay<RemoteRequest, RemoteAnswer> {
   }
 }
 
+/** A device that has lost its time cannot tell that a request is dated in the future. */
+function isFresh(clock: GossipContext['clock'], { issuedMs }: RemoteRequest): boolean {
+  const ageMs = clock.wallMs() - issuedMs
+  return ageMs <= requestAgeMaxMs && (ageMs >= -requestAgeMaxMs || (clock.behindMs ?? 0) > 0)
+}
+
 function signerRules(context: GossipContext): RelayRules<RemoteRequest, RemoteAnswer> {
   const { authority, clock, network } = context
   return {
@@ -52,8 +58,7 @@ function signerRules(context: GossipContext): RelayRules<RemoteRequest, RemoteAn
     // A relay remembers more requests than this lets through in their lifetime, so none counts twice.
     rate: { burst: 32, perSecond: 2 },
     routesMax: 128,
-    isPermitted: (request) =>
-      Math.abs(clock.wallMs() - request.issuedMs) <= requestAgeMaxMs && authority.maySend(request),
+    isPermitted: (request) => isFresh(clock, request) && authority.maySend(request),
     verifyRequest: (request) =>
       verify(requestSigningInput(network, request), request.signature, request.signer),
     verifyAnswer: (answer) =>

@@ -1,4 +1,5 @@
 /** A store recovers from its own errors, and uses what it has before it asks peers. */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
@@ -49,6 +50,25 @@ test('a failing store is reopened, and recreated only if that does not help', as
     await publish(node, built)
     t.ok(await node.store.hasWhole(built.artifact.tree))
   }
+})
+
+test('a cache that cannot be opened starts anyway, and opens once it can', async (t) => {
+  const root = await t.tmp()
+  const built = await release(root, spec(1, 10_000))
+  const publisher = await openStore(t, `${root}/publisher`)
+  await publish(publisher, built)
+  mkdirSync(`${root}/node`)
+  writeFileSync(`${root}/node/feeds`, 'not a folder')
+  await t.exception(openStore(t, `${root}/node`, { cache: true }))
+  const node = await openStore(t, `${root}/node`, { cache: true, opensLate: true })
+  link(t, publisher, node)
+  await node.store.openFeeds([])
+  t.ok(node.store.openError)
+  t.alike(node.store.feeds(), [])
+  t.is(await codeOf(node.store.hasWhole(built.artifact.tree)), node.store.openError?.code)
+  rmSync(`${root}/node/feeds`)
+  await node.store.fetchCore(built.artifact.tree)
+  t.is(node.store.openError, null, 'and it uses the connection that it already had')
 })
 
 test('a core that failed to open breaks neither the connection nor later requests', async (t) => {

@@ -15,6 +15,7 @@ import { bareNode, nodeOf, verdictText } from '../../../support/core/authority.t
 import {
   foundNetwork,
   headUnder,
+  idOf,
   idOfStatement,
   keyOf,
   makeMembership,
@@ -22,10 +23,12 @@ import {
   makeRevoke,
   makeTrust,
   nodePair,
+  signed,
   signRelease,
   signRevoke,
   signTrust,
   testNowMs,
+  unsigned,
   type TrustSpec
 } from '../../../support/core/statements.ts'
 import { applyStatement } from '../../../support/core/role-evidence.ts'
@@ -202,6 +205,22 @@ test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', a
   const roles = { enrol: { members: [14] } }
   await node.take(signTrust(network.id, trustOf(2, { roles }), [1, 2]))
   t.is(members(2).members().length, 0)
+})
+
+test('a change of variables advances the signed date too', (t) => {
+  const variables = {
+    head: headUnder(1, network.id, testNowMs + DAY),
+    channel: 'stable',
+    seq: 1,
+    edits: [{ name: 'A', action: 'unset' }] as const,
+    earlier: [],
+    group: idOf(1),
+    channelKey: idOf(1),
+    sealed: idOf(1),
+    ext: []
+  }
+  const change = signed(unsigned(network.id, { tag: 'variables', variables }), [1, 2])
+  t.is(signedDateMs(after(network.first, change)), testNowMs + DAY)
 })
 
 test('test_faketime: only a current quorum advances the signed date', (t) => {
