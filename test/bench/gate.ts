@@ -5,7 +5,7 @@
  *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N] [--traffic 10]
  *
  * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
- * modelled traffic, whose first seed is `--seed`, or `operators` for the collusion table. `--rows`
+ * modelled traffic, whose first seed is `--seed`, `operators` for the collusion table, or `workers`. `--rows`
  * saves finished work, so that a run can resume and processes with different seeds can share it.
  * `--traffic` sets the requests per second and node; only the default has detection targets.
  */
@@ -26,6 +26,7 @@ import {
   runsOf
 } from './gate/traffic-table.ts'
 import type { TrafficRun } from './gate/traffic.ts'
+import { workerRows, workersHeading } from './gate/workers.ts'
 import { verdictMs } from './gate/verdict-time.ts'
 import { defaultRequestRate } from '../../lib/publisher/sim/traffic-model.ts'
 import { readFlags } from '../support/flags.ts'
@@ -50,7 +51,7 @@ if (!(requestRate > 0)) throw new Error(`--traffic must be positive, got ${value
 const seedsPerSave = 50
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 const chosenTraffic = trafficRows.filter(({ id }) => id.includes(values.cell))
-if (chosen.length + chosenTraffic.length === 0 && values.cell !== 'operators')
+if (chosen.length + chosenTraffic.length === 0 && !['operators', 'workers'].includes(values.cell))
   throw new Error(`no row matches "${values.cell}"`)
 
 const headings: Readonly<Record<string, string>> = {
@@ -108,6 +109,14 @@ if (values.cell === '' || values.cell === 'operators') {
     const size = scenario.first > 1 ? ', the first with half of all nodes' : ''
     const ended = halted === 0 ? '0' : `${Number((100 * halted).toFixed(1))}@${exposed}`
     print(`| ${scenario.operators}${size} | ${scenario.colluding} | ${ended} |`)
+  }
+}
+
+if (values.cell === '' || values.cell === 'workers') {
+  print(`\n${workersHeading}`)
+  for (const row of workerRows(seed, Math.min(runs, 200))) {
+    print(row.text)
+    if (row.missed !== null) missed.push(row.missed)
   }
 }
 

@@ -215,3 +215,40 @@ test('a trust in which each key may release alone is renewed without the flag', 
   )
   t.is(await propose('--add', 'root=file:ci.card'), 2, 'the choice covers only that role')
 })
+
+test('env undo signs the previous values as a new change', async (t) => {
+  const { team, run, set, state, keysOf } = await found(t)
+  const undo = (file: string) => run('env', 'undo', '--alone', '-o', team.file(file))
+  const last = async () => {
+    const trustState = await state()
+    const { body } = channelChanges(trustState, 'stable').changes.at(-1)!
+    const values = openValues(trustState, body, keysOf('first.invite', 4))!
+    return [body.seq, ...body.edits.map(({ name, action }, i) => `${action} ${name}=${values[i]}`)]
+  }
+  t.ok(/stable has no variables/.test((await undo('0.req')).stderr))
+  await set('TOKEN', 'monday', '-o', team.file('1.req'))
+  await run('revoke', 'file:first.invite:3', '--alone')
+  writeFileSync(team.file('two.env'), 'TOKEN=tuesday\nADDED=1\n')
+  await run('env', 'import', 'file:two.env', '--alone', '-o', team.file('2.req'))
+  const undone = await undo('3.req')
+  t.alike(await last(), [3, 'set TOKEN=monday', 'unset ADDED='], 'also under an earlier key')
+  t.absent(JSON.stringify(undone).includes('monday'))
+  await undo('4.req')
+  t.alike(await last(), [4, 'set TOKEN=tuesday', 'set ADDED=1'], 'a second undo reverses the first')
+})
+
+test('a change names the channels that keep a variable of the same name', async (t) => {
+  const { team, set } = await found(t)
+  await set('PASSWORD', 'old', '--channel', 'mailer', '-o', team.file('1.req'))
+  const { stderr } = await set('PASSWORD', 'new', '-o', team.file('2.req'))
+  t.ok(/channel mailer keeps its own PASSWORD.*--channel mailer/.test(stderr), stderr)
+  t.absent(/mailer/.test((await set('OTHER', 'new', '-o', team.file('3.req'))).stderr))
+})
+
+test('--force puts a change in force without a trial, and says so to its signers', async (t) => {
+  const { team, run, set } = await found(t)
+  await set('LOG_LEVEL', 'debug', '--force', '-o', team.file('1.req'))
+  t.ok(/LOG_LEVEL .* in force/.test((await run('env', 'ls', '--alone')).stdout))
+  const { stdout } = await run('review', team.file('1.req'))
+  t.ok(/without a trial/.test(stdout) && !/unknown field/.test(stdout), stdout)
+})

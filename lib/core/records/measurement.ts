@@ -101,6 +101,8 @@ export interface AppMeasurement {
   readonly outcomes?: OutcomeTotals
   /** Absent with an old launcher. */
   readonly output?: OutputCounts
+  /** The sum for the release's further long-running processes. Absent if none runs on this server. */
+  readonly processOutput?: OutputCounts
   /** Cumulative CPU time of the app's processes; null while none runs. */
   readonly cpuMs: number | null
   /** Their current resident memory. */

@@ -1,100 +1,106 @@
 /** Moves a trial of new values through its phases, and votes with its result. */
 import type { Step, VariablesInput, VariablesState, Vote } from './state.ts'
 import { beginWatch, failureOf, hasPassed, observe, type Failure, type Trial } from './trial.ts'
-import { haveSameValues } from './values.ts'
-import { isFinal, isVotingOver, votingMs } from './verdict.ts'
+import { applyChanges, haveSameValues, type VariableSet } from './values.ts'
+import { isFinal, isVotingOver } from './verdict.ts'
 
 export function advanceTrial(input: VariablesInput, state: VariablesState, before: Trial): Step {
   const { app, nowMs } = input
   const trial = observe(before, app, nowMs)
+  if (trial.phase === 'reverting') return advanceRevert(input, state, trial)
+  if (app.handover === 'restart')
+    return { state: reject(state, trial.tried, 'restart', nowMs), votes: [] }
   const failure = failureOf(trial, app)
-  if (app.handover === 'restart' && trial.phase === 'watching')
-    return { state: reject(state, trial, 'restart', nowMs), votes: [] }
-  if (trial.phase === 'reverting') return advanceRevert(input, state, trial, failure)
-  if (failure !== null) return fail(input, state, trial, failure)
-  if (trial.phase === 'watching' && hasPassed(trial, nowMs)) {
-    const passed = { ...trial, phase: 'passed', sinceMs: nowMs } as const
-    const next = { ...state, trial: passed, working: trial.tried, rejected: null }
-    return vote(input, next, trial, { result: 'passed', cause: 'none' })
+  // The handover has gone back to the old process by itself.
+  if (failure === 'start') {
+    const working = trial.previous ?? state.working
+    const rejected = { ...reject(state, trial.tried, 'failed', nowMs), working }
+    return vote(input, rejected, trial, { result: 'failed', cause: failure })
   }
-  const isOver = trial.phase === 'passed' && nowMs >= trial.sinceMs + votingMs
-  return { state: { ...state, trial: isOver ? null : trial }, votes: [] }
+  const open = undecided(input, state, trial)
+  if (open.length > 0 && failure !== null) return fail(input, state, trial, failure)
+  const isOver = open.length === 0 || (hasPassed(trial, nowMs) && app.analysis === 'passed')
+  if (!isOver || app.handover !== 'done' || app.hasStandby)
+    return { state: { ...state, trial }, votes: [], endsStandby: isOver }
+  const next = { ...state, trial: null, working: trial.tried, rejected: null }
+  return vote(input, next, trial, { result: 'passed', cause: 'none' })
+}
+
+/** The changes in the trial whose verdict is not final. Only these can be taken back. */
+function undecided(
+  { changes, nowMs }: VariablesInput,
+  state: VariablesState,
+  { judged }: Pick<Trial, 'judged'>
+): readonly string[] {
+  return changes
+    .filter(({ ref, stated }) => judged.includes(ref) && stated === null)
+    .filter(({ ref, reports }) => {
+      const known = state.verdicts[ref]
+      return known === undefined || !(isFinal(known, nowMs) || isVotingOver(reports, nowMs))
+    })
+    .map(({ ref }) => ref)
 }
 
 function fail(input: VariablesInput, state: VariablesState, trial: Trial, cause: Failure): Step {
-  const { app, nowMs } = input
-  const { previous, phase } = trial
-  const result = { result: 'failed', cause } as const
-  // The handover has gone back to the old process by itself.
-  if (cause === 'start') {
-    const rejected = {
-      ...reject(state, trial, 'failed', nowMs),
-      working: previous ?? state.working
-    }
-    return vote(input, rejected, trial, result)
-  }
-  // Without an earlier process to compare with, the release may be at fault.
-  if (previous === null) {
-    const again = phase === 'passed' ? null : { ...trial, ...beginWatch(app) }
-    return { state: { ...state, trial: again }, votes: [] }
-  }
+  const { app, nowMs, changes, isServedElsewhere } = input
+  const open = undecided(input, state, trial)
+  const isFirstInstall = trial.previous === null
+  const suspects = isFirstInstall ? open.slice(-1) : open
+  const previous = applyChanges(
+    changes.filter(({ ref }) => trial.tried.changes.includes(ref) && !suspects.includes(ref))
+  )
   const reverting = { ...trial, ...beginWatch(app), phase: 'reverting', sinceMs: nowMs } as const
-  // A late failure may be an outage. It counts only once the previous values have worked.
-  if (phase === 'passed') return { state: { ...state, trial: reverting }, votes: [] }
-  return vote(input, { ...state, trial: { ...reverting, judged: [] } }, trial, result)
+  if (!isFirstInstall) {
+    const next = { ...reverting, previous: previous ?? trial.previous, judged: [] }
+    return vote(input, { ...state, trial: next }, trial, { result: 'failed', cause })
+  }
+  // An app that has never run without variables might start with unsafe defaults.
+  const isSafe = previous !== null && (previous.variables.length > 0 || isServedElsewhere)
+  // The release may be at fault, so the failure counts only once the previous values have worked.
+  const next = isSafe ? { ...reverting, previous, judged: suspects } : null
+  return { state: { ...state, trial: next }, votes: [] }
 }
 
-function advanceRevert(
-  input: VariablesInput,
-  state: VariablesState,
-  trial: Trial,
-  failure: Failure | null
-): Step {
+function advanceRevert(input: VariablesInput, state: VariablesState, trial: Trial): Step {
   const { app, nowMs } = input
-  if (failure !== null || app.handover === 'restart') {
-    // The previous values do no better, so the new ones were not the cause.
-    const rejected = reject(state, { tried: trial.previous ?? trial.tried }, 'failed', nowMs)
-    return { state: { ...rejected, working: trial.tried }, votes: [] }
-  }
-  if (!hasPassed(trial, nowMs)) return { state: { ...state, trial }, votes: [] }
-  const rejected = {
-    ...reject(state, trial, 'failed', nowMs),
-    working: trial.previous ?? state.working
-  }
+  const { tried, judged } = trial
+  const previous = trial.previous ?? tried
+  const failure = failureOf(trial, app)
+  const isTest = judged.length > 0
+  if (app.handover === 'restart' || failure === 'start' || (isTest && failure !== null))
+    return { state: { ...reject(state, previous, 'failed', nowMs), working: tried }, votes: [] }
+  if (app.handover !== 'done' || app.hasStandby || (isTest && !hasPassed(trial, nowMs)))
+    return { state: { ...state, trial }, votes: [], endsStandby: true }
+  const rejected = { ...reject(state, tried, 'failed', nowMs), working: previous }
   return vote(input, rejected, trial, { result: 'failed', cause: 'health' })
 }
 
 function reject(
   state: VariablesState,
-  { tried }: Pick<Trial, 'tried'>,
+  set: VariableSet,
   why: 'failed' | 'restart',
   nowMs: number
 ): VariablesState {
   const { rejected } = state
   const earlier =
-    rejected && haveSameValues(rejected.set.variables, tried.variables) ? rejected.tries : 0
-  return { ...state, trial: null, rejected: { set: tried, why, tries: earlier + 1, atMs: nowMs } }
+    rejected && haveSameValues(rejected.set.variables, set.variables) ? rejected.tries : 0
+  return { ...state, trial: null, rejected: { set, why, tries: earlier + 1, atMs: nowMs } }
 }
 
 /** The server's own result stands until others are heard, since its report may not be accepted. */
 export function vote(
-  { changes, nowMs }: VariablesInput,
+  input: VariablesInput,
   state: VariablesState,
-  { judged }: Pick<Trial, 'judged'>,
+  trial: Pick<Trial, 'judged'>,
   result: Omit<Vote, 'ref'> & { readonly result: 'passed' | 'failed' }
 ): Step {
-  const open = changes.filter(
-    ({ ref, stated, reports }) =>
-      judged.includes(ref) &&
-      stated === null &&
-      !isVotingOver(reports, nowMs) &&
-      !isFinal(state.verdicts[ref], nowMs)
-  )
-  const own = open
+  const refs = undecided(input, state, trial)
+  const own = input.changes
+    .filter(({ ref }) => refs.includes(ref))
     .filter(({ reports, ownReport }) =>
       reports.every((one) => one === ownReport || one.result === 'skipped')
     )
-    .map(({ ref }) => [ref, { verdict: result.result, sinceMs: nowMs }] as const)
+    .map(({ ref }) => [ref, { verdict: result.result, sinceMs: input.nowMs }] as const)
   const verdicts = { ...state.verdicts, ...Object.fromEntries(own) }
-  return { state: { ...state, verdicts }, votes: open.map(({ ref }) => ({ ref, ...result })) }
+  return { state: { ...state, verdicts }, votes: refs.map((ref) => ({ ref, ...result })) }
 }

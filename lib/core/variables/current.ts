@@ -4,7 +4,7 @@ import type { ChangeTrials } from '../evidence/change-trials.ts'
 import { changeRefBytes, type EarlierChange } from '../records/authority/variables.ts'
 import type { KnownChange } from '../trust/state/known-statement.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
-import { changeRef, channelChanges } from '../trust/state/variable-changes.ts'
+import { changeRef, channelChanges, isConfirmation } from '../trust/state/variable-changes.ts'
 import { isVotingOver, majorityOf, type Verdict } from './verdict.ts'
 
 export interface JudgedChange {
@@ -46,15 +46,20 @@ export function currentNames(changes: readonly JudgedChange[]): ReadonlyMap<stri
   return new Map([...names].toSorted(([a], [b]) => compareText(a, b)))
 }
 
+/** A failure ends the trials at once, while a success may still be outvoted. */
+export function verdictToState({ verdict, isFinal }: JudgedChange): Verdict | null {
+  return verdict === 'failed' || isFinal ? verdict : null
+}
+
 /**
  * What the next change states about the earlier ones. It leaves out those whose every name is finally
  * overridden, and a removal once nothing is left to remove. Nodes then drop them.
  */
 export function listEarlier(changes: readonly JudgedChange[]): readonly EarlierChange[] {
-  const stated = changes.map(({ known, verdict, isFinal }) => ({
-    known,
-    // A failure ends the trials at once, while a success may still be outvoted.
-    verdict: verdict === 'failed' || (verdict === 'passed' && isFinal) ? verdict : ('open' as const)
+  const stated = changes.map((change) => ({
+    known: change.known,
+    // Older nodes put a confirmation on trial like any change, and this ends that trial.
+    verdict: isConfirmation(change.known) ? 'failed' : (verdictToState(change) ?? ('open' as const))
   }))
   const edits = ({ known }: (typeof stated)[number], name: string): boolean =>
     known.body.edits.some((edit) => edit.name === name)

@@ -1,6 +1,7 @@
 /**
- * Decides which variables a node's app gets. One server tries a change first, the others follow its
- * verdict, and all leave it again if most of those that tried it have failed. See spec/variables.md.
+ * Decides which variables a node's app gets. One server tries a change first, and the others follow
+ * its verdict. Until that is final, all leave the change again if half of those that tried it have
+ * failed. See spec/variables.md.
  */
 import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { advanceTrial, vote } from './advance-trial.ts'
@@ -10,6 +11,7 @@ import { applyChanges, haveSameValues, withoutOverridden, type VariableSet } fro
 import {
   countResults,
   isFinal,
+  majorityOf,
   nextVerdict,
   type RememberedVerdict,
   type Verdict
@@ -45,6 +47,7 @@ export type VariablesPhase =
   | 'restart'
   | 'unreadable'
   | 'incomplete'
+  | 'lapsed'
 
 export interface VariablesDecision extends Step {
   readonly phase: VariablesPhase
@@ -55,19 +58,25 @@ export interface VariablesDecision extends Step {
 
 type Progress = Step & Pick<VariablesDecision, 'phase'>
 
-export function decideVariables(input: VariablesInput, before: VariablesState): VariablesDecision {
+export function decideVariables(facts: VariablesInput, before: VariablesState): VariablesDecision {
+  const input = { ...facts, changes: facts.changes.flatMap((one) => withValues(one, before)) }
   const noted = noteChanges(input, before)
-  const { state, votes, phase } =
-    input.app.release === null
-      ? prepareFirstInstall(input, noted)
-      : advance(input, followRelease(input, noted, input.app.release), input.app.release)
+  const {
+    state,
+    votes,
+    phase,
+    endsStandby = false
+  } = input.app.release === null
+    ? prepareFirstInstall(input, noted)
+    : advance(input, followRelease(input, noted, input.app.release), input.app.release)
   const { trial, working, approved } = state
   const tried = trial?.phase === 'reverting' ? trial.previous : trial?.tried
   const isRecent = Object.values(state.seenMs).some((ms) => input.nowMs < ms + upgradeWaitMs)
   const isPending = phase === 'waiting' || phase === 'trying' || phase === 'incomplete'
   return {
     state,
-    phase,
+    phase: phase === 'applied' && usesLapsedChange(input, working) ? 'lapsed' : phase,
+    endsStandby,
     votes: [
       ...votes,
       ...repeatedVotes(input, state).filter(({ ref }) => !votes.some((one) => one.ref === ref))
@@ -77,18 +86,41 @@ export function decideVariables(input: VariablesInput, before: VariablesState): 
   }
 }
 
+/** The keys of a lapsed change may be gone from the key record, but the node has its values. */
+function withValues(change: ChangeFacts, { approved }: VariablesState): readonly ChangeFacts[] {
+  if (!change.isLapsed || change.values !== null) return [change]
+  if (!approved.changes.includes(change.ref)) return []
+  const valueOf = (name: string): string =>
+    approved.variables.find((one) => one.name === name)?.value ?? ''
+  return [{ ...change, values: change.edits.map(({ name }) => valueOf(name)) }]
+}
+
+/** New servers cannot get such a value, so the operator must set it again. */
+function usesLapsedChange({ changes }: VariablesInput, set: VariableSet): boolean {
+  const lastEdits = changes
+    .filter(({ ref }) => set.changes.includes(ref))
+    .flatMap(({ edits, isLapsed }) => edits.map(({ name }) => [name, isLapsed] as const))
+  return [...new Map(lastEdits).values()].includes(true)
+}
+
 function noteChanges(
   { changes, isComplete, nowMs }: VariablesInput,
   state: VariablesState
 ): VariablesState {
   const verdicts = changes.flatMap(({ ref, stated, reports }): [string, RememberedVerdict][] => {
     const known = state.verdicts[ref]
-    const verdict = stated ?? nextVerdict(known, reports, nowMs)
+    if (stated !== null) return [[ref, { verdict: stated, sinceMs: 0 }]]
+    const verdict = nextVerdict(known, reports, nowMs)
     if (verdict === null) return []
     return [[ref, known?.verdict === verdict ? known : { verdict, sinceMs: nowMs }]]
   })
+  // The operator may drop the old password now, so values that failed here get another try at once.
+  const isNewlyStated = changes.some(
+    ({ ref, stated }) => stated === 'passed' && state.verdicts[ref]?.sinceMs !== 0
+  )
   return {
     ...state,
+    rejected: isNewlyStated && state.rejected?.why === 'failed' ? null : state.rejected,
     verdicts: { ...(!isComplete && state.verdicts), ...Object.fromEntries(verdicts) },
     seenMs: Object.fromEntries(changes.map(({ ref }) => [ref, state.seenMs[ref] ?? nowMs])),
     skipped: state.skipped.filter((ref) => changes.some((change) => change.ref === ref))
@@ -186,8 +218,7 @@ function advance(input: VariablesInput, before: VariablesState, release: string)
     ? passedAnd(input, step.state, step.state.working.changes)
     : null
   const state = { ...step.state, approved: approved ?? step.state.approved }
-  if (state.trial !== null && state.trial.phase !== 'passed')
-    return { ...step, state, phase: 'trying' }
+  if (state.trial !== null) return { ...step, state, phase: 'trying' }
   if (approved === null)
     return { ...step, state, phase: input.isComplete ? 'unreadable' : 'incomplete' }
   const followed = followVerdicts(input, state)
@@ -195,44 +226,53 @@ function advance(input: VariablesInput, before: VariablesState, release: string)
     followed.phase === 'trying' || followed.phase === 'waiting'
       ? followed
       : tryOpenChange(input, followed)
-  return { ...next, votes: [...step.votes, ...next.votes] }
+  return { ...next, votes: [...new Set([...step.votes, ...followed.votes, ...next.votes])] }
 }
 
 /** Hands over to the approved values, if the app has others. */
 function followVerdicts(input: VariablesInput, state: VariablesState): Progress {
   const { approved, working } = state
-  if (!affectsApp(input, working, approved))
-    return { state: { ...state, working: approved }, votes: [], phase: 'applied' }
-  const refusal = refusalOf(input, state, approved)
-  if (refusal !== null) return { state, votes: [], phase: refusal }
   const added = input.changes.filter(
     ({ ref }) => approved.changes.includes(ref) && !working.changes.includes(ref)
   )
+  if (!affectsApp(input, working, approved)) {
+    const votes = added
+      .filter((change) => change.stated === null && overrides(input, change))
+      .map(({ ref }) => ({ ref, result: 'skipped', cause: 'none' }) as const)
+    return { state: { ...state, working: approved }, votes, phase: 'applied' }
+  }
+  const refusal = refusalOf(input, state, approved)
+  if (refusal !== null) return { state, votes: [], phase: refusal }
+  const passedMs = (ref: string): number =>
+    Math.max(state.verdicts[ref]?.sinceMs ?? 0, state.seenMs[ref] ?? 0)
   const isEarly = added.some(
     ({ ref, position, isFresh }) =>
-      isFresh &&
-      position % 2 === 0 &&
-      input.nowMs < (state.verdicts[ref]?.sinceMs ?? 0) + delays.secondHalfMs
+      isFresh && position % 2 === 0 && input.nowMs < passedMs(ref) + delays.secondHalfMs
   )
   if (isEarly || !input.app.isIdle) return { state, votes: [], phase: 'waiting' }
   const plan = { tried: approved, previous: working, judged: added.map(({ ref }) => ref) }
   return { state: beginTrial(input, state, plan), votes: [], phase: 'trying' }
 }
 
-/** Tries the oldest change without a verdict, if it is this server's turn. */
+/**
+ * Tries the oldest change without a verdict, if it is this server's turn. Those that the app got with
+ * its first install come last, since a later change may be what the app needs to work.
+ */
 function tryOpenChange(input: VariablesInput, current: Progress): Progress {
   const { state } = current
   const { working } = state
-  const change = input.changes.find(
+  const open = input.changes.filter(
     (one) => verdictOn(state, one) === null && !state.skipped.includes(one.ref)
   )
+  const change = open.find((one) => !working.changes.includes(one.ref)) ?? open[0]
   if (change === undefined) return current
   const { ref } = change
+  const isInstalled = working.changes.includes(ref)
   const tried = passedAnd(input, state, [...working.changes, ref])
   const isNew = tried !== null && !haveSameValues(tried.variables, working.variables)
   if (
     tried === null ||
-    (isNew && !affectsApp(input, working, tried)) ||
+    (isNew && !affectsApp(input, working, tried) && overrides(input, change)) ||
     refusalOf(input, state, tried) !== null
   ) {
     const skipping = { ...state, skipped: [...state.skipped, ref] }
@@ -240,25 +280,26 @@ function tryOpenChange(input: VariablesInput, current: Progress): Progress {
     return { state: skipping, votes: [{ ref, result: 'skipped', cause: 'none' }], phase }
   }
   if (!isOwnTurn(input, state, change)) return { ...current, phase: 'waiting' }
-  if (!isNew && input.app.health === 'healthy')
+  // The app has these values already.
+  if (!isInstalled && !affectsApp(input, working, tried))
     return {
       ...vote(input, state, { judged: [ref] }, { result: 'passed', cause: 'none' }),
       phase: 'waiting'
     }
-  if (!input.app.isIdle) return { ...current, phase: 'waiting' }
+  if (!input.app.isIdle || (!isNew && input.app.health !== 'healthy'))
+    return { ...current, phase: 'waiting' }
   const plan = { tried, previous: isNew ? working : null, judged: [ref] }
   return { state: beginTrial(input, state, plan), votes: [], phase: 'trying' }
 }
 
-function isOwnTurn(
-  { nowMs, app, own }: VariablesInput,
-  state: VariablesState,
-  change: ChangeFacts
-): boolean {
-  const overrides = change.edits.some(
-    ({ name }, index) => Object.hasOwn(own, name) && own[name] !== change.values?.[index]
-  )
-  const isUnsuited = overrides || app.isInRollout || state.working !== state.approved
+/** Whether the server's own settings give one of the change's names another value. */
+function overrides({ own }: VariablesInput, { edits, values }: ChangeFacts): boolean {
+  return edits.some(({ name }, index) => Object.hasOwn(own, name) && own[name] !== values?.[index])
+}
+
+function isOwnTurn(input: VariablesInput, state: VariablesState, change: ChangeFacts): boolean {
+  const { nowMs, app } = input
+  const isUnsuited = overrides(input, change) || app.isInRollout || state.working !== state.approved
   const waitMs =
     (change.isFresh ? delays.freshMs : delays.syncMs) +
     change.position * delays.turnMs +
@@ -313,7 +354,10 @@ function repeatedVotes({ changes, nowMs }: VariablesInput, state: VariablesState
       return isTrying && !isSaid ? [{ ref, result: 'trying', cause: 'none' }] : []
     }
     const { verdict } = known
-    if (stated !== null || !isFinal(known, nowMs) || ownReport?.result === verdict) return []
+    if (stated !== null || ownReport?.result === verdict) return []
+    // A revocation removes reports, and a new server would then try a refused value.
+    const isLost = majorityOf(reports) === null && nowMs >= known.sinceMs + trying.everyMs
+    if (!isLost && !isFinal(known, nowMs)) return []
     const opposing = countResults(reports, verdict === 'passed' ? 'failed' : 'passed')
     const isThin = countResults(reports, verdict) < reportsKept + opposing
     return isThin ? [{ ref, result: verdict, cause: 'fleet' }] : []

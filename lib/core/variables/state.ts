@@ -5,8 +5,10 @@ import { noVariables, type OpenedChange, type VariableSet } from './values.ts'
 import type { RememberedVerdict, Report, Verdict } from './verdict.ts'
 
 export interface ChangeFacts extends OpenedChange {
-  /** The verdict that a later change states. */
+  /** The verdict that a signer has stated. */
   readonly stated: Verdict | null
+  /** Whether it passed here, and its signers were then removed by a trust that did not keep it. */
+  readonly isLapsed: boolean
   /** Those of the other servers and of this one. */
   readonly reports: readonly Report[]
   readonly ownReport: Report | null
@@ -73,4 +75,6 @@ export interface Vote extends TrialResult {
 export interface Step {
   readonly state: VariablesState
   readonly votes: readonly Vote[]
+  /** Whether the process with the previous values must end, so that no exit can bring them back. */
+  readonly endsStandby?: boolean
 }

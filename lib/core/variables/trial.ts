@@ -1,12 +1,11 @@
 /** Judges new values by how the app fares with them on this server. */
 import { SECOND } from '../base/units.ts'
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
+import type { TrialOutcome } from './trial-analysis.ts'
 import type { VariableSet } from './values.ts'
 
-/** Twice the default `badFor`, and long enough for a rise in errors to show. */
+/** Twice the default `badFor`. */
 const watchMs = 30 * SECOND
-/** Once the values have passed, a single exit may have any cause. */
-const lateExitsMin = 2
 
 export interface AppFacts {
   /** Null until a first install has a running app. */
@@ -15,6 +14,8 @@ export interface AppFacts {
   readonly failedInstalls: number
   /** Whether the app has the values that it was last given. `restart`: only the service's restart helps. */
   readonly handover: 'pending' | 'done' | 'failed' | 'restart'
+  /** Whether an exit of the app would still bring back the process with the previous values. */
+  readonly hasStandby: boolean
   /** Whether a handover could begin now. */
   readonly isIdle: boolean
   /** Whether a rollout is judging this server, so that a failure would have two suspects. */
@@ -22,8 +23,8 @@ export interface AppFacts {
   readonly health: 'healthy' | 'starting' | 'bad'
   /** The time of the serving process's last unplanned exit, or 0. */
   readonly exitMs: number
-  /** Whether it fails clearly more requests than in the last hour. */
-  readonly hasErrors: boolean
+  /** The canary analysis of the values on trial. It passes them if it has nothing to compare. */
+  readonly analysis: TrialOutcome
 }
 
 /** The observation of one process. */
@@ -32,16 +33,11 @@ export interface Watch {
   readonly healthyMs: number | null
   readonly exitMs: number
   readonly exits: number
-  /** Errors that began before the handover say nothing about it. */
-  readonly hadErrors: boolean
 }
 
 export interface Trial extends Watch {
-  /**
-   * `watching`: the app gets the new values. `passed`: it has them, and may still fail.
-   * `reverting`: it has failed, and gets the previous values again.
-   */
-  readonly phase: 'watching' | 'passed' | 'reverting'
+  /** `watching`: the app gets the new values. `reverting`: it gets the previous values again. */
+  readonly phase: 'watching' | 'reverting'
   readonly sinceMs: number
   readonly release: string
   readonly tried: VariableSet
@@ -53,8 +49,8 @@ export interface Trial extends Watch {
 
 export type Failure = Extract<TrialResult['cause'], 'start' | 'health' | 'errors'>
 
-export function beginWatch({ exitMs, hasErrors }: AppFacts): Watch {
-  return { healthyMs: null, exitMs, exits: 0, hadErrors: hasErrors }
+export function beginWatch({ exitMs }: AppFacts): Watch {
+  return { healthyMs: null, exitMs, exits: 0 }
 }
 
 /** What the old process does during the handover does not count. */
@@ -67,11 +63,11 @@ export function observe(trial: Trial, app: AppFacts, nowMs: number): Trial {
   return { ...trial, healthyMs, exits, exitMs: Math.max(trial.exitMs, app.exitMs) }
 }
 
-export function failureOf({ phase, exits, hadErrors }: Trial, app: AppFacts): Failure | null {
+export function failureOf({ phase, exits }: Trial, app: AppFacts): Failure | null {
   if (app.handover === 'failed') return 'start'
   if (app.handover !== 'done') return null
-  if (app.health === 'bad' || exits >= (phase === 'passed' ? lateExitsMin : 1)) return 'health'
-  return phase === 'watching' && app.hasErrors && !hadErrors ? 'errors' : null
+  if (app.health === 'bad' || exits > 0) return 'health'
+  return phase === 'watching' && app.analysis === 'failed' ? 'errors' : null
 }
 
 export function hasPassed({ healthyMs }: Watch, nowMs: number): boolean {

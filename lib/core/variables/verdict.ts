@@ -3,8 +3,8 @@ import { MINUTE } from '../base/units.ts'
 import type { TrialReport } from '../evidence/change-trials.ts'
 
 /**
- * A verdict can change for this long. Later failures concern only their server, since a return to
- * the old values would bring back a password that has been rotated.
+ * Servers that have yet to try a change can overturn its verdict for this long, unless a signer has
+ * stated it. A later return to the old values would bring back a password that has been rotated.
  */
 export const votingMs = 10 * MINUTE
 
@@ -13,7 +13,7 @@ export type Report = Pick<TrialReport, 'result' | 'cause' | 'signedMs'>
 
 export interface RememberedVerdict {
   readonly verdict: Verdict
-  /** When this node came to it. */
+  /** When this node came to it, or 0 if a signer has stated it. */
   readonly sinceMs: number
 }
 

@@ -10,7 +10,7 @@ import { changeRefBytes } from '../../core/records/authority/variables.ts'
 import { signEvidence } from '../../core/trust/sign.ts'
 import type { KnownChange } from '../../core/trust/state/known-statement.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { changeRef, channelChanges } from '../../core/trust/state/variable-changes.ts'
+import { changeRef, channelChanges, oldestFirst } from '../../core/trust/state/variable-changes.ts'
 import {
   decideVariables,
   type VariablesDecision,
@@ -31,9 +31,8 @@ import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { describeVariables } from '../../core/problems/fault-text.ts'
 import type { SettingsView } from '../../host/deploy/settings-handover.ts'
 
-/** Between decisions while a change is under way, and while new values may still fail. */
+/** Between decisions while a change is under way. */
 const busyMs = SECOND
-const watchingMs = 5 * SECOND
 const freshMs = 2 * MINUTE
 const noRelease = '0'.repeat(16)
 
@@ -49,7 +48,7 @@ interface VariablesControllerDeps {
   readonly options: NodeOptions
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
-  readonly analysis: Pick<AnalysisController, 'errorRise' | 'isJudging' | 'sampleErrors'>
+  readonly analysis: Pick<AnalysisController, 'isJudging' | 'followTrial'>
 }
 
 export class VariablesController {
@@ -57,22 +56,30 @@ export class VariablesController {
   readonly #open: (trustState: TrustState) => ReadonlyMap<KnownChange, readonly string[] | null>
   #state: VariablesState
   #decision: VariablesDecision | null = null
+  #hadTrial = false
 
   constructor(deps: VariablesControllerDeps) {
     const { keyring, channel } = deps.options
     this.#deps = deps
     this.#state = { ...emptyVariablesState, ...deps.services.variables?.store.memory }
     this.#open = memoize((trustState: TrustState) => {
-      const { changes } = channelChanges(trustState, channel)
+      const { changes, lapsed } = channelChanges(trustState, channel)
       return new Map(
-        changes.map((known) => [known, keyring?.valuesOf(trustState, known.body) ?? null])
+        [...changes, ...lapsed].map((known) => [
+          known,
+          keyring?.valuesOf(trustState, known.body) ?? null
+        ])
       )
     })
   }
 
   /** Null if the channel has never had variables. */
   get view(): VariablesView | null {
-    return this.#decision && { state: this.#decision.phase, changes: this.#state.working.changes }
+    if (this.#decision === null) return null
+    const { phase } = this.#decision
+    // A release that was starting while a change passed gets it by a handover without a trial.
+    const isDue = phase === 'applied' && this.#deps.services.variables?.handover() === 'pending'
+    return { state: isDue ? 'waiting' : phase, changes: this.#state.working.changes }
   }
 
   get delaysUpgrade(): boolean {
@@ -82,27 +89,32 @@ export class VariablesController {
   /** The time until the next decision, if it cannot wait for an event. */
   get dueInMs(): number | null {
     const phase = this.#decision?.phase
-    if (phase === 'waiting' || phase === 'trying') return busyMs
-    return this.#state.trial === null ? null : watchingMs
+    // The analysis must hear that a trial has ended.
+    return phase === 'waiting' || phase === 'trying' || this.#hadTrial ? busyMs : null
   }
 
   /** Must run on the queue. */
   async reconcile(nowMs: number): Promise<void> {
-    const { services, options, events, analysis } = this.#deps
+    const { services, options, events, analysis, executor } = this.#deps
     const { trustState } = services.authority
     const port = services.variables
-    const { changes, isComplete } = channelChanges(trustState, options.channel)
+    const { changes, lapsed, isComplete } = channelChanges(trustState, options.channel)
     if (port === undefined || (changes.length === 0 && isComplete && port.store.newest === null))
       return
-    if (this.#state.trial?.phase === 'watching') await analysis.sampleErrors()
     const before = this.#state
+    this.#hadTrial = before.trial !== null
+    const app = this.#appFacts(port, nowMs)
+    const outcome = await analysis.followTrial(before.trial, app.handover === 'done')
+    const kept = lapsed.filter((known) => before.verdicts[changeRef(known)]?.verdict === 'passed')
     const others = this.#otherServers()
     const input = {
       nowMs,
-      changes: changes.map((known) => this.#changeFacts(known, others)),
+      changes: [...changes, ...kept]
+        .toSorted(oldestFirst)
+        .map((known) => this.#changeFacts(known, others)),
       isComplete: isComplete && port.store.isCurrent(changes.at(-1)),
       own: port.own,
-      app: this.#appFacts(port, nowMs),
+      app: { ...app, analysis: outcome },
       isServedElsewhere: others.some(({ isServing }) => isServing)
     }
     const decision = decideVariables(input, before)
@@ -123,6 +135,7 @@ export class VariablesController {
       others: state.approved.variables
     })
     for (const one of votes) this.#publish(one, changes)
+    if (decision.endsStandby === true && app.hasStandby) await executor.step({ tag: 'keep' })
   }
 
   /** The members that run this channel or nothing, as far as they have not left. */
@@ -150,6 +163,8 @@ export class VariablesController {
     const reports = services.pool.trials.reports(known)
     const isFresh = Math.abs(ports.clock.wallMs() - known.body.head.issuedMs) < freshMs
     const rank = trialRank(known, options.pair.key)
+    const { verdicts, lapsed } = channelChanges(trustState, options.channel)
+    const isLapsed = lapsed.includes(known)
     const isAhead = ({ key, isServing }: (typeof others)[number]): boolean =>
       isServing &&
       trialRank(known, key) < rank &&
@@ -158,7 +173,8 @@ export class VariablesController {
       ref,
       edits: known.body.edits,
       values: this.#open(trustState).get(known) ?? null,
-      stated: channelChanges(trustState, options.channel).verdicts.get(ref) ?? null,
+      stated: isLapsed ? 'passed' : (verdicts.get(ref) ?? null),
+      isLapsed,
       reports,
       ownReport: reports.find(({ key }) => equal(key, options.pair.key)) ?? null,
       isFresh,
@@ -169,7 +185,7 @@ export class VariablesController {
     }
   }
 
-  #appFacts(port: VariablesPort, nowMs: number): AppFacts {
+  #appFacts(port: VariablesPort, nowMs: number): Omit<AppFacts, 'analysis'> {
     const { executor, analysis } = this.#deps
     const { state } = executor
     const { pointer, op, slots, live, routed } = state
@@ -181,6 +197,7 @@ export class VariablesController {
       release: pointer === null || isStuckInstall ? null : pointer.release,
       failedInstalls: firstInstallFailure(state)?.tries ?? 0,
       handover,
+      hasStandby: op !== null && isSettingsHandover(op),
       isIdle:
         handover !== 'pending' && (mayApplySettings(state, nowMs) || awaitsNewSettings(state)),
       isInRollout:
@@ -188,8 +205,7 @@ export class VariablesController {
         analysis.isJudging ||
         (op !== null && op.from !== null && !isSettingsHandover(op)),
       health: status === 'healthy' || status === 'bad' ? status : 'starting',
-      exitMs: slot?.exits.at(-1) ?? 0,
-      hasErrors: analysis.errorRise !== null
+      exitMs: slot?.exits.at(-1) ?? 0
     }
   }
 
@@ -223,7 +239,8 @@ export class VariablesController {
 /** The fault to show in the node's status if the variables need an operator's attention. */
 export function variablesFault(view: VariablesView | null): Pick<NodeFaults, 'variables'> {
   const isFault =
-    view !== null && ['failed', 'restart', 'unreadable', 'incomplete'].includes(view.state)
+    view !== null &&
+    ['failed', 'restart', 'unreadable', 'incomplete', 'lapsed'].includes(view.state)
   return isFault ? { variables: { state: view.state } } : {}
 }
 

@@ -1,7 +1,7 @@
 /** Drafts pause, resume, abort and widen statements. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import type { Control } from '../../core/records/authority/control.ts'
+import { acceptedOutput, type Control } from '../../core/records/authority/control.ts'
 import type { Floor, Head } from '../../core/records/authority/common-fields.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease, KnownTrust } from '../../core/trust/state/known-statement.ts'
@@ -31,6 +31,8 @@ export interface ControlOptions {
   readonly exclude: readonly Bytes[]
   /** Resume only: the highest resume number signed by a local key. */
   readonly signed?: number
+  /** Resume only: whether it accepts the release's rise in error output. */
+  readonly acceptsOutput?: boolean
   readonly nowMs: number
 }
 
@@ -69,6 +71,7 @@ export function draftControl(
     throw new OtaError('USAGE', `${toShortZ32(lift)} is not in force on ${toShortZ32(release.id)}`)
   }
   const stage = action === 'widen' ? widenStage(release, options.stage) : 0
+  const ext = options.acceptsOutput === true ? [acceptedOutput] : []
   const control: Control = {
     head: statementHead(currentTrust(trustState), options.nowMs),
     action,
@@ -79,7 +82,7 @@ export function draftControl(
     lifts: options.lifts,
     exclude: options.exclude,
     reason: options.reason,
-    ext: action === 'widen' && options.stage === 'all' ? withImmediate([]) : []
+    ext: action === 'widen' && options.stage === 'all' ? withImmediate(ext) : ext
   }
   return createDraft(trustState.network, { tag: 'control', control })
 }

@@ -35,6 +35,7 @@ export function refuseStaleKey(trustState: TrustState, { id, body }: Draft): voi
   if (trustState.held.get(toHex(id))?.settled === true) return
   if (
     body.tag === 'variables' &&
+    body.variables.edits.length > 0 &&
     !equal(requireUsableRecord(trustState, 'variables').group, body.variables.group)
   ) {
     const text = 'the variables are encrypted for a key that has been replaced'

@@ -4,7 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { envFileVariablesMax, variableChangeBytesMax } from '../../core/base/limits.ts'
 import { formatSize } from '../../core/base/units.ts'
 import { earlierGroupsMax } from '../../core/records/authority/key-record.ts'
-import type { VariableEdit } from '../../core/records/authority/variables.ts'
+import { forcedChange, type VariableEdit } from '../../core/records/authority/variables.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { channelPair, openChannelKeys } from '../../core/trust/private/channel-boxes.ts'
 import { sealValues } from '../../core/trust/private/variable-values.ts'
@@ -33,7 +33,7 @@ export interface Assignment extends VariableEdit {
 /** Throws `STALE_KEYS` if an enroller must act first, and `OVER_LIMIT`. */
 export function draftChange(
   fleet: FleetView,
-  channel: string,
+  { channel, isForced }: { readonly channel: string; readonly isForced: boolean },
   assignments: readonly Assignment[],
   reader: BoxPair
 ): Draft {
@@ -65,7 +65,7 @@ export function draftChange(
       subject,
       assignments.map(({ value }) => value)
     ),
-    ext: []
+    ext: isForced ? [forcedChange] : []
   }
   return createDraft(trustState.network, { tag: 'variables', variables })
 }

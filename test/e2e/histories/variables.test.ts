@@ -3,7 +3,7 @@ import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 
-const seeds = [4, 8, 9, 12, 15, 19]
+const seeds = [3, 7, 9, 10, 15, 21]
 const states = [
   'abort',
   'absence',
@@ -13,7 +13,15 @@ const states = [
   'race',
   'replace-all',
   'set-local',
-  'unset'
+  'unset',
+  'crash-loop',
+  'tie',
+  'late-rival',
+  'remove-signer',
+  'remove-signer-alone',
+  'revoke-all',
+  'wait passed',
+  'wait failed'
 ]
 
 test('servers end with the last values that worked', { timeout: 9 * MINUTE }, async (t) => {

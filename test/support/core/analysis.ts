@@ -45,6 +45,7 @@ export interface Behaviour {
 export class AnalysedNode {
   canary = driver.emptyCanary
   nowMs = 0
+  onOutputRise: NonNullable<driver.TrafficWindow['onOutputRise']> = 'roll-back'
   readonly #settings: AnalysisSettings
   #running = 'old'
   #upgrades = 0
@@ -78,14 +79,15 @@ export class AnalysedNode {
   }
 
   /** Serves until the state or the hold changes, or for `forMs`, and then restarts the daemon. */
-  serve(behaviour: Behaviour, forMs = 2 * 3_600 * SECOND): this {
+  serve(behaviour: Behaviour, forMs = 2 * 3_600 * SECOND, restarts = true): this {
     const milestone = (): string => {
       const analysis = this.canary.attempt?.analysis
       return `${analysis?.state} ${typeof analysis?.resources?.hold}`
     }
     const [first, untilMs] = [milestone(), this.nowMs + forMs]
     while (this.nowMs < untilMs && milestone() === first) this.#step(behaviour)
-    this.canary = json.parse(daemonFormat, json.stringify(daemonFormat, this.canary), 'the file')
+    if (restarts)
+      this.canary = json.parse(daemonFormat, json.stringify(daemonFormat, this.canary), 'the file')
     return this
   }
 
@@ -104,12 +106,14 @@ export class AnalysedNode {
       requests: served.requests,
       cpuMs: times * (usage.cpuMs ?? 0),
       errorLines: times * (usage.errorLines ?? 0),
+      processErrorLines: times * (usage.processErrorLines ?? 0),
       memoryBytes: usage.memoryBytes ?? 5e7
     }
     const window = {
       durationMs,
       samples: new Map([[this.#running, served]]),
-      usage: new Map(used ? [[this.#running, used]] : [])
+      usage: new Map(used ? [[this.#running, used]] : []),
+      onOutputRise: this.onOutputRise
     }
     this.nowMs += durationMs
     this.canary = {

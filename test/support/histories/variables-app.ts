@@ -34,7 +34,7 @@ export function hasFlaw(env: Env, flaw: string): boolean {
   return Object.values(env).some((value) => value.startsWith(`${flaw} `))
 }
 
-const lateExitMs = 70 * SECOND
+const lateExitMs = 20 * SECOND
 const ota = decodeOtaJson(
   fromText(
     JSON.stringify({
@@ -44,7 +44,7 @@ const ota = decodeOtaJson(
       start: ['app'],
       health: { probe: { alive: 5 } },
       listen: [{ name: 'http', default: '127.0.0.1:8080' }],
-      handover: { class: 'overlap', proxy: 'bytes', warm: 5 },
+      handover: { class: 'overlap', proxy: 'bytes', warm: 300 },
       state: { class: 'none' }
     })
   )
@@ -166,11 +166,13 @@ export class VariablesApp extends App {
     this.#envs.set(slot, (this.#starting = env))
     this.onStart(env)
     if (!hasFlaw(env, 'late')) return
-    this.#process!.clock.after(lateExitMs, () => {
-      if (this.#envs.get(slot) !== env || this.slots[slot]?.status !== 'healthy') return
-      this.count()
-      this.slots[slot] = null
-      this.tell({ tag: 'exited', slot, restarting: false })
-    })
+    this.#process!.clock.after(lateExitMs, () => this.#envs.get(slot) === env && this.crash(slot))
+  }
+
+  crash(slot = this.routed): void {
+    if (slot === null || this.slots[slot]?.status !== 'healthy') return
+    this.count()
+    this.slots[slot] = null
+    this.tell({ tag: 'exited', slot, restarting: false })
   }
 }

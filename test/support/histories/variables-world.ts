@@ -1,23 +1,23 @@
-/** Histories in which variables change while servers come and go, and releases are rolled back. */
-import { fromText, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
+/**
+ * Histories in which variables change while servers come and go, releases are rolled back, and keys
+ * are removed. Once `--wait` has told a verdict, only a later change may alter it.
+ */
+import { toText } from '../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
-import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import type { Keyring } from '../../../lib/core/trust/private/keyring.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { judgedChanges, listEarlier } from '../../../lib/core/variables/current.ts'
-import { createDraft } from '../../../lib/publisher/drafts/request.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import * as build from '../core/statements.ts'
 import type { Build } from './app.ts'
-import { founded, Network } from './network.ts'
-import { Publisher, Seeder } from './publisher.ts'
+import { Network } from './network.ts'
+import { Seeder } from './publisher.ts'
 import { Server, type ServerWorld } from './server.ts'
 import { hasFlaw, VariablesApp, type Env } from './variables-app.ts'
+import { VariablesTeam, type Edits } from './variables-team.ts'
 
 const flaws = ['crash', 'errors', 'late'] as const
 const names = ['A', 'B', 'C']
-/** Nodes have voted by then, and a late failure has been noticed. */
+/** Nodes have voted by then, and have repeated a final verdict. */
 const settleMs = 25 * MINUTE
 
 const steps = [
@@ -39,13 +39,19 @@ const steps = [
   'release',
   'abort',
   'outage',
-  'loss'
+  'loss',
+  'crash-loop',
+  'tie',
+  'late-rival',
+  'remove-signer',
+  'remove-signer-alone',
+  'revoke-all'
 ] as const
 
-/** The values stand unencrypted in `sealed`. The access histories test the encryption. */
 const keyring = {
   problemWith: () => null,
-  valuesOf: (_: unknown, { sealed }: VariableChange) => JSON.parse(toText(sealed)) as string[]
+  valuesOf: (_: unknown, { edits, sealed }: VariableChange) =>
+    edits.length === 0 ? [] : (JSON.parse(toText(sealed)) as string[])
 } as unknown as Keyring
 
 export interface VariablesResult {
@@ -69,13 +75,12 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   violation: string | null = null
   isDatabaseDown = false
   readonly #random: SeededRandom
-  readonly #laptop: Publisher
+  readonly #team: VariablesTeam
   readonly #seeder: Seeder
   readonly #builds = new Map<string, Build>()
-  readonly #releases: Bytes[] = []
   /** What every server must end up with. */
   #expected: Record<string, string> = {}
-  /** Values that have been replaced for good. */
+  /** Values that have been replaced or refused for good. */
   readonly #retired = new Set<string>()
   readonly #triedOn = new Map<string, Set<Server>>()
   /** Servers that were away, and may start once with what they had. */
@@ -94,7 +99,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
       isStar: seed % 4 === 0,
       steps: []
     })
-    this.#laptop = new Publisher(this.network, 'publisher')
+    this.#team = new VariablesTeam(this.network)
     this.#seeder = new Seeder(this.network, 'seeder')
   }
 
@@ -122,8 +127,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
 
   async play(): Promise<void> {
     await this.#seeder.boot()
-    await this.#laptop.boot()
-    await this.#laptop.process!.authority.intake(build.wire(founded.first), 'test')
+    await this.#team.found()
     if (this.#random.next() < 0.5) this.#expected = await this.#change({ A: this.#value('good') })
     await this.#release()
     for (let i = this.#pick([1, 2, 3, 3, 5]); i > 0; i--) await this.#join()
@@ -148,6 +152,12 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     else if (step === 'many') await this.#many(name)
     else if (step === 'absence') await this.#changeDuringAbsence(server, good)
     else if (step === 'loss') await this.#changeUnderLoss(good)
+    else if (step === 'crash-loop') await this.#crashLoop(good)
+    else if (step === 'tie') await this.#tie(name, server)
+    else if (step === 'late-rival') await this.#lateRival(name)
+    else if (step === 'remove-signer') await this.#removeSigner(good, false)
+    else if (step === 'remove-signer-alone') await this.#removeSigner(good, true)
+    else if (step === 'revoke-all') await this.#revokeAll(good, name)
     else {
       await this.#disturb(step, server, name)
       await this.#settle(this.#expected)
@@ -173,12 +183,13 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     const flaw = this.#pick(flaws)
     const value = this.#value(flaw)
     this.reached.add(flaw)
-    await this.#change({ [name]: value })
+    if (this.#random.next() < 0.5) await this.#confirm({ [name]: value })
+    else await this.#change({ [name]: value })
     await this.network.run(this.#pick([0, 10, 60]) * SECOND)
-    if (flaw !== 'late' && this.#random.next() < 0.5) await this.#join()
+    if (this.#random.next() < 0.5) await this.#join()
     await this.#settle(this.#expected)
     const tried = this.#triedOn.get(value)?.size ?? 0
-    if (flaw !== 'late' && tried > 2) this.#fail(`${tried} servers tried "${value}"`)
+    if (tried > 2) this.#fail(`${tried} servers tried "${value}"`)
   }
 
   /** The fleet may or may not take it, but the server on which it fails must go on serving. */
@@ -192,9 +203,68 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   /** Two homes draft from the same statements. */
   async #race(): Promise<void> {
     const [first, second] = [{ A: this.#value('good') }, { B: this.#value('good') }]
-    const drafts = [this.#draft(first), this.#draft(second)]
-    for (const bytes of drafts) await this.#laptop.process!.authority.intake(bytes, 'test')
+    const drafts = [this.#team.draft(first), this.#team.draft(second)]
+    for (const draft of drafts) await this.#team.publish(draft)
     await this.#settle({ ...this.#expected, ...first, ...second })
+  }
+
+  async #crashLoop(good: Env): Promise<void> {
+    const next = await this.#confirm(good)
+    for (let i = this.#pick([1, 2, 6]); i > 0; i--) {
+      for (const server of this.#online) appOf(server).crash()
+      await this.network.run(10 * SECOND)
+      for (const server of this.#online) this.#checkValues(server, appOf(server).env ?? {})
+    }
+    await this.#settle(next)
+  }
+
+  /** A server that was away returns at once, and is the only one on which the new value fails. */
+  async #tie(name: string, server: Server): Promise<void> {
+    if (this.#online.length === 1) await this.#join().then(() => this.#settle(this.#expected))
+    await server.stop(false)
+    await this.#confirm({ [name]: this.#value(`local-${server.id}`) })
+    this.#returning.add(server)
+    await server.boot()
+    await this.network.run(settleMs)
+    await this.#settle(await this.#change({ [name]: this.#value('good') }))
+  }
+
+  /** A request that was drafted at the same time is published after `--wait` has ended. */
+  async #lateRival(name: string): Promise<void> {
+    const rival = this.#team.draft({ [name]: this.#value('good') })
+    const next = await this.#confirm({ [name]: this.#value('good') })
+    if (this.#isJudged(name)) await this.#team.publish(rival)
+    await this.#settle(next)
+  }
+
+  /** With `--alone`, the new trust cannot keep CI's change, and only the running servers have it. */
+  async #removeSigner(good: Env, isAlone: boolean): Promise<void> {
+    const team = this.#team
+    const confirmed = await this.#confirm(good)
+    const isLost = isAlone && !Object.keys(good).every((name) => this.#isJudged(name))
+    await team.asOwner(() => team.removeCiKeys(this.#random.next() < 0.5), {
+      isAlone: isAlone && !isLost
+    })
+    const other = { D: this.#value('good') }
+    await team.asOwner(() => team.publish(team.draft(other, team.owner), team.owner))
+    await this.#settle({ ...confirmed, ...other })
+    if (isAlone) {
+      const all = Object.fromEntries(names.map((name) => [name, this.#value('good')]))
+      await this.#settle(await this.#change({ ...all, ...other }))
+    }
+    await this.#join()
+    await this.#settle(this.#expected)
+  }
+
+  /** The reports of revoked servers no longer count, so only signers can tell what has worked. */
+  async #revokeAll(good: Env, name: string): Promise<void> {
+    await this.#settle(await this.#confirm(good))
+    await this.#setBad(name)
+    const lost = this.#online
+    for (const server of lost) await server.stop(false)
+    await this.#team.asOwner(() => this.#team.revoke(lost))
+    await this.#join()
+    await this.#settle(this.#expected)
   }
 
   /** More than nodes keep regardless of their content. */
@@ -232,24 +302,20 @@ class VariablesWorld implements ServerWorld, VariablesResult {
     await this.#release()
     await this.#settle(this.#expected)
     await this.#settle(await this.#change({ [name]: this.#value('good') }))
-    const head = build.headUnder(1, founded.id, this.network.nowMs)
-    const control = build.makeControl(founded.id, this.#releases.at(-1)!, { head, action: 'abort' })
-    await this.#laptop.process!.authority.intake(
-      build.wire(build.signControl(founded.id, control)),
-      'test'
-    )
+    await this.#team.abort()
   }
 
   /** Only the seeder's disk is left to tell the new servers what has worked. */
   async #replaceAll(): Promise<void> {
     await this.#setBad(this.#pick(names))
     for (const server of this.#online) await server.stop(false)
-    this.#laptop.kill()
+    this.#team.ci.kill()
     this.#seeder.kill()
     await this.#seeder.boot()
     for (let i = 0; i < 2; i++) await this.#join()
     await this.#settle(this.#expected)
-    await this.#laptop.boot()
+    await this.#team.ci.boot()
+    await this.network.run(15 * SECOND)
   }
 
   get #online(): readonly Server[] {
@@ -261,17 +327,20 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   /** Waits, and then checks that each server serves with these values, beneath its own. */
   async #settle(expected: Env): Promise<void> {
     await this.network.run(settleMs)
-    // Nobody can judge a change that every server overrides.
-    const isJudged = (name: string) => this.#online.some((server) => !(name in appOf(server).own))
     for (const server of this.#online) {
       const { env, own } = appOf(server)
       const [have, want] = [env, { ...expected, ...own }].map((one) => JSON.stringify(one, names))
       if (have !== want) this.#fail(`${server.name} has ${have}, and not ${want}`)
     }
     for (const [name, value] of Object.entries(this.#expected))
-      if (expected[name] !== value && isJudged(name)) this.#retired.add(value)
+      if (expected[name] !== value && this.#isJudged(name)) this.#retired.add(value)
     this.#expected = expected
     this.#returning.clear()
+  }
+
+  /** Nobody can judge a change that every server overrides. */
+  #isJudged(name: string): boolean {
+    return this.#online.some((server) => !(name in appOf(server).own))
   }
 
   async #join(own: Env = {}): Promise<void> {
@@ -284,11 +353,9 @@ class VariablesWorld implements ServerWorld, VariablesResult {
 
   #onProcess(server: Server, env: Env): void {
     this.#log(`${server.name} starts with ${JSON.stringify(env)}`)
-    for (const value of Object.values(env)) {
+    for (const value of Object.values(env))
       this.#triedOn.set(value, (this.#triedOn.get(value) ?? new Set<Server>()).add(server))
-      if (this.#retired.has(value) && !this.#returning.has(server))
-        this.#fail(`"${value}" has returned on ${server.name}`)
-    }
+    this.#checkValues(server, env)
     const isNew = server.app.pointer === null
     if (isNew && flaws.some((flaw) => hasFlaw(env, flaw)))
       this.#fail(`the new ${server.name} starts with a bad value`)
@@ -296,57 +363,44 @@ class VariablesWorld implements ServerWorld, VariablesResult {
       this.#fail(`the new ${server.name} lacks a variable`)
   }
 
-  /** Returns the values if the change passes. Null removes a name. */
-  async #change(values: Readonly<Record<string, string | null>>): Promise<Env> {
+  #checkValues(server: Server, env: Env): void {
+    const value = Object.values(env).find((one) => this.#retired.has(one))
+    if (value !== undefined && !this.#returning.has(server))
+      this.#fail(`"${value}" has returned on ${server.name}`)
+  }
+
+  /** Returns the values if the change passes. */
+  async #change(values: Edits): Promise<Env> {
+    await this.#publish(values)
+    return this.#with(values)
+  }
+
+  /** The same with `--wait`, whose result holds from the moment that it ends. */
+  async #confirm(values: Env): Promise<Env> {
+    const verdict = await this.#team.wait(await this.#publish(values), () => this.#online)
+    this.#log(`--wait ends: ${verdict}`)
+    this.reached.add(`wait ${verdict}`)
+    const ended = verdict === 'failed' ? values : verdict === 'passed' ? this.#expected : {}
+    for (const [name, value] of Object.entries(ended)) if (name in values) this.#retired.add(value)
+    for (const server of this.#online) this.#checkValues(server, appOf(server).env ?? {})
+    return this.#with(values)
+  }
+
+  async #publish(values: Edits) {
     this.#log(`changes ${JSON.stringify(values)}`)
-    await this.#laptop.process!.authority.intake(this.#draft(values), 'test')
+    return await this.#team.publish(this.#team.draft(values))
+  }
+
+  #with(values: Edits): Env {
     const merged = Object.entries({ ...this.#expected, ...values })
     return Object.fromEntries(
       merged.filter((entry): entry is [string, string] => entry[1] !== null)
     )
   }
 
-  #draft(values: Readonly<Record<string, string | null>>): Bytes {
-    const { authority, pool } = this.#laptop.process!
-    const { nowMs } = this.network
-    const changes = judgedChanges(
-      { trustState: authority.trustState, trials: pool.trials, nowMs },
-      'stable'
-    )
-    const variables: VariableChange = {
-      head: build.headUnder(1, founded.id, nowMs),
-      channel: 'stable',
-      seq: Math.max(0, ...changes.map(({ known }) => known.body.seq)) + 1,
-      edits: Object.entries(values).map(([name, value]) => ({
-        name,
-        action: value === null ? 'unset' : 'set'
-      })),
-      earlier: listEarlier(changes),
-      group: founded.id,
-      channelKey: founded.id,
-      sealed: fromText(JSON.stringify(Object.values(values).map((value) => value ?? ''))),
-      ext: []
-    }
-    return build.wire(
-      build.signed(createDraft(founded.id, { tag: 'variables', variables }).statement, [1, 2])
-    )
-  }
-
   async #release(): Promise<void> {
-    const seq = this.#releases.length + 1
-    const artifact = build.makeArtifact(seq)
-    const head = build.headUnder(1, founded.id, this.network.nowMs)
-    const policy = compilePlan('urgent', { nodes: Math.max(1, this.#online.length) })
-    const statement = build.signRelease(
-      founded.id,
-      build.makeRelease(founded.id, { head, seq, policy, artifacts: [artifact] })
-    )
-    const id = build.idOfStatement(statement)
-    this.#releases.push(id)
+    const { id, seq, artifact } = await this.#team.release(Math.max(1, this.#online.length))
     this.#builds.set(toZ32(id), { number: seq, quality: 'good', startMs: SECOND, artifact })
-    for (const host of [this.#laptop, this.#seeder])
-      host.trees.add(Buffer.from(artifact.tree.key).toString('hex'))
-    await this.#laptop.process!.authority.intake(build.wire(statement), 'test')
   }
 
   #value(flaw: string): string {

@@ -29,6 +29,7 @@ import { withSyncedView } from '../synced-view.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
 import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
 import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
+import { isStoppedByOutput } from '../../../publisher/release/stopped-by-output.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
 import { retirementSince } from '../../../core/records/authority/control.ts'
@@ -37,7 +38,9 @@ import { retirementSince } from '../../../core/records/authority/control.ts'
 const STAGES_MAX = 64
 const REASON_BYTES = 256
 
-const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
+const EFFECTS: Readonly<Record<ControlOptions['action'] | 'all' | 'accept', string>> = {
+  all: 'every node upgrades now',
+  accept: 'its error output is accepted, and the rollout starts again at its usual pace',
   pause: 'no node starts it until a quorum resumes it',
   abort: 'the rollout ends permanently and nodes roll back',
   resume: 'the rollout continues, and nodes on which it failed try it again',
@@ -52,7 +55,7 @@ export async function abortRelease(context: CommandContext): Promise<CommandResu
   return await control(context, 'abort', { floor: context.flags.text('floor') })
 }
 
-/** `widen`: advances a rollout early, or finishes it. It never overrides a halt. */
+/** `widen`: advances a rollout early, or finishes it. The only halt that it lifts is one for error output. */
 export async function widenRelease(context: CommandContext): Promise<CommandResult> {
   const text = context.flags.text('to')
   if (context.flags.has('all')) {
@@ -112,21 +115,25 @@ interface ControlRequest {
 
 async function control(
   context: CommandContext,
-  action: ControlOptions['action'],
+  wanted: ControlOptions['action'],
   request: ControlRequest = {}
 ): Promise<CommandResult> {
   const { out, flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const needsFleet = action === 'resume' || action === 'widen'
+  const needsFleet = wanted === 'resume' || wanted === 'widen'
   const asked = { ...syncBeforeDecision(context, 'releases'), needsFleet }
-  const { release, pool, sync } = await withSyncedView(context, home, asked, async (view) => ({
-    release: await findControlledRelease(context, home, view, action),
+  const found = await withSyncedView(context, home, asked, async (view) => ({
+    release: await findControlledRelease(context, home, view, wanted),
     pool: view.peer.pool,
+    statuses: view.peer.gossip?.names.list() ?? [],
     sync: view.result
   }))
+  const { release, pool, sync } = found
   const { trustState } = authority
-  const isResume = action === 'resume'
+  const acceptsOutput = wanted === 'widen' && isStoppedByOutput(trustState, release.id, found)
+  const action = acceptsOutput ? 'resume' : wanted
+  const isResume = wanted === 'resume'
   const blockers = isResume ? findBlockers(home, pool, release) : []
   const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
   const { network } = trustState
@@ -134,6 +141,7 @@ async function control(
   const draft = draftControl(trustState, release, {
     action,
     signed: signed ?? 0,
+    acceptsOutput,
     reason: normaliseReason(flags.text('reason')),
     floor: await parseFloor(publisher, trustState, request.floor ?? null, release.body.channel),
     stage: request.stage ?? 0,
@@ -145,11 +153,11 @@ async function control(
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
-  const isForAll = request.stage === 'all'
+  const isForAll = action === 'widen' && request.stage === 'all'
   const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
-  const effect = isForAll ? 'every node upgrades now' : EFFECTS[action]
+  const effect = EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}`
-  if (typeof request.stage === 'number' && request.stage > stage) {
+  if (action === 'widen' && typeof request.stage === 'number' && request.stage > stage) {
     const stages = release.body.policy.plan.stages.length
     out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
   }

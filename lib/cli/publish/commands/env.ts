@@ -1,11 +1,11 @@
-/** `env set`, `env import`, `env unset` and `env ls`. */
+/** `env set`, `env import`, `env unset`, `env undo` and `env ls`. */
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, formatTable, listFirst } from '../../../core/base/format-text.ts'
 import { channelKeysOf } from '../../../core/records/authority/channel-keys.ts'
 import { variablesSince } from '../../../core/records/authority/variables.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
 import { countSigners, hasKey } from '../../../core/trust/state/quorum.ts'
-import { channelChanges } from '../../../core/trust/state/variable-changes.ts'
+import { channelChanges, isConfirmation } from '../../../core/trust/state/variable-changes.ts'
 import { currentNames, judgedChanges, type FleetView } from '../../../core/variables/current.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
@@ -23,6 +23,7 @@ import {
 } from '../../../publisher/home/sync-need.ts'
 import { type PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
+import { changeToUndo, previousValues } from '../../../publisher/variables/undo.ts'
 import { withKeyboard, type CommandContext, type CommandResult } from '../../shared/program.ts'
 import { openHome } from '../home.ts'
 import { readUserFile } from '../io.ts'
@@ -34,11 +35,12 @@ import {
   channelServers,
   fleetView,
   followChange,
-  type ChannelServers
+  type ChannelServers,
+  type FollowedChange
 } from '../variables/follow-change.ts'
+import { warnOfOtherChannels } from '../variables/other-channels.ts'
 import { checkName, parseAssignments, readValue } from '../variables/read-assignments.ts'
 import { describeChange, readerLines } from '../variables/review.ts'
-import { equal } from '../../../core/base/bytes.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 
@@ -64,6 +66,10 @@ export async function unsetVariables(context: CommandContext): Promise<CommandRe
   )
 }
 
+export async function undoChange(context: CommandContext): Promise<CommandResult> {
+  return await change(context, await openHome(context), 'undo')
+}
+
 export async function listVariables(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const home = await openHome(context)
@@ -78,7 +84,7 @@ export async function listVariables(context: CommandContext): Promise<CommandRes
     signers: countSigners(trust, 'release', known).signers.map(({ label }) => label),
     state: verdict === 'passed' ? 'in force' : 'not confirmed yet'
   }))
-  const last = changes.at(-1)
+  const last = changes.findLast(({ known }) => !isConfirmation(known))
   const failed = last?.verdict === 'failed' ? last.known.body.edits.map(({ name }) => name) : []
   if (failed.length > 0)
     out.warn(`the last change, of ${failed.join(', ')}, has failed and is not in force`)
@@ -110,7 +116,7 @@ function channelOf({ flags }: CommandContext): string {
 async function change(
   context: CommandContext,
   home: PublisherHome,
-  assignments: readonly Assignment[]
+  request: readonly Assignment[] | 'undo'
 ): Promise<CommandResult> {
   const { flags, out } = context
   const { publisher, authority } = home
@@ -125,52 +131,72 @@ async function change(
       hint: 'make it private with: ota-publish trust propose --private'
     })
   }
-  const names = currentNames(judgedChanges(fleet, channel))
-  const unknown = assignments.filter(({ name, action }) => action === 'unset' && !names.has(name))
-  if (unknown.length > 0)
-    throw new OtaError(
-      'NOTHING_TO_DO',
-      `${channel} has no variable ${unknown.map(({ name }) => name).join(', ')}`
-    )
-  const reader = await openReader(context, home)
-  const draft = draftChange(
-    { ...fleet, trustState: authority.trustState },
-    channel,
-    assignments,
-    reader
-  )
+  const { reader, assignments } = await resolveRequest(context, home, { fleet, channel }, request)
+  const current = { ...fleet, trustState: authority.trustState }
+  const draft = draftChange(current, { channel, isForced: flags.has('force') }, assignments, reader)
   if (draft.body.tag !== 'variables')
     throw new OtaError('INTERNAL', 'expected a change of variables')
   const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
   warnOfExposure(context, authority.trustState)
+  const otherChannels = warnOfOtherChannels(out, current, channel, data.set)
   // Before the first release there may be no peer, and the change then travels with that release.
   const isEarly = !hasReleases && (servers === null || hasSeeder)
+  const waits = flags.has('wait') && hasReleases && !context.dryRun
+  let verdict: CommandResult | undefined
   const result = await decide(context, publisher, {
     draft,
     file: `env-${channel}-${data.seq}.req`,
     subject: `change ${data.seq} of the variables of ${channel}`,
     result: {
       tag: 'env',
-      data: { ...data, change: draft.id, older: servers?.older ?? [] },
+      data: { ...data, change: draft.id, older: servers?.older ?? [], otherChannels },
       text: [...lines, ...deliveryNotes(channel, servers, hasReleases)]
     },
     sync,
-    staysOffline: isEarly
+    staysOffline: isEarly,
+    afterPublish: async (sign) => {
+      if (waits) verdict = await waitForVerdict(context, { id: draft.id, channel, reader, sign })
+    }
   })
-  if (!flags.has('wait') || !hasReleases || context.dryRun) return result
-  const published = await online(context, await openHome(context))
-  if (
-    !channelChanges(published.authority.trustState, channel).changes.some(({ id }) =>
-      equal(id, draft.id)
-    )
+  if (verdict !== undefined || !waits) return verdict ?? result
+  throw new OtaError(
+    'THRESHOLD_NOT_MET',
+    'there is nothing to wait for: the change is not published yet'
   )
+}
+
+/** Refuses what it can before it asks for a passphrase. */
+async function resolveRequest(
+  context: CommandContext,
+  home: PublisherHome,
+  { fleet, channel }: { readonly fleet: FleetView; readonly channel: string },
+  request: readonly Assignment[] | 'undo'
+): Promise<{ readonly reader: BoxPair; readonly assignments: readonly Assignment[] }> {
+  if (request === 'undo') {
+    const undone = changeToUndo(fleet, channel)
+    const { seq, head } = undone.known.body
+    context.out.note(`undoing change ${seq}, of ${formatTime(head.issuedMs)}`)
+    const reader = await openReader(context, home)
+    return { reader, assignments: previousValues(fleet, undone, reader) }
+  }
+  const names = currentNames(judgedChanges(fleet, channel))
+  const unknown = request.filter(({ name, action }) => action === 'unset' && !names.has(name))
+  if (unknown.length > 0)
     throw new OtaError(
-      'THRESHOLD_NOT_MET',
-      'there is nothing to wait for: the change is not published yet'
+      'NOTHING_TO_DO',
+      `${channel} has no variable ${unknown.map(({ name }) => name).join(', ')}`
     )
-  return await withObserver({ ...context, timeoutMs: null }, published, async (observation) => {
-    observation.peer.proveReader(reader)
-    return await followChange(context, published, observation, { id: draft.id, channel })
+  return { reader: await openReader(context, home), assignments: request }
+}
+
+async function waitForVerdict(
+  context: CommandContext,
+  followed: FollowedChange
+): Promise<CommandResult> {
+  const home = await online(context, await openHome(context))
+  return await withObserver({ ...context, timeoutMs: null }, home, async (observation) => {
+    observation.peer.proveReader(followed.reader)
+    return await followChange(context, home, observation, followed)
   })
 }
 

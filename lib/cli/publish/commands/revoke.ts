@@ -23,6 +23,7 @@ import type { Entry } from '../../../core/records/authority/statement.ts'
 import { findDeparted, resolveRevokeTargets, resolveWholeInvite } from '../revoke-targets.ts'
 import { openHome, syncOpenHome, type SyncedHome } from '../home.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
+import { confirmVerdicts } from '../variables/confirm-verdicts.ts'
 import { warnOfExposedVariables } from '../variables/review.ts'
 import { isMerged, mergedRevokesSince } from '../../../core/trust/merged-revokes.ts'
 import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
@@ -105,6 +106,7 @@ async function revokeTargets(
       signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
     }
     if (!isPrivateNetwork(trustState)) return
+    await confirmVerdicts(home, key)
     const change = { ...rest, revoked: ended }
     const written = await attempt(() => writeKeyRecord(publisher, authority, key, change))
     // The revocation stands even so, and no release can be encrypted for the old key.

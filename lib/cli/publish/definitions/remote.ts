@@ -7,7 +7,10 @@ const channel = option('C', 'the channel; default stable')
 const changeFlags = {
   channel,
   wait: toggle(
-    "exit with the servers' verdict: 0 applied, 20 the app fails with it, 75 no result within --timeout"
+    "exit with the servers' verdict: 0 every server that is online has it for good, 20 the app fails with it, 75 no result within --timeout"
+  ),
+  force: toggle(
+    'apply it without a trial, even if the app then fails more requests or prints errors'
   ),
   output: outputFlag('REQ', 'default env-CHANNEL-N.req'),
   ...decisionFlags
@@ -44,6 +47,14 @@ they are.${changeHelp}`,
     examples: ['OLD_TOKEN'],
     args: { min: 1, max: 160, what: 'the name of a variable' },
     run: async (context) => (await import('../commands/env.ts')).unsetVariables(context)
+  },
+  {
+    name: 'env undo',
+    description: `Sets the variables of the channel's last change back to their previous values, as a
+new change.${changeHelp}`,
+    flags: changeFlags,
+    examples: ['--wait'],
+    run: async (context) => (await import('../commands/env.ts')).undoChange(context)
   },
   {
     name: 'env ls',

@@ -19,7 +19,9 @@ import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import {
   type Control,
   retirementOf,
-  retirementTag
+  retirementTag,
+  acceptedOutput,
+  acceptsErrorOutput
 } from '../../../core/records/authority/control.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -29,6 +31,7 @@ import {
   revokedClaimsOf,
   revokedClaimsTag
 } from '../../../core/records/authority/revoked-claims.ts'
+import { forcedChange } from '../../../core/records/authority/variables.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
 import type { FileLine } from '../../../publisher/pack/diff.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
@@ -154,7 +157,7 @@ async function render(
       )
       return {
         data: { ...data, change: draft.id },
-        lines: [...lines, ...extLines(body.variables.ext)],
+        lines: [...lines, ...extLines(body.variables.ext, forcedChange.tag)],
         sentence: `change ${data.seq} of the variables of ${data.channel} in ${name}`
       }
     }
@@ -270,6 +273,7 @@ function controlLines(out: Output, control: Control, trustState: TrustState | nu
   if (floor.tag === 'release')
     lines.push(`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`)
   if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
+  if (acceptsErrorOutput(control)) lines.push('  accepts the rise in its error output')
   for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, trustState)}`)
   if (action === 'resume' && lifts.length === 0)
     lines.push('  lifts nothing: continues after a halt')
@@ -278,7 +282,10 @@ function controlLines(out: Output, control: Control, trustState: TrustState | nu
     lines.push(`  ${pluralize(exclude.length, 'reporting key')} excluded: ${keys}`)
   }
   if (reason !== '') lines.push(`  reason "${escapeText(reason)}"`)
-  return [...lines, ...extLines(control.ext, ...(isForAll ? [policyTags.immediate] : []))]
+  return [
+    ...lines,
+    ...extLines(control.ext, acceptedOutput.tag, ...(isForAll ? [policyTags.immediate] : []))
+  ]
 }
 
 /** Formats an invite revocation for review. */

@@ -1,12 +1,18 @@
 /** Finds the servers that a change of variables concerns, and waits for their verdict. */
 import { equal } from '../../../core/base/bytes.ts'
-import { OtaError } from '../../../core/base/errors.ts'
+import { attempt, isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { TrialReport } from '../../../core/evidence/change-trials.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
-import { variablesSince } from '../../../core/records/authority/variables.ts'
+import { normaliseEntries } from '../../../core/records/authority/signature-entries.ts'
+import { encodeStatement, type Entry } from '../../../core/records/authority/statement.ts'
+import { confirmationsSince, variablesSince } from '../../../core/records/authority/variables.ts'
+import type { StatusReport } from '../../../core/records/status-report.ts'
+import type { BoxPair } from '../../../core/trust/private/box.ts'
+import { openValues } from '../../../core/trust/private/variable-values.ts'
+import { changeRef } from '../../../core/trust/state/variable-changes.ts'
 import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import {
   currentNames,
@@ -14,28 +20,41 @@ import {
   type FleetView,
   type JudgedChange
 } from '../../../core/variables/current.ts'
+import type { Verdict } from '../../../core/variables/verdict.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
 import { isNewEnough } from '../../../publisher/fleet/node-versions.ts'
 import type { Observation } from '../../../publisher/fleet/with-observer.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import {
   changeProgress,
+  hasChange,
+  lostNames,
   type ChangeProgress,
   type Server
 } from '../../../publisher/variables/change-result.ts'
+import { draftConfirmation } from '../../../publisher/variables/draft-confirmation.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 
 const waitMs = 10 * MINUTE
+const pollMs = SECOND / 2
+/** How long the servers may take to receive a signed verdict. */
+const deliveryMs = MINUTE
 const shownMax = 8
+const overriddenText = "no app has changed: every server's own settings override these names"
 const causes: Readonly<Record<TrialReport['cause'], string>> = {
   start: 'the app did not start or take over',
   health: 'the app exited or became unhealthy',
-  errors: 'the app failed more requests',
+  errors: 'the app failed or delayed more requests, or printed more errors',
   fleet: 'it has failed before',
   none: 'it failed'
 }
 
+interface ReportingServer extends Server {
+  readonly report: StatusReport
+}
+
 export interface ChannelServers {
-  readonly current: readonly Server[]
+  readonly current: readonly ReportingServer[]
   /** The names of those that are too old for variables, and of those that did not answer. */
   readonly older: readonly string[]
   readonly offline: readonly string[]
@@ -80,32 +99,46 @@ export function channelServers(
   }
 }
 
-/** Throws `HEALTH_FAILED` if the app fails with the change, and `TIMEOUT` without a verdict. */
+export interface FollowedChange {
+  readonly id: Uint8Array
+  readonly channel: string
+  readonly reader: BoxPair
+  /** Signs with the keys that signed the change. */
+  readonly sign: (draft: Draft) => Promise<readonly Entry[]>
+}
+
+interface Following extends FollowedChange {
+  readonly context: CommandContext
+  readonly home: PublisherHome
+  readonly observation: Observation
+}
+
+/**
+ * Waits for the verdict and signs it, which makes it final. Throws `HEALTH_FAILED` if a server lacks
+ * the values, `EQUIVOCATION` if another change has won, and `TIMEOUT` without a verdict.
+ */
 export async function followChange(
   context: CommandContext,
   home: PublisherHome,
   observation: Observation,
-  { id, channel }: { readonly id: Uint8Array; readonly channel: string }
+  change: FollowedChange
 ): Promise<CommandResult> {
   const { out, signal, timeoutMs } = context
   const { clock } = home.publisher
+  const following = { ...change, context, home, observation }
   const endMs = clock.steadyMs() + (timeoutMs ?? waitMs)
   await observation.sync('nodes')
-  for (let said = ''; ; await sleep(clock, SECOND / 2, signal)) {
+  for (let said = ''; ; await sleep(clock, pollMs, signal)) {
     signal.throwIfAborted()
-    const changes = judgedChanges(fleetView(home, observation), channel)
-    const own = changes.find(({ known }) => equal(known.id, id))
-    if (own === undefined)
-      throw new OtaError('EQUIVOCATION', 'later changes have displaced this one', {
-        hint: 'repeat it'
-      })
-    const servers = channelServers(home, observation, channel)
-    const reports = observation.peer.pool.trials.reports(own.known)
-    const progress = changeProgress(id, own.verdict, reports, servers.current)
+    const { own, changes, servers, reports, progress } = look(following)
     const isLate = clock.steadyMs() >= endMs
-    if (progress.state === 'failed' || (progress.state === 'reverting' && isLate))
+    if (progress.state === 'failed' || (progress.state === 'reverting' && isLate)) {
+      await confirm(following, 'failed')
       throw failure(observation, reports, progress)
+    }
     if (progress.state !== 'waiting' && progress.state !== 'reverting') {
+      refuseLacking(home, progress, servers)
+      if (progress.state === 'applied') await confirm(following, 'passed')
       warnOfRivals(context, own, changes)
       return conclude(context, progress, servers)
     }
@@ -117,6 +150,66 @@ export async function followChange(
     }
     if (text !== said) out.note((said = text))
   }
+}
+
+/** Throws `EQUIVOCATION` if the servers will not have the change's values, because of another. */
+function look({ id, channel, reader, home, observation }: Following) {
+  const fleet = fleetView(home, observation)
+  const changes = judgedChanges(fleet, channel)
+  const own = changes.find(({ known }) => equal(known.id, id))
+  if (own === undefined)
+    throw new OtaError('EQUIVOCATION', 'later changes have displaced this one', {
+      hint: 'repeat it'
+    })
+  const lost = lostNames(changes, own, (body) => openValues(fleet.trustState, body, reader))
+  if (lost.length > 0) {
+    throw new OtaError('EQUIVOCATION', `another change has set ${lost.join(', ')} meanwhile`, {
+      hint: 'the servers get the values of that change; to replace them, repeat this command'
+    })
+  }
+  const servers = channelServers(home, observation, channel)
+  const reports = observation.peer.pool.trials.reports(own.known)
+  const progress = changeProgress(id, own.verdict, reports, servers.current)
+  return { own, changes, servers, reports, progress }
+}
+
+/** Publishes the verdict, and waits until the servers hold it. They keep their values even without it. */
+async function confirm(following: Following, verdict: Verdict): Promise<void> {
+  const { id, channel, sign, context, home, observation } = following
+  const { clock } = home.publisher
+  const fleet = fleetView(home, observation)
+  const draft = draftConfirmation(fleet, channel, new Map([[changeRef({ id }), verdict]]))
+  const entries = await attempt(() => sign(draft))
+  const unsafe = 'a server that returns within ten minutes can still overturn it'
+  if (isOtaError(entries))
+    return context.out.warn(`the verdict is not signed, so ${unsafe}: ${entries.message}`)
+  const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
+  await home.authority.intake(bytes, 'commit')
+  const endMs = clock.steadyMs() + deliveryMs
+  for (;;) {
+    await sleep(clock, pollMs, context.signal)
+    context.signal.throwIfAborted()
+    const { servers, progress } = look(following)
+    const isHeld = servers.current
+      .filter((server) => knowsConfirmations(home, server))
+      .every((server) => hasChange(server, draft.id))
+    const isOver = clock.steadyMs() >= endMs
+    if (verdict === 'failed' ? isHeld || isOver : isHeld && progress.state === 'applied') return
+    if (!isOver) continue
+    refuseLacking(home, progress, servers)
+    if (isHeld && progress.state === 'waiting') return
+    throw new OtaError(
+      'TIMEOUT',
+      'the change has passed, but not every server has confirmed that',
+      {
+        hint: 'keep the previous values valid until "ota-publish status" lists no problem'
+      }
+    )
+  }
+}
+
+function knowsConfirmations({ authority }: PublisherHome, { report }: ReportingServer): boolean {
+  return isNewEnough(authority.trustState, report, confirmationsSince)
 }
 
 function progressText(
@@ -143,38 +236,52 @@ function failure(
     applied.length === 0
       ? 'every server has the previous values'
       : `${applied.join(', ')} could not go back yet`
+  const force = failed.some(({ cause }) => cause === 'errors')
+    ? '; if that is expected, repeat this command with --force'
+    : ''
   const node = failed[0] === undefined ? '' : toShortZ32(failed[0].key)
   return new OtaError('HEALTH_FAILED', `the change failed: ${where || causes.fleet}`, {
-    hint: `${kept}; for the app's output, run: ota-publish logs ${node}`.trimEnd()
+    hint: `${kept}${force}; for the app's output, run: ota-publish logs ${node}`.trimEnd()
   })
+}
+
+function refuseLacking(
+  home: PublisherHome,
+  { state, stuck }: ChangeProgress,
+  { current }: ChannelServers
+): void {
+  // An older server also says so if its own settings have the same values.
+  if (state === 'overridden' && current.every((server) => knowsConfirmations(home, server))) {
+    throw new OtaError('HEALTH_FAILED', overriddenText, {
+      hint: "the change is published, and applies once you remove the names from a server's settings"
+    })
+  }
+  if (state !== 'partly-applied') return
+  const reasons = stuck.map(
+    ({ name, state: why }) => `${name}: ${escapeText(describeVariables(why))}`
+  )
+  throw new OtaError(
+    'HEALTH_FAILED',
+    `${pluralize(stuck.length, 'server')} did not take the change; ${listFirst(reasons, shownMax)}`,
+    { hint: 'see: ota-publish status' }
+  )
 }
 
 function conclude(
   { out }: CommandContext,
-  progress: ChangeProgress,
+  { state, applied, stuck, overriding }: ChangeProgress,
   { offline, older }: ChannelServers
 ): CommandResult {
-  const { state, applied, stuck } = progress
-  const data = { state, applied, stuck, offline, older }
-  if (state === 'partly-applied') {
-    const reasons = stuck.map(
-      ({ name, state: why }) => `${name}: ${escapeText(describeVariables(why))}`
-    )
-    throw new OtaError(
-      'HEALTH_FAILED',
-      `${pluralize(stuck.length, 'server')} did not take the change; ${listFirst(reasons, shownMax)}`,
-      {
-        hint: 'see: ota-publish status'
-      }
-    )
+  const warn = (names: readonly string[], text: string): void => {
+    if (names.length > 0) out.warn(`${text}: ${listFirst(names, shownMax)}`)
   }
-  if (state === 'overridden')
-    out.warn("no app has changed: every server's own settings override these names")
-  if (offline.length > 0)
-    out.note(`offline, and will take it on their return: ${listFirst(offline, shownMax)}`)
+  if (state === 'overridden') out.warn(overriddenText)
+  else warn(overriding, 'these servers keep the values of their own settings')
+  warn(offline, 'offline, and will take it on their return')
+  warn(older, 'too old to get it')
   return out.conclude(
     'env',
-    data,
+    { state, applied, stuck, offline, older, overriding },
     state === 'applied' ? `applied on ${pluralize(applied.length, 'server')}` : []
   )
 }

@@ -1,7 +1,13 @@
 /** Shows a change of variables, and who can read it. */
 import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
-import { variablesSince, type VariableChange } from '../../../core/records/authority/variables.ts'
+import { toHex } from '../../../core/base/bytes.ts'
+import { changeRef, channelChanges } from '../../../core/trust/state/variable-changes.ts'
+import {
+  isForced,
+  variablesSince,
+  type VariableChange
+} from '../../../core/records/authority/variables.ts'
 import { openValues } from '../../../core/trust/private/variable-values.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
@@ -31,17 +37,43 @@ export function readerLines(out: Output, trustState: TrustState | null, channel:
   ]
 }
 
+/** The verdicts that the change makes final, which its signers vouch for too. */
+function verdictLines(
+  { channel, earlier }: VariableChange,
+  trustState: TrustState | null
+): string[] {
+  const held = trustState && channelChanges(trustState, channel)
+  const stated = earlier.filter(({ verdict }) => verdict !== 'open')
+  const refs = new Set(held?.changes.map(changeRef))
+  const unknown = stated.filter(({ ref }) => !refs.has(toHex(ref))).length
+  const lines = (held?.changes ?? []).flatMap((known) => {
+    const { seq, edits } = known.body
+    const verdict = stated.find(({ ref }) => toHex(ref) === changeRef(known))?.verdict
+    if (verdict === undefined || edits.length === 0) return []
+    if (verdict === held?.verdicts.get(changeRef(known))) return []
+    const names = listFirst(
+      edits.map(({ name }) => name),
+      shownMax
+    )
+    return [`states that change ${seq} (${names}) has ${verdict}`]
+  })
+  if (unknown === 0) return lines
+  return [...lines, `states the verdict on ${pluralize(unknown, 'change')} that this home lacks`]
+}
+
 export function describeChange(out: Output, change: VariableChange, trustState: TrustState | null) {
   const { channel, seq, edits, head } = change
   const readers = trustState && readersOf(trustState, channel)
   const named = (isUnset: boolean): string[] =>
     edits.filter(({ action }) => (action === 'unset') === isUnset).map(({ name }) => name)
   const [set, unset] = [named(false), named(true)]
+  const trial = isForced(change) ? 'it applies without a trial' : 'one server tries it first'
   const lines = [
     ...(set.length > 0 ? [`sets ${set.join(', ')}`] : []),
     ...(unset.length > 0 ? [`removes ${unset.join(', ')}`] : []),
+    ...verdictLines(change, trustState),
     ...readerLines(out, trustState, channel),
-    `one server tries it first; servers older than ${variablesSince} keep their app without it`,
+    `${trial}; servers older than ${variablesSince} keep their app without it`,
     `issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`
   ]
   return {

@@ -55,6 +55,15 @@ export const [encodeControl, decodeControl] = encodeAndDecode('control', control
 
 /** A pause with this extension retires its release's channel. Older nodes see only the pause. */
 export const retirementTag = 144
+/** An empty extension of a resume. Older nodes ignore it, and only hold a rollout for error output. */
+const acceptedOutputTag = 145
+
+export const acceptedOutput: Ext = { tag: acceptedOutputTag, bytes: new Uint8Array(0) }
+
+/** Whether the signers have accepted the release's rise in error output. */
+export function acceptsErrorOutput(value: Pick<Control, 'ext'>): boolean {
+  return value.ext.some(({ tag }) => tag === acceptedOutputTag)
+}
 export const retirementSince = '0.16.0'
 
 /** It repeats what a new home needs of the dropped releases, so that no number is used again. */

@@ -1,7 +1,7 @@
 /** A change of a channel's environment variables. See spec/variables.md. */
 import { authorityBytesMax, envFileVariablesMax } from '../../base/limits.ts'
 import { encodeAndDecode, refine, struct, type Infer } from '../codec/codec.ts'
-import { ext, inOrder, list } from '../codec/collections.ts'
+import { ext, inOrder, list, type Ext } from '../codec/collections.ts'
 import { blob, fixed, key, name, oneOf, text, uint, within } from '../codec/primitives.ts'
 import { head } from './common-fields.ts'
 
@@ -11,6 +11,16 @@ export const variablesSince = '0.15.0'
 export const changeRefBytes = 16
 /** Above the variables of a channel, which may each have a change of their own. */
 const earlierChangesMax = 224
+
+/** The first version whose nodes keep a confirmed value whatever the app does, and know `--force`. */
+export const confirmationsSince = '0.19.0'
+
+/** An empty extension: the change has passed without a trial. Older nodes ignore it. */
+export const forcedChange: Ext = { tag: 128, bytes: new Uint8Array(0) }
+
+export function isForced(value: { readonly ext: readonly Ext[] }): boolean {
+  return value.ext.some(({ tag }) => tag === forcedChange.tag)
+}
 
 const variableName = refine(text(128), (value, fail) => {
   if (!/^[A-Za-z_]\w*$/.test(value)) fail('NOT_CANONICAL', 'invalid name of a variable')

@@ -1,4 +1,5 @@
 /** The state of one node's canary analysis of one release. */
+import type { OutputCheck } from './error-output.ts'
 import type { ResourceCheck } from './resources.ts'
 import { emptySample, type Sample } from './sample.ts'
 import type { AnalysisState } from './types.ts'
@@ -42,6 +43,8 @@ export interface Analysis extends Precedent {
   readonly route: string | null
   /** Null if resources are not, or no longer, compared. */
   readonly resources: ResourceCheck | null
+  /** The same for the error output that can cause a regression. */
+  readonly output: OutputCheck | null
 }
 
 /** What each version did in about `windowMs`. */

@@ -11,13 +11,22 @@ import {
   type Precedent,
   type AnalysisWindow
 } from './analysis.ts'
-import { baselineOf, recordSample, type History } from './baseline.ts'
+import { baselineOf, recordSample, samplesOf, type History } from './baseline.ts'
+import {
+  beginOutputCheck,
+  checkOutputRecovery,
+  hasRegressed,
+  observeOutput,
+  outputSignal,
+  restarted
+} from './error-output.ts'
 import { compareWithBaseline, isMeasurable, measure, referenceOf, watch } from './measuring.ts'
 import { beginResourceCheck, observeUsage, recordUsage, type Usage } from './resources.ts'
+import { userOutcomes } from './routes.ts'
 import { emptySample, addSamples, type Sample } from './sample.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Observation } from './sequential-test.ts'
-import type { Signal } from './signal.ts'
+import { minRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 
 export interface Upgrade {
@@ -53,6 +62,11 @@ export interface TrafficWindow {
   readonly durationMs: number
   readonly samples: ReadonlyMap<string, Sample>
   readonly usage?: ReadonlyMap<string, Usage>
+  /**
+   * `hold`: a rise in error output can only hold the rollout, since the node cannot roll back.
+   * `accept`: the signers have accepted it.
+   */
+  readonly onOutputRise?: 'roll-back' | 'hold' | 'accept'
 }
 
 /** Adds a window to the baselines. */
@@ -75,9 +89,12 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (upgrade !== null && upgrade.id !== last?.id && upgrade.settings.policy !== 'off') {
     const { settings, ...identity } = upgrade
     const baseline = baselineOf(canary.history, upgrade.previous)
+    const resources = beginResourceCheck(canary.usage, upgrade.previous, settings)
+    const isUnmeasured = userOutcomes(baseline).good < minRequests
     const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings, {
       ...installation.precedent(upgrade.release),
-      resources: beginResourceCheck(canary.usage, upgrade.previous, settings)
+      resources,
+      output: resources && beginOutputCheck(samplesOf(canary.usage, upgrade.previous), isUnmeasured)
     })
     return { ...identity, analysis }
   }
@@ -87,7 +104,7 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (running !== attempt.previous || analysis.state === 'measuring') return null
   if (analysis.state === 'regressed') return { ...attempt, analysis: afterRollback(analysis) }
   if (!isWatching(analysis)) return attempt
-  return { ...attempt, analysis: { ...analysis, watchMs: 0, resources: null } }
+  return { ...attempt, analysis: { ...analysis, watchMs: 0, resources: null, output: null } }
 }
 
 /** For versions that cannot serve at the same time. */
@@ -99,7 +116,8 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
-  return isAccepted(analysis) && (analysis.watchMs > 0 || analysis.resources !== null)
+  const { watchMs, resources, output } = analysis
+  return isAccepted(analysis) && (watchMs > 0 || resources !== null || output !== null)
 }
 
 /** The time until the next window is due, or null if the analysis needs no more. */
@@ -128,11 +146,65 @@ export function observeTraffic(
   // A stalled daemon must not use up the period in a few windows.
   const maxMs = isDraining(attempt.analysis, old.requests - sample.requests) ? 0 : 1.5 * intervalMs
   const durationMs = Math.min(window.durationMs, maxMs)
-  const checked = checkResources(attempt.analysis, window.usage?.get(attempt.release), settings)
-  return {
-    ...attempt,
-    analysis: observeWindow(checked, { old, new: sample, durationMs }, settings)
+  const usage = window.usage?.get(observedRelease(attempt))
+  const { onOutputRise = 'roll-back' } = window
+  const isAllowed = onOutputRise === 'accept'
+  if (attempt.analysis.signal === outputSignal) {
+    const analysis = { ...attempt.analysis, elapsedMs: attempt.analysis.elapsedMs + durationMs }
+    return { ...attempt, analysis: attributeOutput(analysis, usage, isAllowed, settings) }
   }
+  const counted = usage && isAllowed ? { ...usage, errorLines: null } : usage
+  const checked = checkResources(attempt.analysis, counted, settings)
+  const judged =
+    onOutputRise === 'roll-back' ? checkOutput(checked, usage, settings) : withoutRise(checked)
+  if (judged.signal === outputSignal) return { ...attempt, analysis: judged }
+  return { ...attempt, analysis: observeWindow(judged, { old, new: sample, durationMs }, settings) }
+}
+
+/** Error output is compared for as long as resources are. */
+function checkOutput(
+  analysis: Analysis,
+  usage: Usage | undefined,
+  settings: AnalysisSettings
+): Analysis {
+  if (analysis.output === null || usage === undefined) return analysis
+  const output = observeOutput(analysis.output, usage, settings)
+  if (hasRegressed(output, settings)) {
+    const regressed = { ...enter(analysis, 'regressed'), signal: outputSignal, route: null }
+    return { ...regressed, method: 'baseline', resources: null, output: restarted(output) }
+  }
+  const isOver = output.ageMs >= settings.periodMs + settings.watchMs && output.rises === 0
+  return { ...analysis, output: isAccepted(analysis) && isOver ? null : output }
+}
+
+/** Time goes on for a check that may not cause a regression now. */
+function withoutRise(analysis: Analysis): Analysis {
+  const { output, resources } = analysis
+  if (output === null) return analysis
+  return { ...analysis, output: resources && { ...restarted(output), ageMs: resources.ageMs } }
+}
+
+/** The test for an outage, with the old version's error output in place of its requests. */
+function attributeOutput(
+  before: Analysis,
+  usage: Usage | undefined,
+  isAllowed: boolean,
+  settings: AnalysisSettings
+): Analysis {
+  const { state, output } = before
+  if (state === 'regressed') {
+    if (isAllowed) return compareWithBaseline({ ...before, output: null }, settings)
+    return before.elapsedMs < settings.periodMs ? before : enter(before, 'failed')
+  }
+  if (isAllowed) return { ...enter(before, 'retrying'), confirmations: 0 }
+  if (output === null || usage === undefined) return attribute(before, null, settings)
+  const [checked, recovery] = checkOutputRecovery(output, usage, settings)
+  const analysis = { ...before, output: checked }
+  // A second attempt would fail more jobs, so the first node needs none if the errors end at once.
+  const isClear = state === 'verifying' && recovery === 'recovered' && output.rises === 0
+  if (isClear && before.isFirstNode)
+    return enter({ ...analysis, confirmations: before.confirmations + 1 }, 'failed')
+  return attribute(analysis, recovery, settings)
 }
 
 /** Resources are compared for the period, for the watch, and for as long as they hold. */
@@ -172,9 +244,9 @@ export function beginAnalysis(
   previous: Analysis | null,
   baseline: Sample,
   settings: AnalysisSettings,
-  start: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources'>> = {}
+  start: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources' | 'output'>> = {}
 ): Analysis {
-  const { isFirstStage = true, isFirstNode = true, resources = null } = start
+  const { isFirstStage = true, isFirstNode = true, resources = null, output = null } = start
   const retried = previous?.state === 'retrying' ? previous : null
   // A node that accepted the release and then followed a halt has no regression to retry.
   const isContinued = previous !== null && previous.state !== 'failed' && !isAccepted(previous)
@@ -196,7 +268,9 @@ export function beginAnalysis(
     evidence: new Map(),
     signal: null,
     route: null,
-    resources
+    resources,
+    // The old version's history now includes what may have been an outage.
+    output: retried?.output ? restarted(retried.output) : output
   }
   return settings.splitPpm > 0 ? analysis : compareWithBaseline(analysis, settings)
 }
@@ -234,6 +308,15 @@ function observeOldVersion(
 ): Analysis {
   const control = addSamples(before.control, old)
   const [analysis, recovery] = checkRecovery({ ...before, control }, old, durationMs, settings)
+  return attribute(analysis, recovery, settings)
+}
+
+/** Blames the release or an outage, by whether the old version has recovered. */
+function attribute(
+  analysis: Analysis,
+  recovery: 'recovered' | 'affected' | null,
+  settings: AnalysisSettings
+): Analysis {
   if (analysis.state === 'verifying') {
     if (recovery === 'recovered') return confirm(analysis)
     if (recovery === 'affected') return { ...enter(analysis, 'outage'), confirmations: 0 }
@@ -241,7 +324,9 @@ function observeOldVersion(
   }
   if (recovery === 'recovered') return retry(analysis)
   if (analysis.elapsedMs < outagePeriods * settings.periodMs) return analysis
-  return retry(isMeasurable(control, settings) ? { ...analysis, baseline: control } : analysis)
+  const { control } = analysis
+  const baseline = isMeasurable(control, settings) ? control : analysis.baseline
+  return retry({ ...analysis, baseline, output: null })
 }
 
 /** If a rollback would lose data, only its duration distinguishes a regression from an outage. */

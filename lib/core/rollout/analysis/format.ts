@@ -4,6 +4,7 @@ import { latencyBuckets, type MetricTotals, type RouteCounts } from '../../recor
 import type { Analysis } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
 import type { Attempt, Canary } from './driver.ts'
+import type { OutputCheck } from './error-output.ts'
 import type { Histogram } from './histogram.ts'
 import type { ResourceCheck, Usage } from './resources.ts'
 import type { Sample } from './sample.ts'
@@ -62,6 +63,7 @@ const usage = json.object<Usage>({
   requests: ['requests', json.count],
   cpuMs: ['cpuMs', json.number],
   errorLines: ['errorLines', json.nullable(json.count)],
+  processErrorLines: ['processErrorLines', json.withDefault(json.count, 0)],
   memoryBytes: ['memoryBytes', json.number]
 })
 
@@ -73,6 +75,17 @@ const resources = json.object<ResourceCheck>({
   recent: ['recent', usage],
   isRising: ['isRising', json.boolean],
   hold: ['hold', json.nullable(json.string)]
+})
+
+const output = json.object<OutputCheck>({
+  includesMain: ['includesMain', json.boolean],
+  usualRate: ['usualRate', json.number],
+  peakRate: ['peakRate', json.number],
+  ageMs: ['ageMs', json.number],
+  lines: ['lines', json.count],
+  durationMs: ['durationMs', json.number],
+  rises: ['rises', json.count],
+  risenRate: ['risenRate', json.number]
 })
 
 function history<T>(format: json.Format<T>): json.Format<History<T>> {
@@ -103,7 +116,8 @@ export const analysisFormat = json.object<Analysis>({
   evidence: ['evidence', map(json.number)],
   signal: ['signal', json.nullable(json.string)],
   route: ['route', json.withDefault(json.nullable(json.string), null)],
-  resources: ['resources', json.withDefault(json.nullable(resources), null)]
+  resources: ['resources', json.withDefault(json.nullable(resources), null)],
+  output: ['output', json.withDefault(json.nullable(output), null)]
 })
 
 /** The daemon and the updater store the attempt and its id under different names. */

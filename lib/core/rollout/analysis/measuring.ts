@@ -166,7 +166,7 @@ function findRegression(
   )
   if (regressed === undefined) return null
   const { name: signal, route } = regressed
-  return { ...enter(analysis, 'regressed'), signal, route, resources: null }
+  return { ...enter(analysis, 'regressed'), signal, route, resources: null, output: null }
 }
 
 /** One of many routes often exceeds its limit by chance, so a route must do so clearly. */
@@ -211,8 +211,9 @@ function isFollower(analysis: Analysis, { periodMs }: AnalysisSettings): boolean
 }
 
 function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { elapsedMs, warmedUpMs, resources, canary } = analysis
+  const { elapsedMs, warmedUpMs, resources, output, canary } = analysis
   if (warmedUpMs === null || (resources?.isRising === true && resources.hold === null)) return false
+  if (output !== null && output.rises > 0) return false
   return (isFollower(analysis, settings) ? settings.laterResults : settings.firstResults).some(
     ({ afterMs, requests, warmWindows }) =>
       elapsedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&

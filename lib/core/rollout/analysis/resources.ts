@@ -1,6 +1,6 @@
 /**
  * Looks for a gross rise in memory, CPU time or error output. Such a rise may be intended or
- * harmless, so it only holds the rollout.
+ * harmless, so it only holds the rollout. A worker's errors are also judged by `error-output.ts`.
  */
 import { formatSize, MIB, MINUTE, SECOND } from '../../base/units.ts'
 import type { AppMeasurement } from '../../records/measurement.ts'
@@ -14,6 +14,8 @@ export interface Usage {
   readonly cpuMs: number
   /** Lines of output that report an error; null with a launcher that does not count them. */
   readonly errorLines: number | null
+  /** Those of them that the release's further `processes` printed. */
+  readonly processErrorLines: number
   /** The highest reading. */
   readonly memoryBytes: number
 }
@@ -33,7 +35,14 @@ export interface ResourceCheck {
   readonly hold: string | null
 }
 
-const noUsage: Usage = { durationMs: 0, requests: 0, cpuMs: 0, errorLines: 0, memoryBytes: 0 }
+const noUsage: Usage = {
+  durationMs: 0,
+  requests: 0,
+  cpuMs: 0,
+  errorLines: 0,
+  processErrorLines: 0,
+  memoryBytes: 0
+}
 
 const memoryMargins = { ratio: 2, bytes: 64 * MIB }
 const cpuMargins = { ratio: 3, cores: 0.05 }
@@ -43,7 +52,7 @@ const peakRatio = 1.5
 /** A version says little about the memory of one that has run this many times as long. */
 const comparableAge = 3
 
-type Counters = Pick<AppMeasurement, 'cpuMs' | 'memoryBytes' | 'output'>
+type Counters = Pick<AppMeasurement, 'cpuMs' | 'memoryBytes' | 'output' | 'processOutput'>
 
 /** The difference between two readings of one series; null unless a process ran at both. */
 export function usageBetween(
@@ -52,12 +61,15 @@ export function usageBetween(
   { durationMs, requests }: Pick<Usage, 'durationMs' | 'requests'>
 ): Usage | null {
   if (before.cpuMs === null || after.cpuMs === null || durationMs <= 0) return null
-  const errors = after.output && after.output.errors - (before.output?.errors ?? 0)
+  const errorsIn = (key: 'output' | 'processOutput'): number =>
+    Math.max(0, (after[key]?.errors ?? 0) - (before[key]?.errors ?? 0))
+  const processErrorLines = errorsIn('processOutput')
   return {
     durationMs,
     requests,
     cpuMs: Math.max(0, after.cpuMs - before.cpuMs),
-    errorLines: errors === undefined ? null : Math.max(0, errors),
+    errorLines: after.output === undefined ? null : errorsIn('output') + processErrorLines,
+    processErrorLines,
     memoryBytes: after.memoryBytes ?? 0
   }
 }
@@ -68,6 +80,7 @@ function addUsage(a: Usage, b: Usage): Usage {
     requests: a.requests + b.requests,
     cpuMs: a.cpuMs + b.cpuMs,
     errorLines: a.errorLines === null || b.errorLines === null ? null : a.errorLines + b.errorLines,
+    processErrorLines: a.processErrorLines + b.processErrorLines,
     memoryBytes: Math.max(a.memoryBytes, b.memoryBytes)
   }
 }
@@ -160,10 +173,23 @@ function errorOutputRise(check: ResourceCheck): string | null {
     baseline.errorLines / baseline.durationMs,
     recent.errorLines / recent.durationMs
   ]
-  const usual = Math.max(errorLineMargins.ratio * old, peakRatio * peakErrorLines)
-  const limit = Math.max(usual * loadRatio(check), old + errorLineMargins.lines / recent.durationMs)
-  if (now <= limit) return null
-  return `error output rose from ${figure(old * MINUTE)} to ${figure(now * MINUTE)} errors a minute`
+  const rates = { usualRate: old, peakRate: peakErrorLines }
+  if (now <= errorLineLimit(rates, recent.durationMs, loadRatio(check))) return null
+  return `error output rose ${describeErrorRise(old, now)}`
+}
+
+/** The most error lines per millisecond that are no rise, in a comparison of `durationMs`. */
+export function errorLineLimit(
+  { usualRate, peakRate }: { readonly usualRate: number; readonly peakRate: number },
+  durationMs: number,
+  load = 1
+): number {
+  const usual = Math.max(errorLineMargins.ratio * usualRate, peakRatio * peakRate)
+  return Math.max(usual * load, usualRate + errorLineMargins.lines / durationMs)
+}
+
+export function describeErrorRise(oldRate: number, newRate: number): string {
+  return `from ${figure(oldRate * MINUTE)} to ${figure(newRate * MINUTE)} errors a minute`
 }
 
 /** Two or three significant digits. */

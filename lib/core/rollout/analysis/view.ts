@@ -1,6 +1,7 @@
 /** Describes a canary analysis for `status` and `why`. */
 import type { RouteCounts } from '../../records/measurement.ts'
 import type { Analysis } from './analysis.ts'
+import { describeOutput, outputSignal } from './error-output.ts'
 import { quantileMs } from './histogram.ts'
 import { referenceOf } from './measuring.ts'
 import { figure } from './resources.ts'
@@ -43,15 +44,16 @@ function stateText(analysis: Analysis, regression: string, unmeasured: string | 
     retrying: `rolled back after an unconfirmed ${regression}`,
     passed: passedText(analysis),
     'not-measured': `not measured: ${unmeasured ?? ''}`,
-    failed: `failed: ${confirmations > 1 ? 'repeated' : 'lasting'} ${regression}`,
+    failed: `failed: ${['lasting ', ''][confirmations] ?? 'repeated '}${regression}`,
     inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
   }
   return texts[state]
 }
 
-function passedText({ resources }: Analysis): string {
+function passedText({ resources, output }: Analysis): string {
   if (resources?.hold) return 'on hold'
-  return resources?.isRising ? 'CPU time or error output has risen: checking again' : 'passed'
+  const isRising = resources?.isRising === true || (output?.rises ?? 0) > 0
+  return isRising ? 'CPU time or error output has risen: checking again' : 'passed'
 }
 
 function lackOfData({ baseline }: Analysis): string {
@@ -62,7 +64,8 @@ function lackOfData({ baseline }: Analysis): string {
 
 /** The figure behind a regression, if the overall rates do not show it. */
 function findingOf(analysis: Analysis): string {
-  const { signal, route } = analysis
+  const { signal, route, output } = analysis
+  if (signal === outputSignal && output !== null) return ` (${describeOutput(output)})`
   const countsOf = ({ routes }: Sample): RouteCounts => {
     if (route !== null) return routes.get(route) ?? emptyRoute
     return sumRoutes([...routes].filter(([name]) => isUserRoute(name)).map(([, counts]) => counts))
@@ -124,4 +127,9 @@ function percent(share: number | null): number | null {
 function change(values: readonly (number | null)[], unit: string): readonly string[] {
   const known = values.flatMap((value) => (Number.isFinite(value) ? [figure(Number(value))] : []))
   return known.length < values.length ? [] : [`${known.join(' → ')} ${unit}`.trimEnd()]
+}
+
+/** Whether a text contains the finding of a regression in error output. */
+export function isOutputFinding(text: string): boolean {
+  return text.includes(`regression in ${outputSignal}`)
 }

@@ -1,7 +1,7 @@
 /** Orders the changes of variables that a node holds, and decides which to keep. */
 import { compare, toHex, type Bytes } from '../../base/bytes.ts'
 import { memoize } from '../../base/memoize.ts'
-import { changeRefBytes, type EarlierChange } from '../../records/authority/variables.ts'
+import { changeRefBytes, isForced, type EarlierChange } from '../../records/authority/variables.ts'
 import { hash } from '../hash.ts'
 import type { KnownChange } from './known-statement.ts'
 import type { TrustState } from './trust-state.ts'
@@ -12,19 +12,27 @@ const recentChanges = 16
 export interface ChannelChanges {
   /** Those in force, oldest first. A later one overrides the names that it shares with an earlier. */
   readonly changes: readonly KnownChange[]
-  /** The verdicts that later changes state, by reference. */
-  readonly verdicts: ReadonlyMap<string, Exclude<EarlierChange['verdict'], 'open'>>
+  /** The verdicts that signers have stated, by reference. */
+  readonly verdicts: ReadonlyMap<string, StatedVerdict>
+  /** Those whose signers were removed by a trust that did not know of them, oldest first. */
+  readonly lapsed: readonly KnownChange[]
   /** False while a change that the newest builds on is missing, or the newest has lost its quorum. */
   readonly isComplete: boolean
 }
 
-type Held = Pick<TrustState, 'held'>
+type StatedVerdict = Exclude<EarlierChange['verdict'], 'open'>
+type Held = Pick<TrustState, 'held' | 'trust'>
 
-const none: ChannelChanges = { changes: [], verdicts: new Map(), isComplete: true }
+const none: ChannelChanges = { changes: [], verdicts: new Map(), lapsed: [], isComplete: true }
 
 /** The start of a change's id, in hex. */
 export function changeRef({ id }: { readonly id: Bytes }): string {
   return toHex(id.subarray(0, changeRefBytes))
+}
+
+/** A change without edits only states verdicts. It has the number of the change that it concludes. */
+export function isConfirmation({ body }: Pick<KnownChange, 'body'>): boolean {
+  return body.edits.length === 0
 }
 
 /** `trustState` must be a snapshot, since the result is cached. */
@@ -52,7 +60,10 @@ export const variablesDigest = memoize((trustState: TrustState): Bytes => {
 export function obsoleteChanges(state: Held): readonly string[] {
   return [...heldByChannel(state).values()].flatMap((held) => {
     const recent = held.filter(({ isAdmitted }) => isAdmitted).slice(-recentChanges)
-    const needed = new Set(recent.flatMap(({ known }) => neededBy(known)))
+    const needed = new Set([
+      ...recent.flatMap(({ known }) => neededBy(known)),
+      ...summarise(held).lapsed.map(changeRef)
+    ])
     const newest = held.findLastIndex(({ isAdmitted }) => isAdmitted)
     return held
       .filter((one, i) => i < newest && !recent.includes(one) && !needed.has(changeRef(one.known)))
@@ -63,16 +74,20 @@ export function obsoleteChanges(state: Held): readonly string[] {
 interface HeldChange {
   readonly known: KnownChange
   readonly isAdmitted: boolean
+  /** A raised epoch ends what removed keys have signed, for nodes that have applied it too. */
+  readonly isOfThisEpoch: boolean
 }
 
-function heldByChannel({ held }: Held): ReadonlyMap<string, readonly HeldChange[]> {
+function heldByChannel({ held, trust }: Held): ReadonlyMap<string, readonly HeldChange[]> {
   const all: HeldChange[] = []
   for (const { parsed, settled, status } of held.values()) {
-    if (parsed.tag === 'variables' && settled)
-      all.push({ known: parsed.known, isAdmitted: status.tag === 'admitted' })
+    if (parsed.tag !== 'variables' || !settled) continue
+    const named = held.get(toHex(parsed.known.body.head.trustId))?.parsed
+    const isOfThisEpoch = named?.tag === 'trust' && named.known.body.epoch === trust?.body.epoch
+    all.push({ known: parsed.known, isAdmitted: status.tag === 'admitted', isOfThisEpoch })
   }
   const byChannel = new Map<string, HeldChange[]>()
-  for (const change of all.toSorted(oldestFirst)) {
+  for (const change of all.toSorted((a, b) => oldestFirst(a.known, b.known))) {
     const { channel } = change.known.body
     byChannel.set(channel, [...(byChannel.get(channel) ?? []), change])
   }
@@ -80,9 +95,45 @@ function heldByChannel({ held }: Held): ReadonlyMap<string, readonly HeldChange[
 }
 
 /** The trust comes first, so that stolen keys cannot outrank their successors with a high number. */
-function oldestFirst({ known: a }: HeldChange, { known: b }: HeldChange): number {
-  const byTrust = a.body.head.trustVersion - b.body.head.trustVersion
-  return byTrust || a.body.seq - b.body.seq || compare(a.id, b.id)
+export function oldestFirst(a: KnownChange, b: KnownChange): number {
+  return byNumber(a, b) || compare(a.id, b.id)
+}
+
+function byNumber({ body: a }: KnownChange, { body: b }: KnownChange): number {
+  return a.head.trustVersion - b.head.trustVersion || a.seq - b.seq
+}
+
+function edits({ body }: KnownChange, name: string): boolean {
+  return body.edits.some((edit) => edit.name === name)
+}
+
+function statedBy(changes: readonly KnownChange[]): readonly (readonly [string, StatedVerdict])[] {
+  return changes
+    .flatMap(({ body }) => body.earlier)
+    .flatMap(({ ref, verdict }) => (verdict === 'open' ? [] : [[toHex(ref), verdict] as const]))
+}
+
+/**
+ * A confirmation outranks what other changes state, since a person has been told its verdict. For
+ * the same reason, a simultaneous change fails if it would override a change that is confirmed.
+ */
+function statedVerdicts(changes: readonly KnownChange[]): ReadonlyMap<string, StatedVerdict> {
+  const confirmations = changes.filter(isConfirmation)
+  const confirmed = new Map(statedBy(confirmations.toReversed()))
+  const forced = changes
+    .filter(({ body }) => isForced(body))
+    .map((known) => [changeRef(known), 'passed'] as const)
+  const stated = new Map([...statedBy(changes), ...forced, ...confirmed])
+  const overridesConfirmed = (known: KnownChange, index: number): boolean =>
+    !confirmed.has(changeRef(known)) &&
+    changes
+      .slice(0, index)
+      .filter((other) => byNumber(other, known) === 0)
+      .filter((other) => confirmed.get(changeRef(other)) === 'passed')
+      .some(({ body }) => body.edits.some(({ name }) => edits(known, name)))
+  for (const known of changes.filter(overridesConfirmed)) stated.set(changeRef(known), 'failed')
+  for (const known of confirmations) stated.set(changeRef(known), 'passed')
+  return stated
 }
 
 function neededBy({ body }: KnownChange): readonly string[] {
@@ -91,12 +142,17 @@ function neededBy({ body }: KnownChange): readonly string[] {
 
 function summarise(held: readonly HeldChange[]): ChannelChanges {
   const changes = held.filter(({ isAdmitted }) => isAdmitted).map(({ known }) => known)
-  const stated = changes
-    .flatMap(({ body }) => body.earlier)
-    .flatMap(({ ref, verdict }) => (verdict === 'open' ? [] : [[toHex(ref), verdict] as const]))
+  const verdicts = statedVerdicts(changes)
+  const passed = changes.filter((known) => verdicts.get(changeRef(known)) === 'passed')
+  const isReplaced = (known: KnownChange, name: string): boolean =>
+    passed.some((other) => oldestFirst(known, other) < 0 && edits(other, name))
+  const lapsed = held
+    .filter(({ isAdmitted, isOfThisEpoch }) => !isAdmitted && isOfThisEpoch)
+    .map(({ known }) => known)
+    .filter((known) => known.body.edits.some(({ name }) => !isReplaced(known, name)))
   const refs = new Set(changes.map(changeRef))
   const newest = held.at(-1)
   const isComplete =
     newest?.isAdmitted === true && neededBy(newest.known).every((ref) => refs.has(ref))
-  return { changes, verdicts: new Map(stated), isComplete }
+  return { changes, verdicts, lapsed, isComplete }
 }

@@ -1,28 +1,22 @@
-import { toHex, fromText, toText } from '../../../core/base/bytes.ts'
+import { toHex } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
-import { emptyErrorWatch, watchErrors, type ErrorWatch } from '../../../core/problems/error-rise.ts'
-import {
-  unmeasuredText,
-  type TrafficPort,
-  type AppMeasurement
-} from '../../../core/records/measurement.ts'
+import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
+import { acceptsErrorOutput } from '../../../core/records/authority/control.ts'
+import type { TrafficPort } from '../../../core/records/measurement.ts'
 import { isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
-import { baselineOf, blockMs } from '../../../core/rollout/analysis/baseline.ts'
+import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
 import {
   followInstallation,
   nextWindowMs,
   observeTraffic,
   withoutSplit,
-  recordWindow,
-  emptyCanary,
   type Attempt,
   type Installation,
-  type TrafficWindow,
-  type Canary
+  type TrafficWindow
 } from '../../../core/rollout/analysis/driver.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import {
@@ -34,24 +28,18 @@ import { analysisView } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
-import { fromZ32 } from '../../../core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
-import type { Clock } from '../../../core/base/ports.ts'
-import { usageBetween, type Usage } from '../../../core/rollout/analysis/resources.ts'
-import {
-  addSamples,
-  emptySample,
-  sampleBetween,
-  type Sample
-} from '../../../core/rollout/analysis/sample.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
-import * as json from '../../../core/records/json-format.ts'
-import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
+import type { TrialOutcome } from '../../../core/variables/trial-analysis.ts'
+import type { Trial } from '../../../core/variables/trial.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
+import { AnalysisStore } from './analysis-store.ts'
 import { saveLastRegression } from './last-regression.ts'
+import { TrafficSampler } from './traffic-sampler.ts'
+import { TrialAnalyser } from './trial-analyser.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
@@ -83,6 +71,7 @@ export class AnalysisController {
   readonly #traffic: TrafficPort
   readonly #store: AnalysisStore
   readonly #sampler: TrafficSampler
+  readonly #trials: TrialAnalyser
   #isOpen = false
   #cancelTimer: () => void = () => undefined
 
@@ -94,6 +83,7 @@ export class AnalysisController {
     this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store, () =>
       servingRelease(deps.executor.state)
     )
+    this.#trials = new TrialAnalyser(ports, this.#traffic)
   }
 
   /** Set while the running version fails more requests than usual. No decision depends on it. */
@@ -164,9 +154,26 @@ export class AnalysisController {
     return attempt !== null && isUndecided(attempt.analysis)
   }
 
-  /** Brings `errorRise` up to date. An analysis takes its own readings often enough. */
-  async sampleErrors(): Promise<void> {
-    if (!this.isJudging && this.#sampler.ageMs >= 5 * SECOND) await this.#sampler.read()
+  /**
+   * Call it before each decision on variables, with the trial that is under way. Meanwhile the
+   * traffic says nothing about the release, so its analysis and its baseline leave it out.
+   */
+  async followTrial(trial: Trial | null, hasValues: boolean): Promise<TrialOutcome> {
+    if (!this.#isOpen) return 'passed'
+    const isWaiting = !hasValues && this.#sampler.isRecording
+    const isRecording = trial === null || trial.previous === null || isWaiting
+    if (isRecording !== this.#sampler.isRecording) {
+      await this.#sampler.read()
+      this.#sampler.isRecording = isRecording
+    }
+    const settings = trial && this.#settings(trial.release)
+    const isCompared = !isRecording && trial.phase === 'watching' && settings?.policy !== 'off'
+    const previous = this.#deps.executor.state.pointer?.prev?.release
+    const subject =
+      isCompared && hasValues && settings !== null
+        ? { id: trial.sinceMs, release: trial.release, previous, settings }
+        : null
+    return await this.#trials.follow(subject, this.#store.canary)
   }
 
   /**
@@ -188,6 +195,15 @@ export class AnalysisController {
     const { pointer } = executor.state
     if (pointer === null || !canRollBackRegression(executor.state)) return false
     return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
+  }
+
+  async #onOutputRise({ release }: Attempt): Promise<NonNullable<TrafficWindow['onOutputRise']>> {
+    const { controls } = this.#deps.services.authority.trustState
+    const isAccepted = controls.some(
+      ({ body }) => acceptsErrorOutput(body) && toZ32(body.release) === release
+    )
+    if (isAccepted) return 'accept'
+    return (await this.#canRollBack()) ? 'roll-back' : 'hold'
   }
 
   async #followInstallation(): Promise<void> {
@@ -244,14 +260,15 @@ export class AnalysisController {
     // it.
     const isJudged = attempt?.release === executor.state.pointer?.release
     const isExcused = isJudged && isTrafficExcused(executor.state, ports.clock.wallMs())
-    const isIgnored = executor.state.op?.state === 'back' || isExcused
+    const isIgnored = executor.state.op?.state === 'back' || isExcused || !this.#sampler.isRecording
     if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
       await this.#store.save(idleSaveMs)
     } else {
+      const onOutputRise = await this.#onOutputRise(attempt)
       const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
       const next = lacksSplit
         ? await this.#split(attempt)
-        : observeTraffic(attempt, window, settings)
+        : observeTraffic(attempt, { ...window, onOutputRise }, settings)
       // After a regression the rollback ends the split, without sending more traffic to the
       // release.
       if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
@@ -343,139 +360,4 @@ function milestoneOf(attempt: Attempt | null): string {
 /** During a rollback, the pointer names the previous release while the failing one still serves. */
 function servingRelease({ slots, routed, pointer }: CutoverState): string {
   return (routed && slots[routed]?.release) ?? pointer?.release ?? ''
-}
-
-/** Turns cumulative counters into windows and adds them to the history. */
-class TrafficSampler {
-  errors = emptyErrorWatch
-  readonly #clock: Clock
-  readonly #traffic: TrafficPort
-  readonly #store: Pick<AnalysisStore, 'canary'>
-  readonly #running: () => string
-  #apps: readonly AppMeasurement[] = []
-  #readMs: number
-
-  constructor(
-    clock: Clock,
-    traffic: TrafficPort,
-    store: Pick<AnalysisStore, 'canary'>,
-    running: () => string
-  ) {
-    this.#running = running
-    this.#clock = clock
-    this.#traffic = traffic
-    this.#store = store
-    this.#readMs = clock.steadyMs()
-  }
-
-  /** Why the serving version's requests cannot be counted, or null. */
-  get unmeasured(): string | null {
-    const app = this.#apps.find(({ isRouted }) => isRouted)
-    const hasConnections = Object.keys(app?.routes ?? {}).length > 0
-    return app?.unmeasured && !hasConnections ? unmeasuredText[app.unmeasured] : null
-  }
-
-  /** The time since the last reading. */
-  get ageMs(): number {
-    return this.#clock.steadyMs() - this.#readMs
-  }
-
-  /** Takes the usual share of errors from the stored history, so that a restart does not lose it. */
-  recallErrors(): void {
-    const nowMs = this.#readMs
-    const offsetMs = nowMs - this.#clock.wallMs()
-    const blocks = this.#store.canary.history.toSorted((a, b) => a.fromMs - b.fromMs)
-    for (const { release, fromMs: wallMs, sample } of blocks) {
-      const fromMs = Math.min(nowMs, wallMs + offsetMs)
-      const toMs = Math.min(nowMs, fromMs + blockMs)
-      this.errors = watchErrors(this.errors, sample, { release, fromMs, toMs })
-    }
-  }
-
-  /** Whether the last reading included the release. */
-  hasSeen(release: string): boolean {
-    return this.#apps.some((app) => app.release === release)
-  }
-
-  async read(): Promise<TrafficWindow & { readonly isSplit: boolean }> {
-    const { apps, split } = await this.#traffic.read()
-    const durationMs = this.ageMs
-    const samples = new Map<string, Sample>()
-    const usage = new Map<string, Usage>()
-    for (const app of apps) {
-      const { release } = app
-      const before = this.#apps.find(({ series }) => series === app.series) ?? null
-      const sample = sampleBetween(before, app, durationMs)
-      if (before === null && !this.#adoptsCounters(release, sample)) continue
-      samples.set(release, addSamples(samples.get(release) ?? emptySample, sample))
-      const used = before && usageBetween(before, app, { durationMs, requests: sample.requests })
-      if (used !== null && (app.isRouted || !usage.has(release))) usage.set(release, used)
-    }
-    const window = { durationMs, samples, usage, isSplit: split !== null }
-    this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
-    const span = { release: this.#running(), fromMs: this.#readMs, toMs: this.#readMs + durationMs }
-    this.errors = watchErrors(this.errors, samples.get(span.release) ?? emptySample, span)
-    this.#readMs += durationMs
-    this.#apps = apps
-    return window
-  }
-
-  /**
-   * The launcher's counters outlive a daemon, so a first reading may overlap with the history. It
-   * replaces only a history that had barely begun.
-   */
-  #adoptsCounters(release: string, counted: Sample): boolean {
-    const { canary } = this.#store
-    const [first, second] = canary.history.filter((block) => block.release === release)
-    if (first === undefined) return true
-    const { requests, metrics } = first.sample
-    if (second !== undefined || metrics.size > 0 || requests >= counted.requests) return false
-    this.#store.canary = { ...canary, history: canary.history.filter((block) => block !== first) }
-    return true
-  }
-}
-
-/** An attempt is identified by the number of handovers to its release. */
-const fileFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
-
-/** Keeps the baseline and the analysis across daemon restarts. Disk errors are only logged. */
-class AnalysisStore {
-  canary: Canary = emptyCanary
-  readonly #ports: NodePorts
-  readonly #path: string
-  #saved: Canary = emptyCanary
-  #savedMs = -Infinity
-
-  constructor(ports: NodePorts, path: string) {
-    this.#ports = ports
-    this.#path = path
-  }
-
-  async load(): Promise<void> {
-    try {
-      const bytes = await this.#ports.disk.read(this.#path)
-      if (bytes === null) return
-      this.#saved = json.parse(fileFormat, toText(bytes), 'the canary analysis')
-      this.canary = this.#saved
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      this.#ports.log('analysis-unreadable', { path: this.#path, code: error.code })
-    }
-  }
-
-  /** Writes any changes, unless the last write was less than `intervalMs` ago. */
-  async save(intervalMs = 0): Promise<void> {
-    const { clock, disk, log } = this.#ports
-    const { canary } = this
-    if (canary === this.#saved) return
-    if (clock.steadyMs() < this.#savedMs + intervalMs) return
-    this.#savedMs = clock.steadyMs()
-    try {
-      await disk.writeDurable(this.#path, fromText(json.stringify(fileFormat, canary)))
-      this.#saved = canary
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      log('analysis-not-saved', { path: this.#path, code: error.code })
-    }
-  }
 }

@@ -16,11 +16,14 @@ import { judgedChanges, listEarlier } from '../../../../lib/core/variables/curre
 import { applyChanges, hideValues } from '../../../../lib/core/variables/values.ts'
 import { nextVerdict, type Report } from '../../../../lib/core/variables/verdict.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { changeProgress } from '../../../../lib/publisher/variables/change-result.ts'
+import { changeProgress, lostNames } from '../../../../lib/publisher/variables/change-result.ts'
+import { draftConfirmation } from '../../../../lib/publisher/variables/draft-confirmation.ts'
+import { changeToUndo } from '../../../../lib/publisher/variables/undo.ts'
 import {
   foundNetwork,
   headUnder,
   idOf,
+  idOfStatement,
   signed,
   testNowMs,
   unsigned
@@ -116,6 +119,48 @@ test('dropping old changes never alters the values, in whatever order they arriv
     t.alike(variablesDigest(admitAll([...shuffled, ...shuffled], start)), variablesDigest(state))
     t.alike(authorityDigest(state), authorityDigest(start), 'older nodes agree on the digest')
   }
+})
+
+function confirmation(trustState: TrustState, change: Statement, verdict: 'passed' | 'failed') {
+  const verdicts = new Map([[changeRef({ id: idOfStatement(change) }), verdict]])
+  return signed(draftConfirmation(fleetOf(trustState), 'stable', verdicts).statement, [1, 2])
+}
+
+test('a confirmation outranks reports, and what an outdated home states', (t) => {
+  const start = admitAll([network.first])
+  const change = draft(start, 'A', 'bad for the servers that report')
+  const before = admitAll([change], start)
+  const [outdated, confirmed] = [draft(before, 'B', 'good'), confirmation(before, change, 'passed')]
+  t.alike(Object.keys(valuesIn(admitAll([outdated], before))), ['B'])
+  let state = admitAll([outdated, confirmed], before)
+  for (let step = 0; step < 40; step++) state = admitAll([draft(state, 'B', `good ${step}`)], state)
+  t.alike(Object.keys(valuesIn(state)), ['A', 'B'], 'also after the confirmation is dropped')
+})
+
+test('of two simultaneous changes of a name, the confirmed one wins and the other is told', (t) => {
+  const start = admitAll([network.first])
+  const both = ['good one', 'good two'].map((value) => draft(start, 'A', value))
+  for (const [index, winner] of both.entries()) {
+    const state = admitAll(
+      [...both, confirmation(admitAll([winner], start), winner, 'passed')],
+      start
+    )
+    t.alike(valuesIn(state), { A: ['good one', 'good two'][index] })
+    const changes = judgedChanges(fleetOf(state), 'stable')
+    const lost = both.map((change) => {
+      const ref = changeRef({ id: idOfStatement(change) })
+      const own = changes.find(({ known }) => changeRef(known) === ref)!
+      return lostNames(changes, own, ({ sealed }) => [toText(sealed)]).join()
+    })
+    t.alike(lost, index === 0 ? ['', 'A'] : ['A', ''])
+  }
+})
+
+test('undo does not reach past a change that has failed', async (t) => {
+  let state = admitAll([network.first])
+  for (const value of ['good 1', 'good 2', 'bad'])
+    state = admitAll([draft(state, 'A', value)], state)
+  await t.exception(() => changeToUndo(fleetOf(state), 'stable'), /has failed/)
 })
 
 test('a change needs the release quorum', (t) => {

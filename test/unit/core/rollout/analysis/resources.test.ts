@@ -11,7 +11,10 @@ const web = (usage: Behaviour['usage'] = {}, requests = 100): Behaviour => ({
 const worker = (usage: Behaviour['usage'] = {}): Behaviour => ({ usage: { cpuMs: 200, ...usage } })
 
 function upgraded(old: Behaviour, forMs = 30 * MINUTE): AnalysedNode {
-  return new AnalysedNode({ isPaced: true }).serve(old, forMs).upgrade({ isFirstStage: false })
+  const node = new AnalysedNode({ isPaced: true })
+  // As on a node that cannot roll back; error-output.test.ts has the other case.
+  node.onOutputRise = 'hold'
+  return node.serve(old, forMs).upgrade({ isFirstStage: false })
 }
 
 function holdAfter(old: Behaviour, next: Behaviour): string | null | undefined {

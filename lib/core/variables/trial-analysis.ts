@@ -1,0 +1,62 @@
+/** Compares an app that has new values with its own recent past, by the canary analysis. */
+import { MINUTE, SECOND } from '../base/units.ts'
+import { isAccepted, type Analysis } from '../rollout/analysis/analysis.ts'
+import { baselineOf, samplesOf } from '../rollout/analysis/baseline.ts'
+import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
+import { beginOutputCheck } from '../rollout/analysis/error-output.ts'
+import { isMeasurable } from '../rollout/analysis/measuring.ts'
+import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
+
+export type TrialOutcome = 'pending' | 'passed' | 'failed'
+
+/** An app without traffic passes after this time, if it prints no errors. */
+const quietMs = 30 * SECOND
+
+/**
+ * The margins and metrics are those of the installed release's plan. A person waits for the verdict,
+ * so the times are shorter: values that do not look worse pass after one minute.
+ */
+export function trialSettings(release: AnalysisSettings): AnalysisSettings {
+  const results = [{ afterMs: MINUTE, requests: 0, warmWindows: 5 }]
+  const maxWarmUpMs = Math.min(5 * MINUTE, Math.max(quietMs, release.maxWarmUpMs))
+  return {
+    ...release,
+    policy: release.policy === 'require' ? 'prefer' : release.policy,
+    splitPpm: 0,
+    windowMs: 5 * SECOND,
+    watchWindowMs: 40 * SECOND,
+    minWarmUpMs: quietMs,
+    maxWarmUpMs,
+    periodMs: maxWarmUpMs + 3 * MINUTE,
+    extendedMs: maxWarmUpMs + 3 * MINUTE,
+    firstResults: results,
+    laterResults: results,
+    watchMs: 0
+  }
+}
+
+/** `releases` are the installed one, and then its predecessor, whose traffic serves if it has too little. */
+export function beginTrialAnalysis(
+  { history, usage }: Pick<Canary, 'history' | 'usage'>,
+  releases: readonly [string, ...string[]],
+  settings: AnalysisSettings
+): Analysis {
+  const [installed] = releases
+  const baselines = releases.map((release) => baselineOf(history, release))
+  const baseline =
+    baselines.find((sample) => isMeasurable(sample, settings)) ?? baselineOf(history, installed)
+  const output = beginOutputCheck(samplesOf(usage, installed), true)
+  return beginAnalysis(null, baseline, settings, {
+    isFirstStage: false,
+    isFirstNode: false,
+    output
+  })
+}
+
+/** One regression refuses the values: the previous ones are still safe, and setting them again is cheap. */
+export function trialOutcome(analysis: Analysis): TrialOutcome {
+  const { state, output } = analysis
+  if (state === 'regressed') return 'failed'
+  const isCalm = output === null || (output.ageMs >= quietMs && output.rises + output.lines === 0)
+  return isAccepted(analysis) && isCalm ? 'passed' : 'pending'
+}

@@ -1,0 +1,110 @@
+import type { Clock } from '../../../core/base/ports.ts'
+import { emptyErrorWatch, watchErrors } from '../../../core/problems/error-rise.ts'
+import {
+  unmeasuredText,
+  type AppMeasurement,
+  type TrafficPort
+} from '../../../core/records/measurement.ts'
+import { blockMs } from '../../../core/rollout/analysis/baseline.ts'
+import { recordWindow, type TrafficWindow } from '../../../core/rollout/analysis/driver.ts'
+import { usageBetween, type Usage } from '../../../core/rollout/analysis/resources.ts'
+import {
+  addSamples,
+  emptySample,
+  sampleBetween,
+  type Sample
+} from '../../../core/rollout/analysis/sample.ts'
+import type { AnalysisStore } from './analysis-store.ts'
+
+/** Turns cumulative counters into windows and adds them to the history. */
+export class TrafficSampler {
+  errors = emptyErrorWatch
+  /** False while the app has values on trial, which must not become the baseline. */
+  isRecording = true
+  readonly #clock: Clock
+  readonly #traffic: TrafficPort
+  readonly #store: Pick<AnalysisStore, 'canary'>
+  readonly #running: () => string
+  #apps: readonly AppMeasurement[] = []
+  #readMs: number
+
+  constructor(
+    clock: Clock,
+    traffic: TrafficPort,
+    store: Pick<AnalysisStore, 'canary'>,
+    running: () => string
+  ) {
+    this.#running = running
+    this.#clock = clock
+    this.#traffic = traffic
+    this.#store = store
+    this.#readMs = clock.steadyMs()
+  }
+
+  /** Why the serving version's requests cannot be counted, or null. */
+  get unmeasured(): string | null {
+    const app = this.#apps.find(({ isRouted }) => isRouted)
+    const hasConnections = Object.keys(app?.routes ?? {}).length > 0
+    return app?.unmeasured && !hasConnections ? unmeasuredText[app.unmeasured] : null
+  }
+
+  /** The time since the last reading. */
+  get ageMs(): number {
+    return this.#clock.steadyMs() - this.#readMs
+  }
+
+  /** Takes the usual share of errors from the stored history, so that a restart does not lose it. */
+  recallErrors(): void {
+    const nowMs = this.#readMs
+    const offsetMs = nowMs - this.#clock.wallMs()
+    const blocks = this.#store.canary.history.toSorted((a, b) => a.fromMs - b.fromMs)
+    for (const { release, fromMs: wallMs, sample } of blocks) {
+      const fromMs = Math.min(nowMs, wallMs + offsetMs)
+      const toMs = Math.min(nowMs, fromMs + blockMs)
+      this.errors = watchErrors(this.errors, sample, { release, fromMs, toMs })
+    }
+  }
+
+  /** Whether the last reading included the release. */
+  hasSeen(release: string): boolean {
+    return this.#apps.some((app) => app.release === release)
+  }
+
+  async read(): Promise<TrafficWindow & { readonly isSplit: boolean }> {
+    const { apps, split } = await this.#traffic.read()
+    const durationMs = this.ageMs
+    const samples = new Map<string, Sample>()
+    const usage = new Map<string, Usage>()
+    for (const app of apps) {
+      const { release } = app
+      const before = this.#apps.find(({ series }) => series === app.series) ?? null
+      const sample = sampleBetween(before, app, durationMs)
+      if (before === null && !this.#adoptsCounters(release, sample)) continue
+      samples.set(release, addSamples(samples.get(release) ?? emptySample, sample))
+      const used = before && usageBetween(before, app, { durationMs, requests: sample.requests })
+      if (used !== null && (app.isRouted || !usage.has(release))) usage.set(release, used)
+    }
+    const window = { durationMs, samples, usage, isSplit: split !== null }
+    if (this.isRecording)
+      this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
+    const span = { release: this.#running(), fromMs: this.#readMs, toMs: this.#readMs + durationMs }
+    this.errors = watchErrors(this.errors, samples.get(span.release) ?? emptySample, span)
+    this.#readMs += durationMs
+    this.#apps = apps
+    return window
+  }
+
+  /**
+   * The launcher's counters outlive a daemon, so a first reading may overlap with the history. It
+   * replaces only a history that had barely begun.
+   */
+  #adoptsCounters(release: string, counted: Sample): boolean {
+    const { canary } = this.#store
+    const [first, second] = canary.history.filter((block) => block.release === release)
+    if (first === undefined) return true
+    const { requests, metrics } = first.sample
+    if (second !== undefined || metrics.size > 0 || requests >= counted.requests) return false
+    this.#store.canary = { ...canary, history: canary.history.filter((block) => block !== first) }
+    return true
+  }
+}

@@ -1,0 +1,79 @@
+import type { TrafficPort } from '../../../core/records/measurement.ts'
+import {
+  emptyCanary,
+  observeTraffic,
+  type Attempt,
+  type Canary
+} from '../../../core/rollout/analysis/driver.ts'
+import { analysisView } from '../../../core/rollout/analysis/view.ts'
+import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import {
+  beginTrialAnalysis,
+  trialOutcome,
+  trialSettings,
+  type TrialOutcome
+} from '../../../core/variables/trial-analysis.ts'
+import type { NodePorts } from '../dependencies.ts'
+import { TrafficSampler } from './traffic-sampler.ts'
+
+interface Subject {
+  /** Differs between trials. */
+  readonly id: number
+  readonly release: string
+  /** The release before it. */
+  readonly previous: string | undefined
+  /** Those of the release's plan. */
+  readonly settings: AnalysisSettings
+}
+
+interface Running {
+  readonly attempt: Attempt
+  readonly settings: AnalysisSettings
+  /** Its own readings, since a release's analysis takes them at other times. */
+  readonly sampler: TrafficSampler
+}
+
+/** Feeds measurements to the analysis of variables on trial. A restart of the daemon ends it. */
+export class TrialAnalyser {
+  readonly #ports: NodePorts
+  readonly #traffic: TrafficPort
+  #running: Running | null = null
+
+  constructor(ports: NodePorts, traffic: TrafficPort) {
+    this.#ports = ports
+    this.#traffic = traffic
+  }
+
+  /** `subject` is null while there is nothing to compare. `past` yields the baseline. */
+  async follow(subject: Subject | null, past: Canary): Promise<TrialOutcome> {
+    if (subject === null) {
+      this.#running = null
+      return 'passed'
+    }
+    const running =
+      this.#running?.attempt.id === subject.id ? this.#running : await this.#begin(subject, past)
+    const { attempt, settings, sampler } = (this.#running = running)
+    const before = trialOutcome(attempt.analysis)
+    if (before !== 'pending' || sampler.ageMs < settings.windowMs) return before
+    const next = observeTraffic(attempt, await sampler.read(), settings)
+    this.#running = { ...running, attempt: next }
+    const outcome = trialOutcome(next.analysis)
+    if (outcome !== 'pending') {
+      const { finding, text } = analysisView(next.release, next.analysis)
+      this.#ports.log('variables-analysis', { result: outcome, text: finding ?? text })
+    }
+    return outcome
+  }
+
+  async #begin({ id, release, previous, ...subject }: Subject, past: Canary): Promise<Running> {
+    const settings = trialSettings(subject.settings)
+    const store = { canary: emptyCanary }
+    const sampler = new TrafficSampler(this.#ports.clock, this.#traffic, store, () => release)
+    sampler.isRecording = false
+    await sampler.read()
+    const others = previous === undefined ? [] : [previous]
+    const analysis = beginTrialAnalysis(past, [release, ...others], settings)
+    // Both processes run one release, so no other version's traffic is told apart.
+    return { attempt: { release, previous: '', id, analysis }, settings, sampler }
+  }
+}

@@ -1,0 +1,28 @@
+/** Tells whether nodes have left a release because of its error output, which may be harmless. */
+import { equal, type Bytes } from '../../core/base/bytes.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { acceptsErrorOutput } from '../../core/records/authority/control.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import { isOutputFinding } from '../../core/rollout/analysis/view.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+
+interface Fleet {
+  readonly pool: Pick<PoolView, 'memberOf'>
+  readonly statuses: readonly { readonly key: Bytes; readonly report: StatusReport }[]
+}
+
+/** A `widen` is then signed as a resume that accepts the output, since only a resume lifts a failure. */
+export function isStoppedByOutput(
+  { controls }: TrustState,
+  release: Bytes,
+  { pool, statuses }: Fleet
+): boolean {
+  if (controls.some(({ body }) => equal(body.release, release) && acceptsErrorOutput(body)))
+    return false
+  return statuses.some(
+    ({ key, report: { target, rollout, reason, faults } }) =>
+      pool.memberOf(key) !== null &&
+      [target, rollout?.release].some((id) => id && equal(id, release)) &&
+      [reason?.text, faults?.regression?.finding].some((text) => isOutputFinding(text ?? ''))
+  )
+}
