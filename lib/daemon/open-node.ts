@@ -39,6 +39,7 @@ import { createBundleService } from './bundles/bundle-service.ts'
 import { platform, createHomeStorage } from './bundles/home-storage.ts'
 import type { ControlDeps } from './control/deps.ts'
 import { createControlHandlers } from './control/handlers.ts'
+import { createGroupPort } from './group-port.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
@@ -116,6 +117,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       homes: config.mirrors.homes,
       builder: config.policy.build ? await loadSourceBuilder(disk) : null,
       variables: options.isSelfUpdate ? undefined : variablesPort(stored, local, deployer),
+      group: options.isSelfUpdate ? undefined : createGroupPort(context, gossip, deployer),
       eras: createEraAdapter(disk, deployer)
     },
     nodeOptions(context, options),

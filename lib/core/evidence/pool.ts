@@ -292,6 +292,11 @@ export class Pool implements EvidencePool, PoolView {
     return this.#member(toHex(nodeKey), nodeKey)
   }
 
+  /** The record that makes a node a member, or null. */
+  membershipOf(nodeKey: Bytes): Bytes | null {
+    return this.#memberships.membershipOf(nodeKey)
+  }
+
   tiers(): Tiers {
     const { tiers, memberOf } = this.#options
     if (this.isOpen || memberOf !== undefined) return tiers ?? noTiers

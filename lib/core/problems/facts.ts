@@ -59,6 +59,8 @@ export interface ChannelFacts {
   readonly inService: { readonly release: string; readonly forMs: number } | null
   /** The nodes that are online. */
   readonly nodes: readonly NodeFacts[]
+  /** By short key, also of nodes that are offline. */
+  readonly names?: ReadonlyMap<string, string>
 }
 
 export interface TrustFacts {

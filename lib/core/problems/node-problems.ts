@@ -22,6 +22,7 @@ import {
   type Subject
 } from './remedies.ts'
 import type { Figure, Problem } from './types.ts'
+import { stopWait } from './waiting-problem.ts'
 
 const minShownShare = 0.01
 
@@ -36,7 +37,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
   return [service, isSame && service !== null ? null : rest, variablesFault(subject)]
-    .concat(clockFault(subject), partsFault(subject))
+    .concat(stopWait(subject), clockFault(subject), partsFault(subject))
     .filter((finding) => finding !== null)
     .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
 }

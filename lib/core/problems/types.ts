@@ -8,6 +8,7 @@ export const problemKinds = [
   'errors',
   'regression',
   'failed',
+  'waiting',
   'disk',
   'variables',
   'clock',

@@ -39,6 +39,14 @@ export type NodeFaults = {
     readonly health: string
     readonly forMs: number
   }
+  /** The node keeps its app running, because the stop guard waits for other members. */
+  readonly waiting?: {
+    /** `unavailable`, `turn` or `unknown-group`. */
+    readonly cause: string
+    readonly forMs: number
+    /** By short key. The state is `down`, `silent`, `restarting` or `next`. */
+    readonly members: readonly { readonly key: string; readonly state: string }[]
+  }
   /** The node knows that a release after the running one has completed. */
   readonly behind?: { readonly forMs: number }
   /** The app lacks its channel's variables: `failed`, `restart`, `unreadable` or `incomplete`. */

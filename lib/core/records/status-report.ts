@@ -17,6 +17,8 @@ const variablesTag = 146
 const clockTag = 149
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
+/** A report names this many members that its node waits for. */
+export const awaitedMembersMax = 8
 /** A node names this many of the newest changes of variables that its app has. */
 export const reportedChangesMax = 8
 
@@ -112,6 +114,7 @@ const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesM
 
 type Faults = Required<Omit<NodeFaults, 'clock'>>
 
+const awaitedMembers = inOrder(awaitedMembersMax, struct({ key: clipped(8), state: clipped(16) }))
 const parts = inOrder(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
 
 /** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
@@ -124,6 +127,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   app: [142, struct({ health: clipped(16), forMs: uint })],
   behind: [143, struct({ forMs: uint })],
   regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
+  waiting: [152, struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })],
   parts: [
     148,
     { ...parts, write: (writer, all) => parts.write(writer, all.slice(0, partFaultsMax)) }

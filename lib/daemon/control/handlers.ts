@@ -135,7 +135,7 @@ export function createControlHandlers(
       const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
       return {
         ...status,
-        problems: ownProblems(status, report, fleet),
+        problems: ownProblems(status, report, { ...fleet, names: namesOf(deps) }),
         slot: await ownSlot(deps),
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
@@ -181,9 +181,14 @@ export function createControlHandlers(
   }
 }
 
-function withNames(view: WhyView, { gossip }: ControlDeps): WhyView {
+/** By short key. */
+function namesOf({ gossip }: ControlDeps): ReadonlyMap<string, string> {
   const known = gossip.names?.list() ?? []
-  const names = new Map(known.map(({ key, report }) => [toShortZ32(key), report.name]))
+  return new Map(known.map(({ key, report }) => [toShortZ32(key), report.name]))
+}
+
+function withNames(view: WhyView, deps: ControlDeps): WhyView {
+  const names = namesOf(deps)
   const conditions = view.conditions.map((one) => ({ ...one, text: nameNodes(one.text, names) }))
   return { ...view, sentence: nameNodes(view.sentence, names), conditions }
 }

@@ -9,7 +9,7 @@ import type { Command } from '../../core/cutover/commands.ts'
 import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import { loggedTag, type Event } from '../../core/cutover/events.ts'
-import type { CutoverState } from '../../core/cutover/state.ts'
+import type { CutoverState, Op } from '../../core/cutover/state.ts'
 import { step } from '../../core/cutover/state-machine.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -28,6 +28,16 @@ import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
 import { shiftCutoverTimes } from '../../core/cutover/shift-times.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
 import { rolloutsOf } from '../../core/evidence/rollouts.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { isPreparingHandover } from '../../core/cutover/edges/pre-install-check.ts'
+import { plannedStop } from '../../core/cutover/guard/app-state.ts'
+import type { StopController } from './stop-guard/stop-controller.ts'
+
+/** How long an operator's command waits for the stop guard, and how often it asks. */
+const commandWait = { totalMs: 8 * SECOND, everyMs: SECOND / 4 }
+const rollbackPostponementMs = SECOND
 
 export interface CutoverExecutorDeps {
   readonly ports: NodePorts
@@ -45,6 +55,8 @@ export interface CutoverExecutorDeps {
   readonly checkRestart: () => GuardResult
   /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
+  /** Null if nothing limits when the app may stop. */
+  readonly stops: Pick<StopController, 'whenPermitted' | 'wait' | 'isBlocked'> | null
   /** Called after each step, to trigger a new rollout decision. */
   readonly onChange: () => void
 }
@@ -57,6 +69,8 @@ export class CutoverExecutor {
   readonly #fetcher: ReleaseFetcher
   #state: CutoverState
   #persisted: PersistedState
+  /** The op whose handover the stop guard has refused. */
+  #refusedOp: number | null = null
 
   constructor(deps: CutoverExecutorDeps) {
     this.#deps = deps
@@ -115,22 +129,69 @@ export class CutoverExecutor {
     })
   }
 
-  /** Queues an event and waits for it. Returns false if the state machine ignored it. */
+  /**
+   * Queues an event and waits for it. Returns false if the state machine ignored it. Throws `HELD`
+   * if it would stop the app, and the stop guard does not permit that within seconds.
+   */
   async dispatch(event: Event): Promise<boolean> {
-    return await this.#deps.queue.add(async () => await this.step(event))
+    const { queue, ports, stops } = this.#deps
+    for (let waitedMs = 0; waitedMs <= commandWait.totalMs; waitedMs += commandWait.everyMs) {
+      const result = await queue.add(async () => await this.#tryStep(event))
+      if (result !== 'refused') return result === 'taken'
+      await sleep(ports.clock, commandWait.everyMs)
+    }
+    const text = `handover.maxUnavailable forbids a stop now: waiting for ${stops?.wait?.text ?? 'answers'}`
+    throw new OtaError('HELD', text, { hint: 'the app keeps running; see: ota-publish status' })
   }
 
-  /** Must run on the queue. */
+  /** Returns false if the event had no effect. Must run on the queue. */
   async step(event: Event): Promise<boolean> {
+    return (await this.#tryStep(event)) === 'taken'
+  }
+
+  /**
+   * Asks again for a handover that the stop guard has refused, or gives up the turn if the wait is
+   * for a repair. Must run on the queue.
+   */
+  async retryHandover(): Promise<void> {
+    const { op } = this.#state
+    const isRefused = op?.op === this.#refusedOp && isPreparingHandover(op)
+    this.#refusedOp = null
+    if (!isRefused) return
+    if (this.#deps.stops?.isBlocked === true)
+      await this.step({ tag: 'withhold', release: op.release })
+    else this.#confirm(op, { isRepeated: true })
+  }
+
+  /** Every planned stop of the app passes here. A step that the guard refuses is discarded. */
+  async #tryStep(event: Event): Promise<'taken' | 'ignored' | 'refused'> {
+    const { ports, stops } = this.#deps
     const nowMs = this.#deps.nowMs()
     const next = step(this.#state, event, nowMs)
     if (next.ignored) {
-      const state = this.#state.op?.state ?? 'idle'
-      this.#deps.ports.log('ignored', { event: loggedTag(event), state })
-      return false
+      ports.log('ignored', { event: loggedTag(event), state: this.#state.op?.state ?? 'idle' })
+      return 'ignored'
     }
-    await this.#execute(next, nowMs)
-    return true
+    const execute = async (): Promise<void> => await this.#execute(next, nowMs)
+    const release = plannedStop(this.#state, event, next.state)
+    if (release === null || stops === null) await execute()
+    else if (
+      !(await stops.whenPermitted({ release, isManual: event.tag === 'rollback' }, execute))
+    ) {
+      this.#postpone(event, nowMs)
+      return 'refused'
+    }
+    return 'taken'
+  }
+
+  /** New settings and the analysis repeat their events themselves. */
+  #postpone(event: Event, nowMs: number): void {
+    const { scheduledRollback: due } = this.#state
+    if (event.tag === 'confirmed') this.#refusedOp = event.op
+    if (event.tag !== 'tick' || due === null) return
+    // Not journaled: a new daemon finds the rollback due, and asks again.
+    const scheduledRollback = { ...due, atMs: nowMs + rollbackPostponementMs }
+    this.#state = { ...this.#state, scheduledRollback }
   }
 
   /** Persists state as journal notes. Must run on the queue. */
@@ -192,10 +253,10 @@ export class CutoverExecutor {
     } else if (tag === 'alarm') events.alarm(alarmCode(command), command.what)
   }
 
-  #confirm({ op, release }: Extract<Command, { tag: 'confirm' }>): void {
+  #confirm({ op, release }: Pick<Op, 'op' | 'release'>, { isRepeated = false } = {}): void {
     const { op: current } = this.#state
     const isRestart = current !== null && isRestartOp(current)
-    const result = isRestart ? this.#deps.checkRestart() : this.#checkRelease(release)
+    const result = isRestart ? this.#deps.checkRestart() : this.#checkRelease(release, isRepeated)
     if (result.tag === 'confirmed') {
       const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
@@ -215,11 +276,12 @@ export class CutoverExecutor {
     else this.push({ tag: 'halted', release, why: result.why })
   }
 
-  #checkRelease(release: string): GuardResult {
+  #checkRelease(release: string, isRepeated = false): GuardResult {
     const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
     const result = known === null ? unknownReleaseResult : this.#deps.checkRelease(known)
     const why = 'why' in result ? result.why : ''
-    this.#deps.events.publish('guards', { release, verdict: result.tag, why })
+    if (!isRepeated || result.tag !== 'confirmed')
+      this.#deps.events.publish('guards', { release, verdict: result.tag, why })
     return result
   }
 

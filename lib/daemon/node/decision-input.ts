@@ -39,6 +39,7 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly unfit: readonly IneligibleRelease[]
   readonly eras: EraFacts
   readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline'>
+  readonly stops?: Pick<NodeFacts, 'stopWait' | 'blocksGroup'> | undefined
 }
 
 /** Builds the input for a rollout decision. */
@@ -96,6 +97,7 @@ export function buildDecisionInput(
       sources: current.sources,
       highest: current.highest,
       ...current.analysis,
+      ...current.stops,
       health: appHealth(state, time.nowMs, daemonStartMs),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {

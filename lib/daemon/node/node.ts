@@ -40,6 +40,7 @@ import { OperatorSettings } from './operator/operator-settings.ts'
 import { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import { FailStopQueue } from './fail-stop-queue.ts'
+import { StopController } from './stop-guard/stop-controller.ts'
 import { NodeTime } from './node-time.ts'
 import { FaultMonitor, regressionFault } from './status/fault-monitor.ts'
 import type { NodeSnapshot } from './status/snapshot.ts'
@@ -77,6 +78,7 @@ export class Node extends Resource {
   readonly #operator: OperatorSettings
   readonly #eras: EraController
   readonly #time: NodeTime
+  readonly #stops: StopController | null
   #evidence: EvidenceStore | null = null
 
   /** `onFatal` receives errors that require the process to exit. The next start recovers. */
@@ -110,8 +112,10 @@ export class Node extends Resource {
     }
     const common = { ports, services, options, queue, events, onChange }
     const alarms = (this.#alarms = new AlarmMonitor(common))
+    const stops = (this.#stops = this.#createStopController())
     const executor = (this.#executor = new CutoverExecutor({
       ...common,
+      stops,
       nowMs: () => time.nowMs(),
       checkRelease: (known) => this.#checkRelease(known),
       checkRestart: () => this.#controller.checkRestart(),
@@ -127,7 +131,23 @@ export class Node extends Resource {
       operator,
       eras,
       time,
+      stops,
       saveEvidence
+    })
+  }
+
+  #createStopController(): StopController | null {
+    const port = this.#services.group
+    if (port === undefined) return null
+    return new StopController({
+      port,
+      ports: this.#ports,
+      services: this.#services,
+      options: this.#options,
+      events: this.#events,
+      state: () => this.#executor.state,
+      labels: () => this.#operator.overrides.labels,
+      onChange: () => this.#controller.scheduleReconcile()
     })
   }
 
@@ -140,6 +160,7 @@ export class Node extends Resource {
         this.#controller.close()
         this.#eras.close()
         await this.#queue.close()
+        this.#stops?.close()
         await this.#controller.analysis.close()
         await this.#executor.close()
       }
@@ -149,6 +170,7 @@ export class Node extends Resource {
     this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#dateMs() })
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
+    await this.#stops?.open()
     await this.#executor.recover()
     this.#faults.update()
     this.own({ close: authority.onChange(() => this.#faults.update()) })
@@ -213,6 +235,7 @@ export class Node extends Resource {
       ...(parts.length > 0 && { parts }),
       ...(clock && { clock }),
       ...variablesFault(variables),
+      ...this.#stops?.fault,
       ...(errors && { errors }),
       ...(disk && { disk }),
       ...this.#faults.read(snapshot.authorityInput.nowMs),

@@ -45,6 +45,7 @@ import type { NodeTime } from './node-time.ts'
 import { firstInstallAlarm, lateFailureAlarm } from './app-health.ts'
 import { PresenceReporter } from './presence-reporter.ts'
 import { VariablesController } from './variables-controller.ts'
+import type { StopController } from './stop-guard/stop-controller.ts'
 import type { Event } from '../../core/cutover/events.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
@@ -65,6 +66,7 @@ export interface RolloutControllerDeps {
   readonly operator: OperatorSettings
   readonly eras: EraController
   readonly time: NodeTime
+  readonly stops: StopController | null
   /** Saves the evidence that must survive a restart. */
   readonly saveEvidence: () => Promise<unknown>
 }
@@ -239,6 +241,7 @@ export class RolloutController {
     await this.#deps.eras.reconcile()
     for (const event of retryEvents(executor.state, executor.persisted, trustState))
       await executor.step(event)
+    await this.#reconcileStops()
     await this.analysis.reconcile()
     await this.variables.reconcile(nowMs)
     await this.#diskSpace.poll(steadyMs)
@@ -250,6 +253,8 @@ export class RolloutController {
     for (const { event, facts } of decisionEvents(this.#decision, decision))
       events.publish(event, facts)
     this.#decision = decision
+    if (input.node.stopWait && input.node.staged)
+      this.#deps.stops?.probe({ isTurn: awaitsOnlyGroup(decision) })
     const pending = cutoverEvents(decision, executor.state, trustState).filter(
       (event) => !this.#waitsForVariables(event)
     )
@@ -257,6 +262,14 @@ export class RolloutController {
     const hasAnnounced = this.#presence.update(decision, input.node.running)
     if (hasPublished || hasAnnounced) this.scheduleReconcile()
     this.#armTimer(nowMs, leftMs)
+  }
+
+  async #reconcileStops(): Promise<void> {
+    const { stops, executor } = this.#deps
+    if (stops === null) return
+    await stops.reconcile()
+    await executor.retryHandover()
+    for (const event of stops.retryEvents()) await executor.step(event)
   }
 
   /** A release may need the variables that were set just before it. A rollback does not wait. */
@@ -322,6 +335,7 @@ export class RolloutController {
       overrides: operator.overrides,
       unfit: [...operator.unfit, ...eras.unfit],
       analysis: this.analysis.facts,
+      stops: this.#deps.stops?.facts,
       eras: eras.facts
     }
   }
@@ -364,6 +378,10 @@ export class RolloutController {
     if (this.#isOpen) await this.#reconcile()
     else this.#armTimer(nowMs(), null)
   }
+}
+
+function awaitsOnlyGroup({ conditions }: Decision): boolean {
+  return conditions.find(({ ok }) => ok === false)?.id === 'group'
 }
 
 /** Polling is throttled because it measures the size of the app's state. */

@@ -12,7 +12,7 @@ import type { StatusView } from '../node/status/views.ts'
 export function ownProblems(
   status: StatusView,
   report: StatusReport,
-  fleet: FleetKnowledge
+  fleet: FleetKnowledge & Pick<ChannelFacts, 'names'>
 ): readonly Problem[] {
   const { channel, node: key, running, rollout } = status
   const { name, kind, target, state, reason, rates, faults = {} } = report
@@ -35,7 +35,8 @@ export function ownProblems(
     rollout: rolloutFacts(status),
     // The node times how long it has been behind, and so needs no other estimate.
     inService: inService && { release: toZ32(inService.id), forMs: 0 },
-    nodes: [node]
+    nodes: [node],
+    ...(fleet.names && { names: fleet.names })
   }
   return listProblems({ channels: [facts], isLocal: true })
 }

@@ -153,6 +153,12 @@ export class Deployer extends Resource {
     return this.#processes?.responsibilityOf(live) ?? 0
   }
 
+  /** Whether the latest probe of the installed release's process has failed. */
+  get hasFailedProbe(): boolean {
+    const { live } = this.#state ?? this.recovered.state
+    return this.#processes?.hasFailedProbe(live) ?? false
+  }
+
   /** The notes persisted by other modules. */
   get notes(): ReadonlyMap<string, string> {
     return this.#requireJournal().notes

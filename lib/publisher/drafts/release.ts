@@ -72,6 +72,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   checkComponents(packs)
   refusePreRelease(channel, label)
   const otaJsons = packs.map(({ otaJson }) => otaJson)
+  if (trust.body.membership !== 'enrolled') refuseStopLimit(otaJsons)
   const planned = withRequirements(withAssetPrefetch(planOf(proposal), otaJsons), otaJsons)
   const daemons = packs.flatMap(({ file }) => file.daemon ?? [])
   const policy = withOldestVersion(planned, daemons)
@@ -163,6 +164,14 @@ function drawSignerKeys(trustState: TrustState, labels: readonly string[]): read
     throw new OtaError('USAGE', `the trust lists no draw signer "${label}"`, {
       hint: known === '' ? 'it lists none' : `it lists ${known}`
     })
+  })
+}
+
+/** Anyone can join an open network, so its nodes could never know their group and would wait. */
+function refuseStopLimit(all: readonly OtaJson[]): void {
+  if (all.every(({ handover }) => handover.maxUnavailable === undefined)) return
+  throw new OtaError('USAGE', 'handover.maxUnavailable cannot be kept in an open network', {
+    hint: 'remove it from ota.json, or use a network whose servers join with an invite'
   })
 }
 

@@ -289,6 +289,7 @@ export class RolloutObserver {
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
       inService: inService === undefined ? null : { release: inService, forMs: nowMs - sinceMs },
+      names: new Map(nodes.map(({ key, name }) => [key.slice(0, 8), name])),
       // Until nodes have had the time to answer, a report of any age is shown as their state.
       nodes: nodes.filter(
         ({ state, ageMs }) => state !== 'offline' && state !== 'unknown' && ageMs <= connectedForMs

@@ -8,6 +8,7 @@ import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
 import { withCriticalAnalysisTerms } from '../../core/records/authority/analysis-extension.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
+import { groupSince } from '../../core/records/frames/group.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { imagesSince, isImageRelease } from '../../core/records/ota-json/image-section.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
@@ -36,6 +37,11 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  {
+    version: groupSince,
+    feature: 'handover.maxUnavailable',
+    isUsed: ({ handover }) => handover.maxUnavailable !== undefined
+  },
   { version: processesSince, feature: 'processes', isUsed: (ota) => 'processes' in ota },
   {
     version: '0.12.0',

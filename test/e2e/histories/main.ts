@@ -1,5 +1,6 @@
 /** Plays many random histories, or replays and shrinks one. */
 import { readFlags } from '../../support/flags.ts'
+import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
 import { drawHistory } from '../../support/histories/hardships.ts'
 import { describeHistory, shrink } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
@@ -15,6 +16,7 @@ const { values } = readFlags({
     hashes: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
     variables: { type: 'boolean', default: false },
+    clusters: { type: 'boolean', default: false },
     open: { type: 'boolean', default: false },
     updaters: { type: 'boolean', default: false },
     whole: { type: 'boolean', default: false }
@@ -26,7 +28,13 @@ const variablesEvery = 10
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
-const draw = (seed: number) => ({ ...drawHistory(seed), ...(values.open && { isOpen: true }) })
+const draw = (seed: number) =>
+  values.clusters
+    ? drawClusterHistory(seed)
+    : { ...drawHistory(seed), ...(values.open && { isOpen: true }) }
+
+const isMixed = (seed: number): boolean =>
+  seed % variablesEvery === 0 && !values.hashes && !values.clusters
 
 async function replay(seed: number): Promise<number> {
   if (values.variables || values.updaters) {
@@ -50,7 +58,7 @@ async function search(from: number, runs: number): Promise<number> {
   const hashOf = values.hashes ? hashDecisions() : null
   let failed = 0
   for (let seed = from; seed < from + runs; seed++) {
-    if (values.updaters || (seed % variablesEvery === 0 && !values.hashes && !values.variables)) {
+    if (values.updaters || (isMixed(seed) && !values.variables)) {
       // Consecutive seeds, because their parity chooses the kind of network.
       const own = values.updaters ? seed : seed / variablesEvery
       const { violation, trace } = await playUpdaters(own)
@@ -59,7 +67,7 @@ async function search(from: number, runs: number): Promise<number> {
       failed += Number(violation !== null)
       if (values.updaters) continue
     }
-    if (values.variables || (seed % variablesEvery === 0 && !values.hashes)) {
+    if (values.variables || isMixed(seed)) {
       const { violation, trace } = await playVariables(seed)
       if (hashOf !== null) print(`--variables --seed ${seed}: ${hashOf(trace)}`)
       if (violation !== null) print(`--variables --seed ${seed}: ${violation}`)
@@ -80,7 +88,7 @@ async function search(from: number, runs: number): Promise<number> {
   print(`histories with: ${states.toSorted().join(', ')}`)
   // So many histories that never reach these would prove nothing about them.
   const missed =
-    runs < fullRuns || values.variables || values.updaters || values.open
+    runs < fullRuns || values.variables || values.updaters || values.open || values.clusters
       ? []
       : requiredStates.filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)

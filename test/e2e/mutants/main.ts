@@ -1,7 +1,8 @@
 /** Plants faults one at a time, and searches the random histories for one that shows each. */
 import { fork } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
-import { drawHistory } from '../../support/histories/hardships.ts'
+import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
+import { drawHistory, type HardHistory } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
 import { mutants, type Mutant } from './mutants.ts'
 
@@ -14,12 +15,14 @@ const { values } = readFlags({
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 /** The seeds of `test:histories`, those with the fewest servers first. */
-const histories = Array.from({ length: 2_000 }, (_, index) => drawHistory(index + 1)).toSorted(
-  (a, b) => a.servers - b.servers
-)
+function historiesFor({ needsCluster = false, suits }: Mutant): readonly HardHistory[] {
+  const draw = needsCluster ? drawClusterHistory : drawHistory
+  const all = Array.from({ length: 2_000 }, (_, index) => draw(index + 1))
+  return all.toSorted((a, b) => a.servers - b.servers).filter(suits)
+}
 
 /** Describes the first history that fails with the mutant and passes without it, or returns null. */
-async function findKiller(name: string, { suits }: Mutant): Promise<string | null> {
+async function findKiller(name: string, mutant: Mutant): Promise<string | null> {
   const child = fork(new URL('./mutant-main.js', import.meta.url), [name])
   const exited = new Promise<never>((_, reject) => {
     child.once('exit', (code) => reject(new Error(`mutant ${name} exited with ${code}`)))
@@ -28,7 +31,7 @@ async function findKiller(name: string, { suits }: Mutant): Promise<string | nul
     Promise.race([new Promise<never>((resolve) => child.once('message', resolve)), exited])
   try {
     await reply()
-    for (const history of histories.filter(suits).slice(0, Number(values.runs))) {
+    for (const history of historiesFor(mutant).slice(0, Number(values.runs))) {
       child.send(history.seed)
       const { violation } = await reply()
       if (violation !== null && (await play(history)).violation === null)

@@ -2,12 +2,14 @@
 import { register } from 'node:module'
 import { mutants } from './mutants.ts'
 
-register('./hooks.js', import.meta.url, { data: mutants[process.argv[2]!]!.edits })
+const { edits, needsCluster = false } = mutants[process.argv[2]!]!
+register('./hooks.js', import.meta.url, { data: edits })
+const { drawClusterHistory } = await import('../../support/histories/cluster-history.ts')
 const { drawHistory } = await import('../../support/histories/hardships.ts')
 const { play } = await import('../../support/histories/world.ts')
 
 async function answer(seed: number): Promise<void> {
-  const { violation } = await play(drawHistory(seed))
+  const { violation } = await play((needsCluster ? drawClusterHistory : drawHistory)(seed))
   process.send!({ violation: violation?.message ?? null })
 }
 

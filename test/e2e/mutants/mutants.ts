@@ -8,6 +8,8 @@ export interface Mutant {
   readonly edits: readonly (readonly [file: string, from: string, to: string])[]
   /** Selects the histories that could show the fault, so that the search is short. */
   readonly suits: (history: HardHistory) => boolean
+  /** Whether it is searched for among the histories of clusters. */
+  readonly needsCluster?: boolean
 }
 
 type Tags = readonly HardStep['tag'][]
@@ -21,6 +23,8 @@ function inOrder(...kinds: readonly Tags[]): Mutant['suits'] {
 
 const releases: Tags = ['release']
 const newServer: Tags = ['join', 'replace-all', 'lose-site']
+const isStrict: Mutant['suits'] = ({ cluster }) => cluster?.maxUnavailable !== null
+const guard = 'core/cutover/guard'
 const decide = 'core/rollout/decide'
 const outcome = 'core/rollout/outcome'
 const progress = 'core/rollout/progress'
@@ -139,6 +143,30 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     description: 'a failure is still listed after its release was aborted',
     edits: [['core/problems/node-problems.js', "!isRunning && outcome === 'aborted'", 'false']],
     suits: inOrder(releases, ['abort'])
+  },
+  'no-guard': {
+    description: 'by default, any number of members stop at once',
+    edits: [[`${guard}/stop-guard.js`, 'size < defaultMembersMin', 'true']],
+    suits: ({ cluster }) => cluster?.maxUnavailable === null,
+    needsCluster: true
+  },
+  'down-uncounted': {
+    description: 'maxUnavailable does not count a member whose app is down',
+    edits: [[`${guard}/inquiry.js`, "app === 'serving' ? 'available' : 'down'", "'available'"]],
+    suits: (history) => isStrict(history) && inOrder(['break-app'])(history),
+    needsCluster: true
+  },
+  'silent-uncounted': {
+    description: 'maxUnavailable does not count a member that does not answer',
+    edits: [['daemon/node/stop-guard/group-inquirer.js', 'roster.mayBeIn(scope)', '[]']],
+    suits: (history) => isStrict(history) && inOrder(['vanish', 'leave', 'restart'])(history),
+    needsCluster: true
+  },
+  'rollback-unguarded': {
+    description: 'the rollback after an abort does not ask the stop guard',
+    edits: [[`${guard}/app-state.js`, "event.tag === 'tick'", 'false']],
+    suits: (history) => isStrict(history) && inOrder(['abort'])(history),
+    needsCluster: true
   },
   presence: {
     description: 'a rollout waits for nodes that are gone',

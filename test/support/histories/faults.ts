@@ -1,5 +1,6 @@
 /** Begins and ends the faults of single servers, of messages and of the database. */
 import type { Checker } from './checker.ts'
+import { memberApp } from './cluster.ts'
 import type { Fault } from './hardships.ts'
 import type { Network } from './network.ts'
 import type { Server } from './server.ts'
@@ -73,6 +74,12 @@ export class Faults {
       case 'fill-disk':
         server.app.isDiskFull = true
         return () => void (server.app.isDiskFull = false)
+      case 'break-app': {
+        const builds = this.#world.checker.releases.map(({ build }) => build.number)
+        const app = memberApp(server)
+        app.break(fault.isFixedByRelease === true ? Math.max(...builds) : Infinity)
+        return () => void (app.brokenUpTo = 0)
+      }
       case 'set-clock':
         server.setClock(fault.offsetMs)
         this.#world.checker.onUnreachable(server)

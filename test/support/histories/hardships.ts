@@ -15,6 +15,8 @@ export type Fault = { readonly forMs: number } & (
   | { readonly tag: 'hold' | 'fill-disk'; readonly pick: number }
   | { readonly tag: 'set-clock'; readonly pick: number; readonly offsetMs: number }
   | { readonly tag: 'lose-messages'; readonly share: number }
+  /** Only in a cluster. The app exits, and no build starts there, or none of those so far. */
+  | { readonly tag: 'break-app'; readonly pick: number; readonly isFixedByRelease?: boolean }
 )
 
 export type Hardship =
@@ -36,6 +38,13 @@ export function isFault(action: Action | Hardship): action is Fault {
 
 export type HardStep = (Action | Hardship) & { readonly afterMs: number }
 
+export interface ClusterTerms {
+  /** Null for the default. */
+  readonly maxUnavailable: number | null
+  /** The number of values of the label that `groupBy` names. */
+  readonly shards?: number
+}
+
 export interface HardHistory extends Omit<History, 'steps'> {
   /** Whether servers reach only seeders and publishers, and never each other. */
   readonly isStar?: boolean
@@ -45,10 +54,12 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly reliesOnGate?: boolean
   /** Whether anyone may join. The checkers' rules assume members, so only a crash fails it. */
   readonly isOpen?: boolean
+  /** Makes the app stop for each upgrade, under this limit. */
+  readonly cluster?: ClusterTerms
   readonly steps: readonly HardStep[]
 }
 
-type Drawn = Exclude<Hardship['tag'], 'widen-all'>
+type Drawn = Exclude<Hardship['tag'], 'widen-all' | 'break-app'>
 
 const weights: Readonly<Record<Drawn, number>> = {
   outage: 2,

@@ -44,6 +44,8 @@ export class ProblemChecker {
   readonly #world: ProblemWorld
   readonly #episodes = new Map<Server, Episode>()
   readonly #troubledMs = new Map<Server, number>()
+  /** When each server was last down or possibly unheard, so that a cluster may wait for it. */
+  readonly #hinderedMs = new Map<Server, number>()
   #checks = 0
 
   constructor(world: ProblemWorld) {
@@ -54,6 +56,12 @@ export class ProblemChecker {
     const { network, checker } = this.#world
     const { nowMs } = network
     for (const server of checker.online) this.#follow(server)
+    for (const server of network.hosts.filter((host) => host instanceof Server)) {
+      const isUnheard =
+        server.peers.length < network.hosts.filter(({ process }) => process).length - 1
+      if (!this.#episodes.has(server) && !isUnheard && network.lossEndMs < nowMs) continue
+      this.#hinderedMs.set(server, nowMs)
+    }
     // A publisher's home always knows a release.
     const viewer = network.hosts.find(
       ({ process, rightClockMs }) =>
@@ -147,6 +155,9 @@ export class ProblemChecker {
         (hasFailed && !subject.isAborted) ||
         (subject === runs && (hasFailed || runs?.isStopped === true)),
       disk: checker.releases.some(({ wasBlocked, seq }) => wasBlocked && seq > (runs?.seq ?? 0)),
+      waiting: network.hosts.some(
+        (host) => host instanceof Server && (this.#hinderedMs.get(host) ?? 0) > recentMs
+      ),
       behind: subject !== undefined && subject.seq >= (runs?.seq ?? 0) && subject !== runs
     }
     // The viewer may not have heard of an abort yet.

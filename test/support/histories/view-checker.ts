@@ -72,7 +72,11 @@ export class ViewChecker {
     const { knowledge } = this.#checker
     // A server with a wrong clock takes the records of others for too old or too new.
     if (server.rightClockMs > nowMs - 10 * MINUTE) return
-    const why = once(async () => JSON.stringify(await server.node!.why(null)))
+    const why = once(async () => {
+      const { conditions } = await server.node!.why(null)
+      // Under `maxUnavailable`, the stop guard rightly waits for a member that has departed.
+      return JSON.stringify(conditions.filter(({ id }) => id !== 'group'))
+    })
     for (const [other, { atMs, limitMs }] of this.#departures) {
       // A node that has just arrived, or has no peer, cannot know yet.
       const sinceMs = Math.max(atMs, release.publishedMs)

@@ -2,12 +2,13 @@
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { resumeNumber } from '../../../lib/core/trust/queries/release-permission.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
-import type { Build } from './app.ts'
+import { App, type Build } from './app.ts'
 import { Checker, type Violation } from './checker.ts'
+import { Cluster } from './cluster.ts'
 import { Faults } from './faults.ts'
 import { isFault, type HardHistory, type Hardship } from './hardships.ts'
 import { type Action, type Target, applyAction, type ActionOf, type Playable } from './history.ts'
-import { Network } from './network.ts'
+import { Network, type Process } from './network.ts'
 import { ProblemChecker } from './problem-checker.ts'
 import type { Published } from './published.ts'
 import { Seeder } from './publisher.ts'
@@ -53,6 +54,7 @@ class World implements ServerWorld, Playable<Server> {
   readonly #history: HardHistory
   readonly team: Team
   readonly #seeder: Seeder | null
+  readonly #cluster: Cluster | null
   isDatabaseDown = false
   readonly #views: ViewChecker
   readonly #problems = new ProblemChecker(this)
@@ -71,6 +73,7 @@ class World implements ServerWorld, Playable<Server> {
     this.#history = history
     this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
     this.team = new Team(this, history)
+    this.#cluster = history.cluster === undefined ? null : new Cluster(this, history.cluster)
     if (history.isStar === true) this.count('star network')
     if (history.servers >= 60) this.count('60 servers')
   }
@@ -86,6 +89,14 @@ class World implements ServerWorld, Playable<Server> {
 
   buildOf(release: string): Build {
     return this.checker.find(release)!.build
+  }
+
+  createApp(server: Server): App {
+    return this.#cluster?.createApp(server) ?? new App(server, this)
+  }
+
+  async equip(server: Server, process: Process) {
+    return { deps: { group: this.#cluster?.portFor(server, process) }, options: {} }
   }
 
   onStart(server: Server, release: string): void {
@@ -127,6 +138,7 @@ class World implements ServerWorld, Playable<Server> {
     await this.team.found()
     for (let i = 0; i < this.#history.servers; i++) await this.join()
     await this.pass(this.seed % 3 === 0 || this.#history.servers > 12 ? 2 * MINUTE : 30 * MINUTE)
+    this.#cluster?.found()
   }
 
   async pass(ms: number, everyMs = checkMs): Promise<void> {
@@ -136,7 +148,8 @@ class World implements ServerWorld, Playable<Server> {
       this.#checksMs = this.#checksMs.filter((atMs) => atMs > network.nowMs)
       await network.run(Math.min(endMs, network.nowMs + everyMs, ...this.#checksMs) - network.nowMs)
       checker.observe()
-      checker.checkProgress()
+      // A member may have to wait for another. That it does not wait for ever is checked at the end.
+      if (this.#cluster === null) checker.checkProgress()
       this.#isRolloutOpen = await this.#views.check()
       await this.#problems.check()
     }
@@ -206,6 +219,7 @@ class World implements ServerWorld, Playable<Server> {
     await this.#faults.endAll()
     await this.team.openLaptop()
     await this.team.resume({ isPausedOnly: true })
+    await this.#revokeDeparted()
     if (checker.online.length === 0) await this.join()
     checker.onDisturbance()
     let last = await this.#converge()
@@ -222,6 +236,14 @@ class World implements ServerWorld, Playable<Server> {
     await this.apply({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
     this.count('fix after a failure')
     await this.#converge()
+  }
+
+  /** A cluster waits for a member that is gone until it is revoked. */
+  async #revokeDeparted(): Promise<void> {
+    if (this.#cluster === null) return
+    const { departed } = this.#cluster
+    this.#cluster.onRevoke(departed)
+    await this.team.revoke(departed)
   }
 
   /** Every server reaches the last release if it is good, and otherwise leaves all that are not. */
@@ -272,6 +294,7 @@ class World implements ServerWorld, Playable<Server> {
     prepare?.(server)
     server.side = this.team.laptop.side
     await server.boot()
+    if (this.#cluster !== null) await server.node!.label(this.#cluster.labelsOf(server))
   }
 
   pick({ pick, canary }: Target): Server | undefined {
@@ -288,6 +311,7 @@ class World implements ServerWorld, Playable<Server> {
     this.log(`${server.name} stops`)
     await server.stop(isOrderly)
     this.checker.onDeparture(server)
+    this.#cluster?.onDeparture(server)
     this.#views.onDeparture(server, isOrderly)
     if (!isOrderly) this.checker.onUnreachable(server)
     this.#checksMs.push(this.network.nowMs + waitLimitsMs[isOrderly ? 'left' : 'vanished'])

@@ -6,6 +6,7 @@ import { readState } from './state-sections.ts'
 import type { Hook, OtaJson, StateRules } from './types.ts'
 
 /** With `activate`, these describe the service that reads the data. */
+const serviceHandoverKeys = ['observe', 'maxUnavailable', 'groupBy']
 const serviceKeys = ['startTimeout', 'listen', 'health', 'handover', metricsKey] as const
 
 /** Their presence suggests that `start` was left out by mistake. */
@@ -48,7 +49,7 @@ export function checkDataFields(get: GetField): StateRules {
     get(key).or(null, () => refuse(`"${key}"`, '"start", "image" or "activate"'))
   }
   for (const [key] of orEmpty(get('handover')).entries(Infinity)) {
-    if (key !== 'observe') refuse(`"handover.${key}"`)
+    if (!serviceHandoverKeys.includes(key)) refuse(`"handover.${key}"`)
   }
   checkServiceProbe(get('health'))
   const source = orEmpty(get('responsibility')).object('from', 'run', 'fixed')('from')

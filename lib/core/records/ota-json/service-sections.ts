@@ -60,6 +60,8 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
     'linger',
     'drainMax',
     'maxPause',
+    'maxUnavailable',
+    'groupBy',
     'proxy',
     'trustedProxies'
   )
@@ -75,11 +77,20 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
     // The drain is part of the pause: leave half of it for the new version to start.
     stallMaxMs: drainMaxMs ?? Math.min(defaultStallMaxMs, (maxPauseMs ?? Infinity) / 2),
     maxPauseMs,
+    ...readStopLimit(get('maxUnavailable'), get('groupBy')),
     proxy: get('proxy').or(needsProxy ? 'bytes' : 'off', (value) =>
       value.oneOf('off', 'bytes', 'hold')
     ),
     ...get('trustedProxies').or({}, (value) => ({ trustedProxies: value.set(64, readPeers) }))
   }
+}
+
+function readStopLimit(limit: Field, label: Field): Pick<Handover, 'maxUnavailable' | 'groupBy'> {
+  const maxUnavailable = limit.or(null, (value) => value.integer(1, 1_000))
+  const groupBy = label.or(null, (value) => value.text(32, /^[a-z0-9][a-z0-9._-]*$/))
+  if (maxUnavailable !== null) return { maxUnavailable, ...(groupBy !== null && { groupBy }) }
+  if (groupBy !== null) label.fail('needs maxUnavailable', 'add "maxUnavailable": 1 beside it')
+  return {}
 }
 
 function readPeers(field: Field): string {

@@ -102,6 +102,10 @@ export interface Handover {
   readonly stallMaxMs: number
   /** The maximum downtime of an exclusive handover; null for no limit. */
   readonly maxPauseMs: number | null
+  /** The most members of a group that may be unavailable, for any reason, after a stop. */
+  readonly maxUnavailable?: number
+  /** The label whose values divide the channel into groups. */
+  readonly groupBy?: string
   readonly proxy: 'off' | 'bytes' | 'hold'
   /** With `hold`: addresses, CIDR blocks or `private`, whose forwarding headers reach the app. */
   readonly trustedProxies?: readonly string[]

@@ -253,6 +253,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
+  if (turn.isRepair === true) return chosen
   const claimsPlace =
     facts.rollout.rules.claimsPlace &&
     turn.isAdmitted &&

@@ -55,7 +55,8 @@ export function evaluateConditions(
     ...evaluateOperatorConditions(context, query.mode === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),
-    ...fleetConditions(context, query)
+    ...fleetConditions(context, query),
+    group: groupCondition(context)
   }
   // The local analysis can close the gate for this node alone.
   const block = analysisBlock(context)
@@ -152,6 +153,12 @@ export function awaitsRetry(run: Run): boolean {
     run.failedTries === 1 &&
     run.enrolments.some(({ arm, isFinished }) => arm === 'canary' && !isFinished)
   )
+}
+
+function groupCondition({ input, facts }: RolloutContext): CheckOutcome {
+  const { stopWait } = input.node
+  const isWaiting = stopWait !== undefined && equal(stopWait.release, facts.id)
+  return result(!isWaiting, isWaiting ? stopWait.text : 'no other member to wait for')
 }
 
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */

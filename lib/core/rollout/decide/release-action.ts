@@ -93,7 +93,7 @@ export function actionForRelease(
 }
 
 /** Conditions that do not apply to a shadow, since it involves no cutover. */
-const ignoredForShadow = ['weight', 'place', 'shadow', 'gate', 'jitter'] as const
+const ignoredForShadow = ['weight', 'place', 'shadow', 'gate', 'jitter', 'group'] as const
 
 function hasShadowed({ input, facts }: RolloutContext): boolean {
   const { shadowed = null } = input.node
@@ -111,6 +111,7 @@ const ignoredForFetch = [
   'gate',
   'jitter',
   'ready',
+  'group',
   'consent',
   'level',
   'hold',

@@ -24,7 +24,7 @@ import {
   isStuckForGood,
   reportedTries
 } from './fault-attribution.ts'
-import { mustWithdraw } from './withdrawal.ts'
+import { hasYieldedTurn, mustWithdraw } from './withdrawal.ts'
 import { checkpoints, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 
@@ -210,8 +210,8 @@ function canaryOutcome(
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
-    if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter || !mustWithdraw(context))
-      return null
+    if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
+    if (!mustWithdraw(context) && !hasYieldedTurn(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }

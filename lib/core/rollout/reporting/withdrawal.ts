@@ -13,6 +13,12 @@ export function mustWithdraw(context: RolloutContext): boolean {
   return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
 }
 
+/** An enrolled node that has long waited for members that are down gives up its turn. */
+export function hasYieldedTurn({ input, facts }: RolloutContext): boolean {
+  const { stopWait, busy } = input.node
+  return busy === null && stopWait?.isLasting === true && equal(stopWait.release, facts.id)
+}
+
 /** That failure was published as a shadow result, and must not count twice. */
 function hasFailedFirstShadow({ input, facts }: RolloutContext): boolean {
   const { shadowed = null, quarantine } = input.node

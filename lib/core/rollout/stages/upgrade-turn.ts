@@ -49,6 +49,8 @@ export interface Turn {
   readonly isCounted: boolean
   /** The node may upgrade despite a hold, to provide the evidence that resolves it. */
   readonly isAllowedUnderHold: boolean
+  /** The release replaces a failing app out of turn. The node does not enrol, and keeps its place. */
+  readonly isRepair?: boolean
 }
 
 export const manualText = 'applied manually, out of turn; its reports are not counted'
@@ -68,6 +70,9 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
+  // The nodes whose turn it is wait for this one, and the release may be its fix.
+  if (input.node.blocksGroup === true && isActive(run))
+    return { ...uncountedTurn('its app is failing, and others wait for it', true), isRepair: true }
   return turns[facts.rollout.rules.turnBy](context, run, position)
 }
 

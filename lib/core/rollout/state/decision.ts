@@ -58,7 +58,8 @@ export const conditionOrder = [
   'gate',
   'jitter',
   'space',
-  'ready'
+  'ready',
+  'group'
 ] as const
 
 export type ConditionId = (typeof conditionOrder)[number]

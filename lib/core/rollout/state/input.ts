@@ -115,6 +115,15 @@ export interface NodeFacts {
   readonly restarted?: BaselineRestart | null
   /** Health of the running version. Null during a handover, whose result applies. */
   readonly health?: Health | null
+  /** Why the stop guard would not let this release stop the app now. */
+  readonly stopWait?: {
+    readonly release: Bytes
+    readonly text: string
+    /** Members have been down for long, so the wait may last until someone repairs them. */
+    readonly isLasting: boolean
+  }
+  /** The app is failing, and other members cannot stop theirs until it works again. */
+  readonly blocksGroup?: boolean
   /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: MetricMeasurements | null
   /** The latest canary analysis on this node. */

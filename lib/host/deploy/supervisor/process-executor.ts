@@ -157,6 +157,11 @@ export class ProcessExecutor {
     }
   }
 
+  /** Whether the latest probe of a process has failed. */
+  hasFailedProbe(slot: SlotName): boolean {
+    return (this.#running[slot]?.prober?.failure ?? null) !== null
+  }
+
   /** The responsibility of a process, 0 to 100; 0 if unknown. */
   responsibilityOf(slot: SlotName): number {
     const running = this.#running[slot]

@@ -56,7 +56,9 @@ const samples: readonly object[] = [
       observe: 1,
       linger: 1,
       drainMax: 1,
-      maxPause: 1
+      maxPause: 1,
+      maxUnavailable: 1,
+      groupBy: 'shard'
     },
     responsibility: { fixed: 1 },
     'x-upswell-metrics': {

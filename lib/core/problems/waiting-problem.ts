@@ -1,0 +1,42 @@
+/** A node that keeps its app running, because a stop would leave too few members of its group available. */
+import { SECOND } from '../base/units.ts'
+import { describeStopWait } from '../cutover/guard/wait-text.ts'
+import { roughly } from './fault-text.ts'
+import { onNode, type Subject } from './remedies.ts'
+import type { Problem, Remedy } from './types.ts'
+
+export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
+  const { waiting } = subject.node.faults ?? {}
+  if (waiting === undefined) return null
+  const nameOf = (key: string): string => {
+    const name = subject.channel.names?.get(key)
+    return name && name !== key ? `${name} (${key})` : key
+  }
+  const awaited = describeStopWait(waiting, nameOf)
+  // A key is part of a command, so a node must not be able to put anything else there.
+  const member = waiting.members.find(({ key }) => /^[a-z\d]{8}$/.test(key))
+  return {
+    kind: 'waiting',
+    severity: 'warning',
+    release: null,
+    text: `may not stop its app, and has waited ${roughly(waiting.forMs)} for ${awaited}`,
+    figure: { value: Math.round(waiting.forMs / SECOND), unit: 'seconds' },
+    remedies:
+      member === undefined
+        ? [onNode(subject, 'to see why it has no peer', 'ota-node doctor')]
+        : remediesFor(member)
+  }
+}
+
+function remediesFor({ key, state }: { key: string; state: string }): readonly Remedy[] {
+  const repair =
+    state === 'silent'
+      ? {
+          purpose: `start or reconnect ${key}; to check, on that server`,
+          command: 'ota-node doctor'
+        }
+      : { purpose: `repair ${key}; to see its failure`, command: `ota-publish why ${key}` }
+  if (state !== 'silent' && state !== 'down')
+    return [{ purpose: `to see what ${key} is doing`, command: 'ota-publish nodes' }]
+  return [repair, { purpose: 'if it is gone for good', command: `ota-publish revoke ${key}` }]
+}

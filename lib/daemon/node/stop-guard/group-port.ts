@@ -1,0 +1,21 @@
+/** What the stop guard needs from the network and the host. */
+import type { Bytes } from '../../../core/base/bytes.ts'
+import type { Random } from '../../../core/base/ports.ts'
+import type { GroupExchange } from '../../../net/gossip/status/group-exchange.ts'
+
+/** A release's `handover.maxUnavailable` and `handover.groupBy`. */
+export interface StopLimit {
+  readonly maxUnavailable: number
+  readonly groupBy: string | null
+}
+
+export interface GroupPort {
+  readonly random: Random
+  readonly exchange: Pick<GroupExchange, 'serve' | 'request' | 'answer'>
+  /** Null if the unpacked release sets no limit. Rejects if its `ota.json` cannot be read. */
+  limitOf(release: string): Promise<StopLimit | null>
+  /** Whether the latest probe has failed. The app counts as failing only after `health.badFor`. */
+  hasFailedProbe(): boolean
+  /** Whether a member is known to be too old to answer. */
+  isOutdated(key: Bytes): boolean
+}

@@ -1,0 +1,331 @@
+/**
+ * Gives the stop guard its facts. Whoever wants to stop the app asks again until it may, and the
+ * controller keeps asking the group for as long as that goes on.
+ */
+import { fromHex, toHex } from '../../../core/base/bytes.ts'
+import { attempt, isOtaError } from '../../../core/base/errors.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { isPreparingHandover } from '../../../core/cutover/edges/pre-install-check.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import { appState, stopsApp, type AppState } from '../../../core/cutover/guard/app-state.ts'
+import { decideStop, type StopWait } from '../../../core/cutover/guard/stop-guard.ts'
+import { describeStopWait } from '../../../core/cutover/guard/wait-text.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
+import { graceMs } from '../../../core/problems/facts.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import { awaitedMembersMax } from '../../../core/records/status-report.ts'
+import type { GroupRequest, RequestPurpose } from '../../../core/records/frames/group.ts'
+import type { NodeFacts } from '../../../core/rollout/state/input.ts'
+import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
+import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
+import type { EventPublisher } from '../event-publisher.ts'
+import { GroupInquirer, nameIn } from './group-inquirer.ts'
+import type { GroupPort, StopLimit } from './group-port.ts'
+import { Roster } from './roster.ts'
+
+const times = {
+  /** Between requests: at first, and once the wait is for a repair. */
+  askMs: 2 * SECOND,
+  slowAskMs: 4 * SECOND,
+  /** A wait for members that are down is no passing fault after this long. */
+  lastingMs: 30 * SECOND,
+  /** Between attempts to learn the groups of members that have not stated theirs. */
+  introduceMs: 10 * MINUTE
+}
+
+interface StopControllerDeps {
+  readonly ports: NodePorts
+  readonly services: Pick<NodeDeps, 'authority' | 'pool' | 'gossip' | 'deployer'>
+  readonly options: Pick<NodeOptions, 'network' | 'pair' | 'channel'>
+  readonly port: GroupPort
+  readonly events: Pick<EventPublisher, 'publish'>
+  readonly state: () => CutoverState
+  readonly labels: () => Readonly<Record<string, string>>
+  /** Asks for a reconcile, in which a stop that is still wanted is requested again. */
+  readonly onChange: () => void
+}
+
+interface StopWaitView extends StopWait {
+  readonly forMs: number
+  /** Completes "waiting for". */
+  readonly text: string
+}
+
+interface Want {
+  readonly purpose: RequestPurpose
+  readonly limit: StopLimit | null
+  /** The requests sent since the stop was last asked for. */
+  unrenewed: number
+}
+
+export class StopController {
+  readonly #deps: StopControllerDeps
+  readonly #roster: Roster
+  readonly #inquirer: GroupInquirer
+  readonly #limits = new Map<string, StopLimit | null>()
+  /** The limit of the installed or incoming release, under which the roster is kept. */
+  #limit: StopLimit | null = null
+  #want: Want | null = null
+  /** From a permit until the cutover state shows the stop. */
+  #isStopping = false
+  #unavailableSinceMs: number | null = null
+  #awaitedUntilMs = -Infinity
+  #introduced = { about: '', atMs: -Infinity }
+  #logged = ''
+  #cancelTimer = noop
+  #cancelGather = noop
+
+  constructor(deps: StopControllerDeps) {
+    const { ports, services, port, options, labels } = deps
+    this.#deps = deps
+    this.#roster = new Roster(deps)
+    this.#inquirer = new GroupInquirer({
+      clock: ports.clock,
+      pool: services.pool,
+      roster: this.#roster,
+      port,
+      options,
+      labels,
+      own: () => this.#ownState(),
+      onAnswer: () => this.#decide() === null && deps.onChange(),
+      onRequest: (request) => this.#onRequest(request)
+    })
+  }
+
+  async open(): Promise<void> {
+    await this.#roster.open()
+  }
+
+  close(): void {
+    this.#end()
+  }
+
+  /** What the node waits for, unless it has only just asked. */
+  get wait(): StopWaitView | null {
+    const wait = this.#decide()
+    const { inquiry } = this.#inquirer
+    if (wait === null || inquiry === null || wait.cause === 'asking') return null
+    const forMs = this.#deps.ports.clock.steadyMs() - (this.#unavailableSinceMs ?? inquiry.sinceMs)
+    return { ...wait, forMs, text: describeStopWait(wait, (key) => this.#nameOf(key)) }
+  }
+
+  /** Whether the wait has long been for members that are down, so that others should go first. */
+  get isBlocked(): boolean {
+    const sinceMs = this.#unavailableSinceMs ?? Infinity
+    return this.#deps.ports.clock.steadyMs() >= sinceMs + times.lastingMs
+  }
+
+  /** Keeps the roster while a release sets a limit. Must run on the queue. */
+  async reconcile(): Promise<void> {
+    const { op } = this.#deps.state()
+    this.#roster.noteSync()
+    this.#limit = await this.#limitFor(op !== null && op.handover !== null ? op.release : null)
+    if (this.#limit === null) return
+    await this.#roster.update()
+    this.#introduce(this.#limit)
+  }
+
+  /**
+   * Runs `stop`, which replaces the app with `release`, if the guard allows that now. Otherwise
+   * returns false, and must be called again within seconds. Must run on the queue.
+   */
+  async whenPermitted(
+    { release, isManual }: { readonly release: string; readonly isManual: boolean },
+    stop: () => Promise<void>
+  ): Promise<boolean> {
+    const limit = await this.#limitFor(release)
+    if (limit !== null) await this.#roster.update()
+    // The default limits only the stops that Upswell chooses.
+    const isExempt = isManual && limit === null
+    if (!isExempt && this.#request('stop', limit) !== null) return false
+    // Nothing is awaited between the decision and this, so no answer can go out in between.
+    this.#isStopping = true
+    this.#end()
+    try {
+      await stop()
+    } finally {
+      this.#isStopping = false
+    }
+    return true
+  }
+
+  /** A wait for other members' turns is no fault, unless it takes unusually long. */
+  get fault(): Pick<NodeFaults, 'waiting'> {
+    const { wait } = this
+    if (wait === null || (wait.cause === 'turn' && wait.forMs < graceMs)) return {}
+    const members = wait.members
+      .slice(0, awaitedMembersMax)
+      .map(({ key, state }) => ({ key: toShortZ32(fromHex(key)), state }))
+    return { waiting: { cause: wait.cause, forMs: Math.round(wait.forMs), members } }
+  }
+
+  /** The facts for a rollout decision. */
+  get facts(): Pick<NodeFacts, 'stopWait' | 'blocksGroup'> {
+    const { ports } = this.#deps
+    const state = this.#deps.state()
+    const { op } = state
+    if (appState(state) === 'failing')
+      return { blocksGroup: ports.clock.steadyMs() < this.#awaitedUntilMs }
+    if (op === null || !stopsApp(op)) return {}
+    const isStaged = op.state === 'waiting' && op.turn === 'no'
+    const text = isStaged ? this.#turnBlock() : isPreparingHandover(op) ? this.wait?.text : null
+    if (!text) return {}
+    const isLasting = this.isBlocked
+    return { stopWait: { release: fromZ32(op.release), text: `waiting for ${text}`, isLasting } }
+  }
+
+  /**
+   * Finds out whether a turn could stop the app. A node that has found members down goes on after
+   * its turn has passed to another, so that its status keeps naming them.
+   */
+  probe({ isTurn }: { readonly isTurn: boolean }): void {
+    if (!isTurn && this.#unavailableSinceMs === null) return
+    const isStopWanted = this.#want?.purpose === 'stop' && this.#want.unrenewed <= 1
+    if (this.#limit !== null && !isStopWanted) this.#request('probe', this.#limit)
+  }
+
+  /** Retries the releases that could not start only because the app was failing anyway. */
+  retryEvents(): readonly Event[] {
+    const state = this.#deps.state()
+    if (this.#limit === null || appState(state) !== 'serving') return []
+    return state.quarantine
+      .filter(({ active, code, nextMs }) => active && code === 'baseline-bad' && nextMs !== null)
+      .map(({ release }) => ({ tag: 'retry', release, isRepaired: true }))
+  }
+
+  /** A node that began its turn and then waited for a repair would look silent to the others. */
+  #turnBlock(): string | null {
+    if (this.#limit === null) return null
+    const wait = this.#want === null ? ({ cause: 'asking', members: [] } as const) : this.#decide()
+    return wait && describeStopWait(wait, (key) => this.#nameOf(key))
+  }
+
+  /** A release without a limit keeps that of the running one, so that a rollback cannot drop it. */
+  async #limitFor(incoming: string | null): Promise<StopLimit | null> {
+    const running = this.#deps.state().pointer?.release
+    if (running === undefined) return null
+    return (
+      (incoming === null ? null : await this.#limitOf(incoming)) ?? (await this.#limitOf(running))
+    )
+  }
+
+  async #limitOf(release: string): Promise<StopLimit | null> {
+    if (this.#limits.has(release)) return this.#limits.get(release) ?? null
+    const error = await attempt(async () => {
+      this.#limits.set(release, await this.#deps.port.limitOf(release))
+    })
+    // Damaged files are repaired, and read again then.
+    return isOtaError(error) ? this.#limit : (this.#limits.get(release) ?? null)
+  }
+
+  #request(purpose: RequestPurpose, limit: StopLimit | null): StopWait | null {
+    const before = this.#inquirer.inquiry
+    const inquiry = this.#inquirer.inquire(purpose, limit)
+    this.#want = { purpose, limit, unrenewed: 0 }
+    const wait = this.#decide()
+    if (inquiry === before) return wait
+    if (wait === null && purpose === 'stop') return null
+    this.#ask()
+    this.#cancelGather()
+    this.#cancelGather = this.#deps.ports.clock.after(SECOND, this.#deps.onChange)
+    return wait
+  }
+
+  #decide(): StopWait | null {
+    const { inquiry } = this.#inquirer
+    if (this.#want === null || inquiry === null) return null
+    const { limit } = this.#want
+    const isUnknown = limit !== null && !this.#roster.isKnown
+    return decideStop({
+      nowMs: this.#deps.ports.clock.steadyMs(),
+      app: appState(this.#deps.state()),
+      maxUnavailable: limit?.maxUnavailable ?? null,
+      others: isUnknown ? null : this.#inquirer.others(),
+      inquiry
+    })
+  }
+
+  #ask(): void {
+    const { ports, onChange } = this.#deps
+    this.#cancelTimer()
+    this.#inquirer.ask({ isBlocked: this.isBlocked })
+    this.#cancelTimer = ports.clock.after(this.isBlocked ? times.slowAskMs : times.askMs, () => {
+      if (this.#want === null || this.#want.unrenewed++ > 1) this.#end()
+      else {
+        this.#noteWait()
+        this.#ask()
+      }
+      onChange()
+    })
+  }
+
+  #noteWait(): void {
+    const { ports, events } = this.#deps
+    const { wait } = this
+    const isLost = wait?.cause === 'unavailable' || wait?.cause === 'unknown-group'
+    this.#unavailableSinceMs = isLost ? (this.#unavailableSinceMs ?? ports.clock.steadyMs()) : null
+    if (wait === null || wait.text === this.#logged) return
+    this.#logged = wait.text
+    events.publish('stop-waits', {
+      cause: wait.cause,
+      text: `the app keeps running: waiting for ${wait.text}`
+    })
+  }
+
+  #end(): void {
+    this.#cancelTimer()
+    this.#cancelGather()
+    this.#inquirer.end()
+    this.#want = this.#unavailableSinceMs = null
+    this.#logged = ''
+  }
+
+  #ownState(): { readonly app: AppState; readonly isPreparing: boolean } | null {
+    const state = this.#deps.state()
+    const { pointer, op } = state
+    if (pointer === null) return null
+    const app = this.#isStopping ? 'switching' : appState(state)
+    return {
+      app: app === 'serving' && this.#deps.port.hasFailedProbe() ? 'failing' : app,
+      isPreparing: op?.turn === 'upgrade' && isPreparingHandover(op) && stopsApp(op)
+    }
+  }
+
+  #onRequest(request: GroupRequest): void {
+    const { ports, onChange } = this.#deps
+    if (request.isBlocked) {
+      this.#awaitedUntilMs = ports.clock.steadyMs() + times.lastingMs
+      if (this.facts.blocksGroup === true) onChange()
+    }
+    if (this.#limit === null) return
+    // A request can be replayed, so it never moves a member to another group. An answer does.
+    const [key, { groupBy, group }] = [toHex(request.node), nameIn(request)]
+    const isListed = this.#roster.mayBeIn({ groupBy: null, group: null }).includes(key)
+    const hasMoved = groupBy === this.#limit.groupBy && this.#roster.groupOf(key, groupBy) !== group
+    if (isListed && !hasMoved) return
+    this.#roster.add(key)
+    onChange()
+  }
+
+  /** The groups are learnt ahead, because a member that has failed cannot state its own any more. */
+  #introduce(limit: StopLimit): void {
+    const { ports, services } = this.#deps
+    if (services.gossip.peers().length === 0) return
+    const nowMs = ports.clock.steadyMs()
+    const unplaced = this.#roster
+      .mayBeIn({ groupBy: null, group: null })
+      .filter((key) => this.#roster.groupOf(key, limit.groupBy) === undefined)
+    const about = JSON.stringify([this.#inquirer.groupUnder(limit), this.#roster.isKnown, unplaced])
+    const isDue = unplaced.length > 0 && nowMs >= this.#introduced.atMs + times.introduceMs
+    if (about === this.#introduced.about && !isDue) return
+    this.#introduced = { about, atMs: nowMs }
+    this.#inquirer.introduce(limit)
+  }
+
+  #nameOf(hex: string): string {
+    const key = fromHex(hex)
+    const name = this.#deps.services.gossip.status?.table.nameOf(key)
+    return name ? `${name} (${toShortZ32(key)})` : toShortZ32(key)
+  }
+}

@@ -1,0 +1,238 @@
+import assert from 'node:assert/strict'
+import type { ChildProcess } from 'node:child_process'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Problem } from '../../../lib/core/problems/types.ts'
+import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
+import { stop } from '../../demo/processes.ts'
+import { readStatus } from '../../support/daemon/running-node.ts'
+import { reservePort } from '../../support/ports.ts'
+import { waitFor } from '../../support/wait.ts'
+import { CommandError, type Shell } from '../install/shell.ts'
+import { EtcdClients, writeRelease } from './etcd.ts'
+
+export const stepNames = ['good', 'rollback', 'crash', 'variable', 'restart', 'down']
+
+const stepTimeoutMs = 60 * MINUTE
+/** A write may time out on a member that is stopping, and then wait for an election. */
+const gapMaxMs = 15 * SECOND
+
+interface Options {
+  readonly size: number
+  readonly program: string
+  readonly bootstrap: string
+  /** Uses the plan `fast` and a short trial. */
+  readonly isQuick: boolean
+}
+
+interface Member {
+  readonly name: string
+  readonly home: string
+  readonly port: number
+  readonly peerUrl: string
+  node?: ChildProcess
+}
+
+/** Takes an etcd cluster through every kind of stop, and checks after each that its quorum held. */
+export class EtcdScenario {
+  readonly #shell: Shell
+  readonly #log: (text: string) => void
+  readonly #options: Options
+  readonly #network: readonly string[]
+  readonly #members: Member[] = []
+  readonly #maxUnavailable: number
+  #releases = 0
+  /** The versions that the cluster has run, oldest first. */
+  readonly #served: string[] = []
+
+  constructor(shell: Shell, log: (text: string) => void, options: Options) {
+    this.#shell = shell
+    this.#log = log
+    this.#options = options
+    this.#network = ['--bootstrap', options.bootstrap, '--host', '127.0.0.1']
+    this.#maxUnavailable = (options.size - 1) / 2
+  }
+
+  async run(names: readonly string[]): Promise<void> {
+    const steps: Record<string, () => Promise<void>> = {
+      good: async () => await this.#untilAllRun(await this.#release()),
+      rollback: () => this.#rollBack(),
+      crash: () => this.#releaseCrash(),
+      variable: () => this.#setVariable(),
+      restart: () => this.#restart(),
+      down: () => this.#releaseWhileDown()
+    }
+    await this.#install()
+    const clients = new EtcdClients(this.#members.map(({ port }) => port))
+    try {
+      for (const name of names) {
+        clients.reset()
+        await steps[name]!()
+        await this.#check(name, clients)
+      }
+    } finally {
+      await clients.stop()
+    }
+  }
+
+  async #check(step: string, clients: EtcdClients): Promise<void> {
+    const { fewestServing, longestGapMs, acknowledged } = clients
+    const gap = `${(longestGapMs / SECOND).toFixed(1)} s`
+    const writes = `${acknowledged.length} writes so far, at most ${gap} apart`
+    this.#log(`${step}: at least ${fewestServing} members served; ${writes}`)
+    assert.ok(fewestServing > this.#options.size / 2, `${step}: the quorum was lost`)
+    assert.ok(longestGapMs < gapMaxMs, `${step}: no write succeeded for ${gap}`)
+    for (const { name, port } of this.#members)
+      assert.deepEqual(await clients.lostOn(port), [], `${step}: ${name} has lost writes`)
+  }
+
+  async #install(): Promise<void> {
+    const shell = this.#shell
+    const init = ['--name', 'demo', '--solo', '--private', '--memory', '64MiB']
+    await shell.withKey('init', ...init, '--slots', '65535', ...this.#network)
+    for (let number = 1; number <= this.#options.size; number++) {
+      const [name, port] = [`etcd-${number}`, await reservePort()]
+      const peerUrl = `http://127.0.0.1:${await reservePort()}`
+      this.#members.push({ name, home: join(shell.folder, name), port, peerUrl })
+    }
+    for (const member of this.#members) {
+      await mkdir(member.home)
+      await writeFile(join(member.home, 'ota-node.toml'), this.#configOf(member))
+      await this.#start(member)
+    }
+    await this.#until('the nodes', this.#members, () => true)
+    await this.#untilAllRun(await this.#release())
+    this.#log('installed')
+  }
+
+  #configOf({ name, home, port, peerUrl }: Member): string {
+    const env = {
+      STARTS: `${home}.starts`,
+      ETCD_NAME: name,
+      ETCD_DATA_DIR: `${home}.data`,
+      ETCD_LISTEN_CLIENT_URLS: `http://127.0.0.1:${port}`,
+      ETCD_ADVERTISE_CLIENT_URLS: `http://127.0.0.1:${port}`,
+      ETCD_LISTEN_PEER_URLS: peerUrl,
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrl,
+      ETCD_INITIAL_CLUSTER: this.#members.map((one) => `${one.name}=${one.peerUrl}`).join()
+    }
+    const lines = Object.entries(env).map(([key, value]) => `${key} = "${value}"\n`)
+    return `[app.env]\n${lines.join('')}`
+  }
+
+  async #start(member: Member): Promise<void> {
+    const { name, home, port } = member
+    const local = ['--home', home, '--name', name, '--listen', `client=tcp:127.0.0.1:${port}`]
+    const args = ['run', '--invite', 'demo.invite', ...local, ...this.#network]
+    member.node = await this.#shell.start(name, 'ota-node', ...args)
+  }
+
+  /** Returns the version, once every running node has its files. */
+  async #release(isBroken = false): Promise<string> {
+    const { program, isQuick } = this.#options
+    const version = `${++this.#releases}.0.0`
+    const release = { version, program, isBroken, isQuick, maxUnavailable: this.#maxUnavailable }
+    await writeRelease(join(this.#shell.folder, 'app'), release)
+    await this.#shell.withKey('release', 'app', ...(isQuick ? ['--plan', 'fast'] : []))
+    return version
+  }
+
+  async #rollBack(): Promise<void> {
+    await this.#shell.withKey('rollback', '--wait', '--timeout', '60m')
+    await this.#untilAllRun(this.#served.at(-2)!)
+  }
+
+  async #releaseCrash(): Promise<void> {
+    const version = await this.#release(true)
+    const isHalted = ({ rollout }: NodeStatus): boolean =>
+      rollout?.label === version && rollout.phase === 'halted'
+    await this.#until('the halt', this.#members, isHalted)
+    await this.#untilAllRun(this.#served.at(-1)!, { isCompleted: false })
+  }
+
+  async #setVariable(): Promise<void> {
+    await writeFile(join(this.#shell.folder, 'token'), 'rotated')
+    await this.#shell.withKey('env', 'set', 'TOKEN', 'token', '--wait', '--timeout', '60m')
+    await this.#until('the variable', this.#members, async (status, member) => {
+      const isStarted = (await this.#startsOf(member)).at(-1)?.endsWith(' rotated') === true
+      return isStarted && isSteady(status)
+    })
+  }
+
+  /** All at once, as a configuration tool would. */
+  async #restart(): Promise<void> {
+    const before = await this.#countStarts(this.#members)
+    await Promise.all(
+      this.#members.map(({ home }) => this.#shell.run('ota-node', 'restart', '--home', home))
+    )
+    assert.equal(await this.#countStarts(this.#members), before + this.#members.length)
+    await this.#until('the restarts', this.#members, isSteady)
+  }
+
+  /** As many machines are off as may be unavailable, so no further member may stop. */
+  async #releaseWhileDown(): Promise<void> {
+    const off = this.#members.slice(0, this.#maxUnavailable)
+    const others = this.#members.slice(this.#maxUnavailable)
+    for (const { node } of off) await stop(node!, MINUTE)
+    const before = await this.#countStarts(others)
+    const version = await this.#release()
+    const namesAll = async (): Promise<boolean> => {
+      const waits = (await this.#problems()).filter(({ kind }) => kind === 'waiting')
+      return waits.some(({ text }) => off.every(({ name }) => text.includes(name)))
+    }
+    const options = { timeoutMs: stepTimeoutMs, everyMs: 10 * SECOND, signal: this.#shell.signal }
+    await waitFor('status to name the members that are off', namesAll, options)
+    await sleep(this.#options.isQuick ? 10 * SECOND : 5 * MINUTE)
+    assert.equal(await this.#countStarts(others), before, 'a further member was stopped')
+    for (const member of off) await this.#start(member)
+    await this.#untilAllRun(version)
+  }
+
+  /** `status` fails while there is a problem. */
+  async #problems(): Promise<readonly Problem[]> {
+    const output = await this.#shell.run('ota-publish', 'status').then(
+      (lines) => lines.map((line) => JSON.stringify(line)).join('\n'),
+      (error: unknown) => (error instanceof CommandError ? error.message : '')
+    )
+    return (output.match(/^\{.*/gm) ?? []).flatMap(
+      (line) => (JSON.parse(line) as { data?: { problems?: Problem[] } }).data?.problems ?? []
+    )
+  }
+
+  async #untilAllRun(version: string, { isCompleted = true } = {}): Promise<void> {
+    await this.#until(version, this.#members, async (status, member) => {
+      const isStarted = (await this.#startsOf(member)).at(-1)?.startsWith(`${version} `) === true
+      const isOver = !isCompleted || this.#releases === 1 || status.rollout?.phase === 'completed'
+      return isStarted && isOver && isSteady(status)
+    })
+    this.#served.push(version)
+  }
+
+  async #startsOf({ home }: Member): Promise<readonly string[]> {
+    return (await readFile(`${home}.starts`, 'utf8').catch(() => '')).match(/.+/g) ?? []
+  }
+
+  async #countStarts(members: readonly Member[]): Promise<number> {
+    return (await Promise.all(members.map((member) => this.#startsOf(member)))).flat().length
+  }
+
+  async #until(
+    what: string,
+    members: readonly Member[],
+    holds: (status: NodeStatus, member: Member) => Promise<boolean> | boolean
+  ): Promise<void> {
+    const holdsFor = async (member: Member): Promise<boolean> => {
+      const status = await readStatus(member.home)
+      return status !== null && (await holds(status, member))
+    }
+    const poll = async () => (await Promise.all(members.map(holdsFor))).every(Boolean)
+    const options = { timeoutMs: stepTimeoutMs, everyMs: 2 * SECOND, signal: this.#shell.signal }
+    await waitFor(what, poll, options)
+  }
+}
+
+function isSteady({ app, state }: NodeStatus): boolean {
+  return app?.health === 'well' && (state === 'idle' || state === 'trial')
+}

@@ -1,0 +1,61 @@
+/** Draws histories of a cluster, in which members often want to stop at once or beside a fault. */
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import type { HardHistory, Hardship, HardStep } from './hardships.ts'
+import type { Action } from './history.ts'
+
+export function drawClusterHistory(seed: number): HardHistory {
+  const random = new SeededRandom(seed + 2 ** 28)
+  const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
+  const { servers, ...cluster } = oneOf([
+    { servers: 3, maxUnavailable: 1 },
+    { servers: 4, maxUnavailable: 1 },
+    { servers: 5, maxUnavailable: 1 },
+    { servers: 5, maxUnavailable: 2 },
+    { servers: 6, maxUnavailable: 1, shards: 2 },
+    { servers: oneOf([3, 4, 6]), maxUnavailable: null }
+  ])
+  const release = (): Action => ({
+    tag: 'release',
+    quality: oneOf(['good', 'good', 'good', 'crash', 'errors'] as const),
+    via: 'laptop',
+    startMs: oneOf([8, 50]) * SECOND
+  })
+  const stop = (): Action | Hardship =>
+    oneOf([release(), { tag: 'abort' }, { tag: 'rollback' }, { tag: 'widen-all' }] as const)
+  const fault = (): Action | Hardship => {
+    const [pick, forMs] = [random.next(), oneOf([MINUTE, 5 * MINUTE, 20 * MINUTE])]
+    const target = { pick, canary: false }
+    const ofOneServer: readonly (Action | Hardship)[] = [
+      { tag: 'break-app', pick, forMs },
+      { tag: 'restart', isOrderly: random.next() < 0.5, downMs: forMs, ...target }
+    ]
+    // The default promises nothing about members that cannot hear each other.
+    if (cluster.maxUnavailable === null) return oneOf(ofOneServer)
+    return oneOf([
+      ...ofOneServer,
+      { tag: oneOf(['leave', 'vanish'] as const), ...target },
+      { tag: oneOf(['join', 'heal', 'heal'] as const) },
+      { tag: 'partition', sides: Math.floor(random.next() * 2 ** 30) },
+      { tag: 'lose-messages', forMs, share: oneOf([0.1, 0.5]) },
+      { tag: 'set-clock', pick, forMs, offsetMs: oneOf([-1, 1]) * oneOf([2 * MINUTE, 30 * HOUR]) }
+    ])
+  }
+  const step = (): HardStep => ({
+    ...(random.next() < 0.5 ? stop() : fault()),
+    afterMs: Math.ceil(random.next() * oneOf([10, 120, 600])) * SECOND
+  })
+  return {
+    seed,
+    servers,
+    cluster,
+    hasSeeder: random.next() < 0.5,
+    isStar: cluster.maxUnavailable !== null && random.next() < 0.2,
+    traffic: 10,
+    isStaged: servers >= 5 && random.next() < 0.2,
+    steps: [
+      { ...release(), afterMs: 2 * MINUTE },
+      ...Array.from({ length: 3 + Math.floor(random.next() * 5) }, step)
+    ]
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Servers whose app stops for every upgrade, a model of their requests to each other, and the rule
+ * that no healthy member stops beyond the limit. The rule uses none of the guard's code.
+ */
+import { toHex } from '../../../lib/core/base/bytes.ts'
+import { SECOND } from '../../../lib/core/base/units.ts'
+import type { Command } from '../../../lib/core/cutover/commands.ts'
+import type { GroupAnswer, GroupRequest } from '../../../lib/core/records/frames/group.ts'
+import type { GroupPort } from '../../../lib/daemon/node/stop-guard/group-port.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { App, type AppWorld, type Build } from './app.ts'
+import type { Checker } from './checker.ts'
+import type { ClusterTerms } from './hardships.ts'
+import type { Host, Network, Process } from './network.ts'
+import { Server } from './server.ts'
+
+interface ClusterWorld extends AppWorld<Server> {
+  readonly checker: Checker
+  count(state: string): void
+  log(text: string): void
+}
+
+/** An answer permits a stop for five seconds, and timers fire on whole seconds. */
+const unknowableMs = 6 * SECOND
+const plannedRollbacks = ['halted', 'aborted', 'suspected-regression', 'operator']
+
+export class MemberApp extends App {
+  /** Builds up to this number fail on this server. */
+  brokenUpTo = 0
+  /** Since when it has been unavailable for a reason of its own; -Infinity if Upswell stopped it. */
+  downSinceMs: number | null = null
+  readonly #network: Network
+  readonly #onStop: () => void
+
+  constructor(server: Server, world: ClusterWorld, onStop: () => void) {
+    super(server, world)
+    this.plan = { handover: 'exclusive' }
+    this.#network = world.network
+    this.#onStop = onStop
+  }
+
+  override cannotStart(build: Build): boolean {
+    return build.number <= this.brokenUpTo || super.cannotStart(build)
+  }
+
+  /** The running process exits, and builds up to this number no longer start. */
+  break(upTo: number): void {
+    this.brokenUpTo = upTo
+    for (const slot of ['a', 'b'] as const) {
+      if (this.slots[slot]?.status !== 'healthy') continue
+      this.slots[slot] = null
+      this.tell({ tag: 'exited', slot, restarting: false })
+    }
+  }
+
+  override tell(event: Parameters<App['tell']>[0]): void {
+    if (event.tag === 'healthy') this.downSinceMs = null
+    if (event.tag === 'exited') this.downSinceMs ??= this.#network.nowMs
+    super.tell(event)
+  }
+
+  override perform(command: Command): boolean {
+    if (command.tag === 'end' && this.slots[command.slot]?.status === 'healthy') {
+      const { op } = this.state
+      const isRollback = op?.state === 'back' && plannedRollbacks.includes(op.reason ?? '')
+      if (op?.state === 'cutover' || isRollback) {
+        this.#onStop()
+        this.downSinceMs = -Infinity
+      } else this.downSinceMs ??= this.#network.nowMs
+    }
+    return super.perform(command)
+  }
+}
+
+export class Cluster {
+  readonly #world: ClusterWorld
+  readonly #terms: ClusterTerms
+  /** Not the network's, whose draws decide the rest of the history. */
+  readonly #random: SeededRandom
+  readonly #handlers = new WeakMap<Process, (request: GroupRequest) => void>()
+  readonly #routes = new Map<string, (answer: GroupAnswer) => void>()
+  /** The members that each server must know: those it began with, and those that have answered it. */
+  readonly #known = new Map<Server, Set<Server>>()
+  readonly #revoked = new Set<Server>()
+
+  constructor(world: ClusterWorld, terms: ClusterTerms) {
+    this.#world = world
+    this.#terms = terms
+    this.#random = new SeededRandom(world.seed + 2 ** 29)
+  }
+
+  /** The servers that are gone and still count as members. */
+  get departed(): readonly Server[] {
+    return this.#servers.filter((server) => server.process === null && !this.#revoked.has(server))
+  }
+
+  createApp(server: Server): MemberApp {
+    return new MemberApp(server, this.#world, () => this.#checkStop(server))
+  }
+
+  labelsOf({ id }: Server): Readonly<Record<string, string>> {
+    const { shards } = this.#terms
+    return shards === undefined ? {} : { shard: `s${id % shards}` }
+  }
+
+  /** Call it once the first servers have had the time to hear of each other. */
+  found(): void {
+    const founders = this.#servers.filter(({ app }) => app.pointer !== null)
+    for (const server of founders) this.#known.set(server, new Set(founders))
+  }
+
+  onRevoke(servers: readonly Server[]): void {
+    for (const server of servers) this.#revoked.add(server)
+  }
+
+  onDeparture(server: Server): void {
+    memberApp(server).downSinceMs ??= this.#world.network.nowMs
+  }
+
+  portFor(server: Server, process: Process): GroupPort {
+    const { maxUnavailable, shards } = this.#terms
+    const groupBy = shards === undefined ? null : 'shard'
+    return {
+      random: this.#random,
+      limitOf: async () => (maxUnavailable === null ? null : { maxUnavailable, groupBy }),
+      hasFailedProbe: () => false,
+      isOutdated: () => false,
+      exchange: {
+        serve: (handle) => void this.#handlers.set(process, handle),
+        request: (request, receive) => this.#flood(server, request, receive),
+        answer: (answer) => this.#routes.get(toHex(answer.id))?.(answer)
+      }
+    }
+  }
+
+  get #servers(): readonly Server[] {
+    return this.#world.network.hosts.filter((host) => host instanceof Server)
+  }
+
+  #flood(from: Server, request: GroupRequest, receive: (answer: GroupAnswer) => void): void {
+    const { process } = from
+    const id = toHex(request.id)
+    this.#routes.set(id, (answer) => {
+      const sender = this.#servers.find(({ key }) => toHex(key!) === toHex(answer.node))!
+      this.#send(sender, from, (receiver) => {
+        if (receiver !== process) return
+        if (receiver.pool.memberOf(answer.node) !== null) this.#known.get(from)?.add(sender)
+        receive(answer)
+      })
+    })
+    this.#world.network.clock.after(40 * SECOND, () => this.#routes.delete(id))
+    for (const to of this.#servers.filter((server) => server !== from)) {
+      this.#send(from, to, (receiver) => {
+        if (receiver.pool.memberOf(request.node) !== null) this.#handlers.get(receiver)?.(request)
+      })
+    }
+  }
+
+  /** Messages overtake each other, and a few arrive seconds late. */
+  #send(from: Host, to: Host, deliver: (receiver: Process) => void): void {
+    const { network } = this.#world
+    const delayMs = Math.ceil(this.#random.next() * (this.#random.next() < 0.1 ? 3 * SECOND : 300))
+    const isLinked = from.peers.some((peer) => peer === to || peer.peers.includes(to))
+    if (!isLinked || network.losesMessage()) return
+    network.clock.after(delayMs, () => to.process !== null && deliver(to.process))
+  }
+
+  #checkStop(server: Server): void {
+    const { checker, network } = this.#world
+    const { maxUnavailable } = this.#terms
+    const group = [...(this.#known.get(server) ?? [])].filter(
+      (other) =>
+        other !== server &&
+        !this.#revoked.has(other) &&
+        this.labelsOf(other)['shard'] === this.labelsOf(server)['shard']
+    )
+    const counted = group.filter((other) => {
+      const sinceMs = memberApp(other).downSinceMs ?? Infinity
+      if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs
+      return sinceMs === -Infinity && other.process !== null && other.app.state.op !== null
+    })
+    const limit = maxUnavailable ?? Math.ceil(this.#servers.length / 2) - 1
+    this.#world.count(counted.length > 0 ? 'a member stops beside another' : 'a member stops')
+    this.#world.log(`${server.name} stops its app`)
+    if (counted.length < limit) return
+    const names = counted.map(({ name }) => name).join()
+    checker.fail('availability', `${server.name} stops its healthy app, although ${names} is down`)
+  }
+}
+
+export function memberApp({ app }: Server): MemberApp {
+  return app as MemberApp
+}
