@@ -279,7 +279,13 @@ function tryOpenChange(input: VariablesInput, current: Progress): Progress {
     const phase = tried === null ? 'unreadable' : current.phase
     return { state: skipping, votes: [{ ref, result: 'skipped', cause: 'none' }], phase }
   }
-  if (!isOwnTurn(input, state, change)) return { ...current, phase: 'waiting' }
+  if (!isOwnTurn(input, state, change)) {
+    if (!input.app.blocksGroup || !input.app.isIdle || !affectsApp(input, working, tried))
+      return { ...current, phase: 'waiting' }
+    // The change may be the fix. The app may also fail for another reason, so it does not vote.
+    const repair = { tried, previous: working, judged: [] }
+    return { state: beginTrial(input, state, repair), votes: [], phase: 'trying' }
+  }
   // The app has these values already.
   if (!isInstalled && !affectsApp(input, working, tried))
     return {

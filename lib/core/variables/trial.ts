@@ -20,6 +20,8 @@ export interface AppFacts {
   readonly isIdle: boolean
   /** Whether a rollout is judging this server, so that a failure would have two suspects. */
   readonly isInRollout: boolean
+  /** The app is failing, and other members cannot stop theirs until it works again. */
+  readonly blocksGroup: boolean
   readonly health: 'healthy' | 'starting' | 'bad'
   /** The time of the serving process's last unplanned exit, or 0. */
   readonly exitMs: number

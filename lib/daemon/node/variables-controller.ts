@@ -26,6 +26,7 @@ import type { AppFacts } from '../../core/variables/trial.ts'
 import type { AnalysisController } from './analysis/analysis-controller.ts'
 import type { CutoverExecutor } from './cutover-executor.ts'
 import type { NodeDeps, NodeOptions, NodePorts, VariablesPort } from './dependencies.ts'
+import type { StopController } from './stop-guard/stop-controller.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { describeVariables } from '../../core/problems/fault-text.ts'
@@ -48,6 +49,7 @@ interface VariablesControllerDeps {
   readonly options: NodeOptions
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
+  readonly stops: Pick<StopController, 'facts'> | null
   readonly analysis: Pick<AnalysisController, 'isJudging' | 'followTrial'>
 }
 
@@ -204,6 +206,7 @@ export class VariablesController {
         state.held ||
         analysis.isJudging ||
         (op !== null && op.from !== null && !isSettingsHandover(op)),
+      blocksGroup: this.#deps.stops?.facts.blocksGroup === true,
       health: status === 'healthy' || status === 'bad' ? status : 'starting',
       exitMs: slot?.exits.at(-1) ?? 0
     }
