@@ -46,6 +46,7 @@ import { createNodeStore, createNodeNetwork, type DaemonContext } from './contex
 import type { SelfUpdateView } from './self-update/status.ts'
 import { findInviteCopies } from './identity/invite-copies.ts'
 import { createDiskCheck } from './status/disk-check.ts'
+import { noticeReleases } from './release-notices.ts'
 import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
@@ -132,6 +133,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   own({ close: followWithdrawals(context, node, deployer) })
   await node.attach()
   own({ close: () => node.leave() })
+  own(noticeReleases(context, () => node.runs()))
   own({ close: () => options.isShutdown?.() === true && announceShutdown(context, gossip) })
   own(publishStatus(context, node, gossip, deployer))
   if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))
@@ -305,6 +307,7 @@ function nodeOptions(
     consent: policy.consent,
     hasMirror: config.mirrors.urls.length > 0,
     refusesRestart: policy.shamRestart === 'no',
+    minAgeMs: policy.minAge ?? 0,
     jitterMs: policy.jitter ?? 0,
     daemon: VERSION,
     selfStartedMs: isSelfUpdate ? clock.steadyMs() : null,

@@ -241,6 +241,8 @@ function behind(subject: Subject): Finding | null {
   const { node, channel } = subject
   const text = lag(subject)
   if (text === null || channel.inService === null || node.kind === 'library') return null
+  // Its operator has chosen that delay, and it ends by itself.
+  if (node.reason?.code === 'age') return null
   const { release, forMs } = channel.inService
   const known = node.faults?.behind
   const isOverdue = known ? known.forMs >= graceMs : forMs >= graceMs && !isUpgrading(node)

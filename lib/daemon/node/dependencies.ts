@@ -135,6 +135,8 @@ export interface NodeOptions {
   /** Opts out of baseline restarts, even if a plan requests them. */
   readonly refusesRestart?: boolean
   readonly hasMirror?: boolean
+  /** How long a release waits after the node first saw it. */
+  readonly minAgeMs?: number
   /** Maximum random delay before installing a release. */
   readonly jitterMs?: number
   /** The daemon's version, checked against release requirements. */

@@ -28,6 +28,7 @@ export function commandProblems({ app, hooks }: NodeConfig): readonly Problem[] 
   const commands = [
     ['app.command', app.command?.map(withLongPaths)],
     ...probes.map((argv) => ['app.health', argv.map(withLongPaths)] as const),
+    ['hooks.available', hooks.available],
     ['hooks.before', hooks.before],
     ['hooks.after', hooks.after]
   ] as const

@@ -148,6 +148,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['policy', 'build', asBoolean],
   ['policy', 'urgent', asText],
   ['policy', 'consent', asText],
+  ['policy', 'minAge', asText],
   ['policy', 'jitter', asText],
   ['policy', 'shadow', asText],
   ['policy', 'phoneHome', asText],

@@ -106,6 +106,9 @@ const policy = v.strictObject({
   urgent: v.optional(v.picklist(['yes', 'no']), 'yes'),
   // `ask` makes each release wait for `apply`.
   consent: v.optional(v.picklist(['none', 'notify', 'ask']), 'none'),
+  // How long a release waits after this node first saw it, whatever its date and urgency. It does
+  // not apply to a first install, or to `apply --now`.
+  minAge: orNull(duration),
   // Longest random delay, besides the release's. It follows from the node key, so restarts keep it.
   jitter: orNull(duration),
   // The shadow run. If set, the stricter of this and the release's policy applies; otherwise the
@@ -176,6 +179,8 @@ const hooks = v.strictObject({
   // Exit codes: those of spec/migration-hooks.md, `mender` (21 retries) or `cosmovisor` (1 means no
   // hook, 31 retries).
   dialect: v.optional(v.picklist(['upswell', 'mender', 'cosmovisor']), 'upswell'),
+  // Runs once for each new release, with `OTA_RELEASE`, `OTA_LABEL` and `OTA_NOTES`.
+  available: orNull(argv),
   // Runs before a handover and can cancel it. If the schema changes, the state has no writer.
   before: orNull(argv),
   after: orNull(argv), // Runs after a successful trial.
@@ -183,7 +188,7 @@ const hooks = v.strictObject({
 })
 
 // The network that updates the daemon. Only its signers, not the app's, can release a daemon.
-// Windows, consent and jitter from `[policy]` also apply to it.
+// Windows, consent, `minAge` and jitter from `[policy]`, and `hooks.available`, also apply to it.
 const self = v.strictObject({
   network: orNull(joinText), // Its join string.
   invite: orNull(trimmedString), // Its invite file.

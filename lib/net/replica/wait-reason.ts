@@ -2,6 +2,7 @@ import type { NodeState, StatusReason } from '../../core/records/status-report.t
 
 /** Replacements for condition texts that may quote local paths, settings or the operator. */
 const publicTexts: Readonly<Record<string, string>> = {
+  age: "waiting for its operator's policy.minAge",
   hold: 'held or skipped by its operator',
   quarantine: 'the release is quarantined',
   requirements: 'the release is incompatible with this machine',
@@ -9,7 +10,7 @@ const publicTexts: Readonly<Record<string, string>> = {
   window: 'waiting for a maintenance window'
 }
 const finalConditions = new Set(['order', 'quarantine', 'abort', 'floor', 'channel', 'selector'])
-const operatorConditions = new Set(['level', 'hold', 'pin', 'consent'])
+const operatorConditions = new Set(['level', 'hold', 'pin', 'age', 'consent'])
 
 export interface ReportedState {
   readonly state: NodeState

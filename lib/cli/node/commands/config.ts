@@ -27,6 +27,7 @@ const durations = new Set([
   'app.drain',
   'app.linger',
   'app.healthInterval',
+  'policy.minAge',
   'policy.jitter',
   'hooks.timeout'
 ])

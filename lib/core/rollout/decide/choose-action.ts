@@ -25,6 +25,7 @@ import { actionForRelease, type DecisionState, type ChosenAction } from './relea
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { Run, OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/once.ts'
+import { isTooNew } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'
@@ -83,10 +84,20 @@ function chooseCatchUp(state: DecisionState): ChosenAction | null {
     (!facts.aborted && builder.getRun(facts.hex)?.phase === 'completed')
   const completed = releases.filter((facts) => hasCompleted(facts) && isNewer(input, facts))
   // Install a pending barrier first, and pass over releases excluded by a pin or skip.
-  const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
+  const candidates = completed.filter((facts) => isCandidateRelease(input, facts))
+  // With frequent releases the newest is never old enough. If none is, the oldest will be first.
+  const isRepaired = ({ hex }: ReleaseFacts): boolean =>
+    releases.some((facts) => facts.repairs === hex && !isStopped(state, facts))
+  const late =
+    candidates.findLast(
+      (facts) =>
+        !isTooNew({ input, facts, wakeup }) && (facts === candidates.at(-1) || !isRepaired(facts))
+    ) ??
+    candidates.find((facts) => !isRepaired(facts)) ??
+    completed.at(-1)
   if (late === undefined || late === live) return null
   // Its rollback or fix is on the way.
-  if (releases.some((facts) => facts.repairs === late.hex && !isStopped(state, facts))) return null
+  if (isRepaired(late)) return null
   const turn = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
   return actionForRelease(state, late, { mode: 'catch-up', turn })
 }
@@ -389,6 +400,7 @@ const eligibilityConditions: readonly ConditionId[] = [
   'level',
   'hold',
   'pin',
+  'age',
   'consent',
   'requirements',
   'platform',

@@ -44,8 +44,10 @@ export function decide(input: DecideInput): Decision {
   const rollouts = rolloutsOf(input.trustState)
   // A release can briefly lose its quorum between a trust rotation and its new signatures. Keep its
   // run, or a canary would forget to report.
-  builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
+  const isRetained = (hex: string): boolean => rollouts.has(hex) || input.trustState.held.has(hex)
+  builder.prune(isRetained)
   builder.recordAborts(releases)
+  if ((input.self.operatorPolicy?.minAgeMs ?? 0) > 0) builder.recordFirstSeen(releases, isRetained)
 
   // 1. Take over what the fleet has decided.
   const isInformed = input.node.running !== null || hasAskedPeers(input, releases, wakeup)

@@ -64,6 +64,18 @@ export class DecisionBuilder {
     }
   }
 
+  /** Records when each release was first seen, and forgets those that are no longer retained. */
+  recordFirstSeen(releases: readonly ReleaseFacts[], isRetained: (hex: string) => boolean): void {
+    const { firstSeen = {} } = this.memory
+    const added = releases.filter(({ hex }) => firstSeen[hex] === undefined)
+    if (added.length === 0) return
+    const entries = [
+      ...Object.entries(firstSeen).filter(([hex]) => isRetained(hex)),
+      ...added.map(({ hex }) => [hex, this.#input.nowMs] as const)
+    ]
+    this.#replace({ firstSeen: Object.fromEntries(entries) })
+  }
+
   /** Drops the runs of releases that are no longer retained, which bounds the memory's size. */
   prune(isRetained: (hex: string) => boolean): void {
     const { runs } = this.memory

@@ -16,6 +16,7 @@ import type { DecisionBuilder } from './decision-builder.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { Run } from '../state/memory.ts'
 import { once } from '../../base/once.ts'
+import { isTooNew } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 
 /** The decision so far and the channel's releases. */
@@ -71,7 +72,8 @@ export function actionForRelease(
     const mayFetch =
       isCandidateRelease(input, facts) && areConditionsMet(results(), ignoredForFetch)
     if (!mayFetch) return null
-    return isTurn ? 'turn' : 'prefetch'
+    // A release that is too new must not evict one that is old enough.
+    return isTurn && !isTooNew(context) ? 'turn' : 'prefetch'
   })
   const wait: ReleaseAction = { about: facts.id, results, conditions, staging, act }
   if (busy !== null) return wait
@@ -115,6 +117,7 @@ const ignoredForFetch = [
   'consent',
   'level',
   'hold',
+  'age',
   'window'
 ] as const
 

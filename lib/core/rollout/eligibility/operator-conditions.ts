@@ -1,4 +1,4 @@
-/** The conditions that an operator controls: level, hold, pin, windows and consent. */
+/** The conditions that an operator controls: level, hold, pin, minimum age, windows and consent. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../evidence/draws.ts'
@@ -12,6 +12,7 @@ import type { Condition, ConditionResults } from '../state/decision.ts'
 import { type DecideInput, type OperatorPolicy, includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { windowsAt, type WindowState } from '../state/maintenance-windows.ts'
+import { ageCondition } from './min-age.ts'
 import { missedBarrier } from './upgrade-path.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
@@ -59,6 +60,7 @@ export function evaluateOperatorConditions(
       self.hold ? holdText : isSkipped ? 'skipped' : 'no hold'
     ),
     pin: result(!isPinned, pinned),
+    age: ageCondition(context),
     window: checkWindows(context, operator, first),
     consent: result(
       consent !== 'ask' || isApplied,
@@ -81,7 +83,7 @@ function isManual(context: RolloutContext): boolean {
 }
 
 /** The order in which `why` lists the conditions. */
-const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
+const displayOrder = ['level', 'hold', 'pin', 'age', 'window', 'consent'] as const
 
 /**
  * The first unmet operator condition for a release, or null. Checked again just before cutover,

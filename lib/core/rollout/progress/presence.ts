@@ -17,17 +17,19 @@ export function isStageEmpty(context: RolloutContext, run: Run, stage: number): 
 }
 
 /**
- * The number of online nodes in a stage. Null if too much of the fleet is missing, because this
- * node may be the one that is cut off.
+ * The number of online nodes that a stage can expect. Null if too much of the fleet is missing,
+ * because this node may be the one that is cut off.
  */
 export function countOnlineNodes(context: RolloutContext, run: Run, stage: number): number | null {
   const { input, facts } = context
   const assigned = assignedNodes(input, facts.rollout, stage)
   if (assigned === null) return null
-  const countOnline = (members: readonly CensusMember[]): number =>
-    members.filter((member) => !isOffline(context, run, member)).length
-  const isExact = isCensusExact(countOnline(channelMembers(input, facts.rollout)), facts.rollout)
-  return isExact || hasMajority(context, run) ? countOnline(assigned) : null
+  const isOnline = (member: CensusMember): boolean => !isOffline(context, run, member)
+  const online = channelMembers(input, facts.rollout).filter(isOnline)
+  if (!isCensusExact(online.length, facts.rollout) && !hasMajority(context, run)) return null
+  // If most nodes wait for their operators, the stages wait too, or those nodes would have none.
+  const skipsHeld = 2 * online.filter(({ heldBack }) => heldBack).length < online.length
+  return assigned.filter((member) => isOnline(member) && !(skipsHeld && member.heldBack)).length
 }
 
 /** The nodes of the current stage that have not enrolled, or null if they are unknown. */

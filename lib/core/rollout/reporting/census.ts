@@ -14,6 +14,7 @@ import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
+import { isTooNew, minAgeMs } from '../eligibility/min-age.ts'
 import { canMigrateSchema } from '../eligibility/upgrade-path.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -83,7 +84,10 @@ export function takeCensus(
     isPublished: true,
     reportedAnchors: [...due.reportedAnchors, due.anchor]
   }
-  return { memory: updated, evidence: sampled ? [draftCensus(input, anchor, interval, 0)] : [] }
+  // Between rollouts it warns the next one, which may begin before this node reports again.
+  const isWaiting = open === null ? minAgeMs(input) > 0 : isTooNew({ input, facts: open, wakeup })
+  const evidence = sampled ? [draftCensus(input, anchor, { interval, seq: 0, isWaiting })] : []
+  return { memory: updated, evidence }
 }
 
 /**
@@ -116,7 +120,8 @@ export function takeEraCensus(
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })
   const after = { anchor: name, interval, dueMs, reportedAnchors: [...reported, name] }
-  return { memory: after, evidence: sampled ? [draftCensus(input, anchor, interval, 1)] : [] }
+  const entry = { interval, seq: 1, isWaiting: minAgeMs(input) > 0 } as const
+  return { memory: after, evidence: sampled ? [draftCensus(input, anchor, entry)] : [] }
 }
 
 /** The running release if it is still admitted, otherwise the network id. */
@@ -171,11 +176,17 @@ function isSampled(
   return ticket < censusCutoff(censusMax, fleetSize(input, newest))
 }
 
+interface CensusEntry {
+  readonly interval: number
+  readonly seq: 0 | 1
+  /** The node waits for `policy.minAge`. Others treat it like one that waits for its operator. */
+  readonly isWaiting: boolean
+}
+
 function draftCensus(
   { self, node, pool }: DecideInput,
   anchor: Bytes,
-  interval: number,
-  seq: 0 | 1
+  { interval, seq, isWaiting }: CensusEntry
 ): EvidenceDraft {
   const { running } = node
   const policy = pool.rollout(toHex(anchor))?.policy
@@ -184,7 +195,7 @@ function draftCensus(
     (self.pinned === null ? 0 : 2) +
     (node.quarantine.length > 0 ? 4 : 0) +
     (node.quarantine.some(({ cannotBuild }) => cannotBuild === true) ? 8 : 0) +
-    (self.level === 'auto' ? 0 : 16)
+    (self.level === 'auto' && !isWaiting ? 0 : 16)
   return {
     subject: anchor.slice(0, 16),
     stage: 0,

@@ -1,7 +1,9 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
+import { isTooNew } from '../eligibility/min-age.ts'
 import type { RolloutContext } from '../progress/context.ts'
+import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
@@ -26,9 +28,20 @@ function hasFailedFirstShadow({ input, facts }: RolloutContext): boolean {
   return quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
 }
 
+/**
+ * Whether the node waits for `policy.minAge` in a queue that would wait for it in turn. It keeps
+ * its place if no other node can go, since the rollout would otherwise count as stalled.
+ */
+function delaysQueue(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const run = input.memory.runs[facts.hex]
+  if (facts.rollout.rules.heldNodesGoLast || run === undefined || !isTooNew(context)) return false
+  return smallPlanProgress(context, run).required.some(({ key }) => !equal(key, input.self.nodeKey))
+}
+
 function isIneligible(context: RolloutContext): boolean {
   const { input, facts } = context
-  if (input.self.skipped.some((id) => equal(id, facts.id))) return true
+  if (input.self.skipped.some((id) => equal(id, facts.id)) || delaysQueue(context)) return true
   const results = eligibilityConditions(context)
   return lastingConditions.some((id) => results[id]?.ok === false)
 }

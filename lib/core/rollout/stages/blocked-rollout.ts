@@ -23,6 +23,8 @@ import {
   smallPlanProgress
 } from '../progress/small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
+import { oldEnoughMs } from '../eligibility/min-age.ts'
+import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 import { missingApproval, stallReason } from './stall.ts'
 import { isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
@@ -46,6 +48,7 @@ export function yieldsTo(
   if (queued.length === 0) return false
   // No node installs a release that shares its number.
   if (facts.equals > 0) return true
+  if (isActive(run) && awaitsMinAge(context, queued)) return false
   if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
   if (run.phase === 'waiting')
     return (
@@ -78,6 +81,18 @@ export function yieldsTo(
   return (
     run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
   )
+}
+
+/**
+ * Whether no node has begun this or a queued release, and this one has yet to have its chance under
+ * `policy.minAge`. If all nodes wait, frequent releases would otherwise replace each other for ever.
+ */
+function awaitsMinAge(context: RolloutContext, queued: readonly ReleaseFacts[]): boolean {
+  const { input, facts, wakeup } = context
+  const atMs = oldEnoughMs(input, facts)
+  if (atMs === null || !isCandidateRelease(input, facts)) return false
+  const hasBegun = [facts, ...queued].some(({ hex }) => input.pool.aggregate(hex).n > 0)
+  return !hasBegun && !wakeup.reached(atMs + reportDueMs(context, checkpoint.closing))
 }
 
 function isUntouched(context: RolloutContext, run: Run): boolean {

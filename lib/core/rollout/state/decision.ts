@@ -49,6 +49,7 @@ export const conditionOrder = [
   'level',
   'hold',
   'pin',
+  'age',
   'window',
   'consent',
   'weight',

@@ -19,6 +19,8 @@ export interface OperatorPolicy {
   /** `apply --skip-window`. */
   readonly skipWindow: readonly Bytes[]
   readonly consent: 'none' | 'notify' | 'ask'
+  /** How long a release waits after the node first saw it. Default: 0. */
+  readonly minAgeMs?: number
   /** Maximum of the node's own random delay, independent of the plan's jitter. */
   readonly jitterMs: number
   /** The hold's end and reason for display, or "". */

@@ -155,5 +155,6 @@ export const rolloutMemoryFormat = json.object<RolloutMemory>({
   runs: ['runs', json.record(run)],
   census: ['census', json.nullable(census)],
   aborted: ['aborted', json.record(json.number)],
+  firstSeen: ['firstSeen', json.optional(json.record(json.number))],
   eraSignal: ['eraWord', json.optional(json.nullable(eraSignal))]
 })

@@ -22,11 +22,12 @@ function mapRun(run: Run, map: TimeMap): Run {
 
 /** Applies `map` to every timestamp that a rollout measures a duration from. */
 export function mapRolloutTimes(memory: RolloutMemory, map: TimeMap): RolloutMemory {
-  const { runs, aborted, census, eraSignal } = memory
+  const { runs, aborted, firstSeen, census, eraSignal } = memory
   return {
     ...memory,
     runs: Object.fromEntries(Object.entries(runs).map(([hex, run]) => [hex, mapRun(run, map)])),
     aborted: mapTimes(aborted, map, Object.keys(aborted)),
+    ...(firstSeen && { firstSeen: mapTimes(firstSeen, map, Object.keys(firstSeen)) }),
     census: mapTimes(census, map, ['dueMs']),
     ...(eraSignal ? { eraSignal: mapTimes(eraSignal, map, ['dueMs']) } : {})
   }

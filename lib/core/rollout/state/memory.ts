@@ -146,6 +146,8 @@ export interface RolloutMemory {
   readonly census: CensusMemory | null
   /** When each abort was learned, keyed by hex release id. */
   readonly aborted: Readonly<Record<string, number>>
+  /** When each release was first seen, keyed by hex release id. Kept only under `policy.minAge`. */
+  readonly firstSeen?: Readonly<Record<string, number>>
   /** State of the era census. Null or absent if no era is upcoming. */
   readonly eraSignal?: EraSignalMemory | null
 }

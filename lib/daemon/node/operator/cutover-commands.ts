@@ -164,7 +164,7 @@ export function applyRefusal(explanation: WhyView, context: ApplyContext): OtaEr
 /** The conditions that `apply` and each of its options disregard. */
 const waivedConditions = {
   always: ['level', 'consent', 'ready', 'space'],
-  now: ['queue', 'place', 'shadow', 'gate', 'jitter'],
+  now: ['queue', 'age', 'place', 'shadow', 'gate', 'jitter'],
   skipWindow: ['window']
 } as const satisfies Record<string, readonly string[]>
 

@@ -74,6 +74,7 @@ export function buildOperatorPolicy(
     urgentWaits: options.urgentWaits ?? false,
     skipWindow: decodeIds(overrides.skipWindow),
     consent: options.consent ?? 'none',
+    minAgeMs: options.minAgeMs ?? 0,
     jitterMs: options.jitterMs ?? 0,
     holdText: overrides.hold?.reason ?? '',
     unfit: unfit.map(({ release, text }) => ({ release: fromZ32(release), text }))

@@ -201,7 +201,7 @@ test('a slot claimed by two keys raises an alarm (SLOT_CLASH)', (t) => {
 test('each condition either has a code or only delays, and the first code wins', (t) => {
   const options = { isNotifyOnly: false }
   const free = conditionOrder.filter((id) => applyRefusal(failing([id]), options) === null)
-  const waits = ['level', 'window', 'consent', 'weight', 'tier', 'place', 'shadow', 'gate']
+  const waits = ['level', 'age', 'window', 'consent', 'weight', 'tier', 'place', 'shadow', 'gate']
   t.alike(free, [...waits, 'jitter', 'space', 'ready', 'group'])
   t.is(applyRefusal(failing(['place', 'floor', 'pause']), options)?.code, 'ROLLBACK_REFUSED')
   const forked = { id: 'trust', ok: false, text: 'two trusts', code: 'TRUST_FORK' } as const
