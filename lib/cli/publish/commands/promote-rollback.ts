@@ -43,7 +43,7 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
   if (flags.has('to') && flags.has('channel'))
     throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
   const channel = checkChannel(flags.text('to') ?? given.channel)
-  return await publishRelease(context, publisher, 'files', async (session) => {
+  return await publishRelease(context, publisher, 'promotion', async (session) => {
     const { count, history } = await syncHistory(context, session, channel)
     const source = selectPromotion(
       session.authority.trustState,
