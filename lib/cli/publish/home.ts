@@ -1,4 +1,7 @@
 /** Opens the home of a command, and decides whether the command asks peers first. */
+import { attempt, isOtaError } from '../../core/base/errors.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { currentTrust } from '../../publisher/drafts/control.ts'
 import { hasMetPeers } from '../../publisher/home/last-network.ts'
 import { isUnsynced, recoverRestoredHome } from '../../publisher/home/restored-home.ts'
 import {
@@ -67,6 +70,22 @@ export async function syncOpenHome(
   return await withSyncedView(context, home, request, ({ result }) =>
     Promise.resolve({ ...home, sync: result })
   )
+}
+
+/**
+ * For a command that syncs later anyway, but first needs a key with a role. If `select` refuses, it
+ * gets another try after a sync, since a newer trust may allow it.
+ */
+export async function selectWithSync<T>(
+  context: CommandContext,
+  home: PublisherHome,
+  select: (trust: Trust) => Promise<T>
+): Promise<T> {
+  const known = home.authority.trustState.trust
+  const first = known && (await attempt(() => select(known.body), 'BAD_KEY'))
+  if (first !== null && !isOtaError(first)) return first
+  await syncOpenHome(context, home, { subject: 'statements', isOnline: known === null })
+  return await select(currentTrust(home.authority.trustState).body)
 }
 
 export async function chooseReach(

@@ -10,7 +10,7 @@ import { requireKeys, wipeKey } from '../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../publisher/keys/reader-key.ts'
 import type { RemoteLink } from '../../publisher/remote/remote-session.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { openHome, syncOpenHome } from './home.ts'
+import { openHome, selectWithSync } from './home.ts'
 import { online } from './network-options.ts'
 import { requirePeers } from './output/nodes.ts'
 import { openRoleKey } from './signing-helpers.ts'
@@ -32,19 +32,19 @@ export async function withRemoteNodes<T>(
   const { flags, args, signal } = context
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
-  if (authority.trustState.trust === null)
-    await syncOpenHome(context, home, { subject: 'statements', isOnline: true })
-  const trust = currentTrust(authority.trustState).body
-  const keys = await requireKeys(publisher, flags.text('key'))
-  const eligible = keys.filter(({ key }) => maySend(trust, { action, signer: key }))
-  const info =
-    eligible.find(({ isExternal }) => isExternal === flags.has('sign-with')) ?? eligible[0]
-  if (info === undefined)
+  const info = await selectWithSync(context, home, async (known) => {
+    const keys = await requireKeys(publisher, flags.text('key'))
+    const eligible = keys.filter(({ key }) => maySend(known, { action, signer: key }))
+    const found =
+      eligible.find(({ isExternal }) => isExternal === flags.has('sign-with')) ?? eligible[0]
+    if (found !== undefined) return found
     throw new OtaError(
       'BAD_KEY',
       `this needs a key with the role ${remoteRoles[action].join(' or ')}`,
       { hint: 'see: ota-publish trust show' }
     )
+  })
+  const trust = currentTrust(authority.trustState).body
   const key = await openRoleKey(context, publisher, info)
   try {
     const reader = await orNull(() => readerPairOf(trust, key))

@@ -12,7 +12,8 @@ import { assert } from '../../core/base/assert.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
-import { withSession } from '../network/peer-session.ts'
+import { withPeer, withSession } from '../network/peer-session.ts'
+import { syncHome } from '../network/sync-home.ts'
 import type { PublisherContext, Operation } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
 import { likelyBlocking } from '../release/queue.ts'
@@ -35,7 +36,7 @@ import { openContext } from '../open-context.ts'
 import { publishCommit, verifySigned } from '../operations/commit.ts'
 import { publishReleaseCommit } from '../operations/commit-release.ts'
 import { findBlockedRollout, type KeyOpener } from '../operations/settle-clash.ts'
-import { readJoin } from '../trust-store.ts'
+import { openAuthority, readJoin } from '../trust-store.ts'
 import { fetchReplaced, withChannel } from '../operations/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
@@ -240,18 +241,34 @@ async function commit(
     throw new OtaError('BAD_SIGNATURE', `a signature is not for ${draftName(draft)}`)
   }
   const entries = [...draft.statement.entries, ...answers.map(({ entry }) => entry)]
-  const verified = await verifySigned(operation, publisher, draft, entries)
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
   const network = isSeeded ? null : ((await home.network?.()) ?? null)
+  const isUnanswered = network !== null && !(await syncBeforeCommit(operation, publisher, network))
+  const verified = await verifySigned(operation, publisher, draft, entries)
+  const isSynced = isSeeded || isUnanswered
   const wait = seeds || ('alone' as const)
-  const checked = { ...verified, wait, isSynced: isSeeded, isAlone: home.network === null }
+  const checked = { ...verified, wait, isSynced, isAlone: home.network === null }
   const options = { network, openKey: keyOpener(publisher, signAgain) }
   const { copies, id } =
     draft.body.tag === 'release'
       ? await publishReleaseCommit(operation, publisher, checked, options)
       : { ...(await publishCommit(operation, publisher, checked, network)), id: draft.id }
   return { id: toZ32(id), copies: copies.whole }
+}
+
+/** The request may name a trust or a release that this home lacks. False if no peer answers. */
+async function syncBeforeCommit(
+  operation: Operation,
+  publisher: PublisherContext,
+  network: PublisherNetworkOptions
+): Promise<boolean> {
+  const authority = await openAuthority(publisher)
+  if (authority === null) return false
+  const result = await withPeer(operation, { publisher, authority, network, feeds: false }, (peer) =>
+    syncHome(operation, { publisher, authority, peer }, { subject: 'statements' })
+  )
+  return result === 'synced'
 }
 
 async function resolveNetwork(

@@ -29,7 +29,7 @@ import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { syncHome, type ConnectedHome } from '../network/sync-home.ts'
 import { outdatedError, whyOutdated } from '../drafts/outdated-draft.ts'
-import { markSynced } from '../home/restored-home.ts'
+import { isUnsynced, markSynced } from '../home/restored-home.ts'
 import type { SyncNeed } from '../home/sync-need.ts'
 import { warnOfExpiry } from '../home/trust-expiry.ts'
 import { signingSlots } from '../keys/signing-journal.ts'
@@ -177,8 +177,10 @@ async function checkAgain(
   const { publisher, authority } = home
   const { draft, need = syncNeedOf(draft) } = commit
   if (isZero(draft.statement.network)) return
-  const isWaitless = commit.isSynced === true || (isUrgent(draft) && home.peer.gossip !== null)
-  if (!isWaitless) await syncHome(operation, home, need)
+  const isOnline = home.peer.gossip !== null
+  const mustAsk = isOnline && need.refuses !== undefined && (await isUnsynced(publisher, 'statements'))
+  const isSkipped = commit.isSynced === true || (isOnline && isUrgent(draft))
+  if (mustAsk || !isSkipped) await syncHome(operation, home, need)
   const { trustState } = authority
   checkAgainstHome(publisher, trustState, commit)
   const reason = whyOutdated(trustState, draft)

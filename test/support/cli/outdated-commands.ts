@@ -20,7 +20,7 @@ const release = (args: string): Scenario => ({ args: `${args} --plan fast --node
 /** Each depends on something that the outdated home has missed: see `playHistory`. */
 export const scenarios: Readonly<Record<string, Scenario>> = {
   'era date': {
-    args: 'mesh --at 2099-01-01T00:00Z --force --key me -o own:request --timeout 15s'
+    args: 'mesh --at 30d --force --key me -o own:request --timeout 15s'
   },
   'era show': { args: '--timeout 15s' },
   'era announce': decision('other'),
@@ -36,7 +36,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   release: release('file:site'),
   promote: release('staging --to stable'),
   rollback: release(''),
-  propose: { args: 'file:site.pack --kind data --nodes 1 -o own:request' },
+  propose: { args: 'file:site.pack --kind code --nodes 1 -o own:request' },
   review: { args: 'file:pause.req' },
   verify: { args: 'file:pause.req file:pause.sig' },
   sign: { args: 'file:pause.req -o own:answer', signs: true },
@@ -53,6 +53,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'env set': decision('PASSWORD file:value'),
   'env import': decision('file:values'),
   'env unset': decision('TOKEN'),
+  'env undo': decision(''),
   'env ls': { args: '' },
   log: { args: '' },
   show: { args: 'PAUSED' },

@@ -1,7 +1,6 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../../core/evidence/offer-results.ts'
-import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { wipeKey } from '../../../publisher/keys/key-store.ts'
 import type { Evidence } from '../../../core/records/evidence/types.ts'
 import { evidenceId } from '../../../core/trust/ids.ts'
@@ -15,7 +14,7 @@ import { withSyncedView } from '../synced-view.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 import { tryHomeLock } from '../../../publisher/home/home-locks.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
-import { openHome } from '../home.ts'
+import { openHome, selectWithSync } from '../home.ts'
 
 /** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
@@ -25,7 +24,6 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const { flags } = context
   const home = await openHome(context)
   const { publisher, authority } = home
-  const trust = currentTrust(authority.trustState).body
   const everyMs = flags.duration('every') ?? beaconEveryMs
   if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
     throw new OtaError('USAGE', `--every must be 1m to 30m, got ${formatDuration(everyMs)}`, {
@@ -33,7 +31,9 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
     })
   }
   flags.required('key')
-  const keyInfo = await selectRoleKey(context, publisher, trust, 'beacon')
+  const keyInfo = await selectWithSync(context, home, (trust) =>
+    selectRoleKey(context, publisher, trust, 'beacon')
+  )
   const { label } = keyInfo
   const data = { key: label, everyMs, network: authority.trustState.network }
   if (context.dryRun) return { data: { ...data, dryRun: true } }

@@ -53,7 +53,7 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
 async function syncMembers(context: CommandContext, home: PublisherHome): Promise<SyncedHome> {
   return await syncOpenHome(context, home, {
     subject: 'members',
-    isOnline: true,
+    isOnline: !context.dryRun,
     ignoresAlone: (await readSeederRecord(home.publisher)) !== null,
     needsFleet: true,
     syncsDeparted: true

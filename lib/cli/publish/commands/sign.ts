@@ -19,7 +19,6 @@ import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
 import { resolveAllInHome } from '../../../publisher/home/release-argument.ts'
 import { readDraft } from '../../../publisher/drafts/read-draft.ts'
 import { openAuthority } from '../../../publisher/trust-store.ts'
-import { isUnsynced } from '../../../publisher/home/restored-home.ts'
 import type { SyncResult } from '../../../publisher/home/sync-need.ts'
 import { syncOpenHome } from '../home.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
@@ -188,9 +187,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     entries: [...draft.statement.entries, ...own],
     requestName: context.args[0] ?? 'REQ',
     wait,
-    // A new home gets a longer second try, and refuses if that fails too.
-    isSynced:
-      sync === 'offline' || (sync === 'unanswered' && !(await isUnsynced(publisher, 'statements'))),
+    isSynced: sync !== 'synced',
     carryover: { dropped: ids, answers: releases }
   })
 }
