@@ -7,6 +7,8 @@ import { OutdatedNetwork, stateOf, words } from '../../../support/cli/outdated-n
 
 useFastKeyDerivation()
 
+const read = (path: string) => ({ text: readFileSync(path, 'utf8') })
+
 test('an outdated draft is not published', { timeout: 600_000 }, async (t) => {
   const network = await OutdatedNetwork.create(t)
   const { team } = network
@@ -56,7 +58,6 @@ test('an outdated draft is not published', { timeout: 600_000 }, async (t) => {
   t.is(code, null, 'a change of another name still counts')
 
   const { cli, request, answer } = await draft('retire pr-1')
-  const read = (path: string) => ({ text: readFileSync(path, 'utf8') })
   await network.withPeer(async (peer) => {
     const options = { peers: [peer], bootstrap: [], host: '127.0.0.1' }
     const publisher = createPublisher({ home: cli.home, network: options })
