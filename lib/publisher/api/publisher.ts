@@ -265,8 +265,10 @@ async function syncBeforeCommit(
 ): Promise<boolean> {
   const authority = await openAuthority(publisher)
   if (authority === null) return false
-  const result = await withPeer(operation, { publisher, authority, network, feeds: false }, (peer) =>
-    syncHome(operation, { publisher, authority, peer }, { subject: 'statements' })
+  const result = await withPeer(
+    operation,
+    { publisher, authority, network, feeds: false },
+    (peer) => syncHome(operation, { publisher, authority, peer }, { subject: 'statements' })
   )
   return result === 'synced'
 }

@@ -178,7 +178,8 @@ async function checkAgain(
   const { draft, need = syncNeedOf(draft) } = commit
   if (isZero(draft.statement.network)) return
   const isOnline = home.peer.gossip !== null
-  const mustAsk = isOnline && need.refuses !== undefined && (await isUnsynced(publisher, 'statements'))
+  const mustAsk =
+    isOnline && need.refuses !== undefined && (await isUnsynced(publisher, 'statements'))
   const isSkipped = commit.isSynced === true || (isOnline && isUrgent(draft))
   if (mustAsk || !isSkipped) await syncHome(operation, home, need)
   const { trustState } = authority

@@ -59,10 +59,10 @@ test(`commands of an outdated home, seed ${seed}`, { timeout: 900_000 }, async (
   const history = JSON.stringify(plain([...fleet.held.values()].map(({ parsed }) => parsed.known)))
   const only = process.env['TEST_COMMANDS']?.split(',')
   const commands = Object.entries(scenarios).filter(([name]) => only?.includes(name) ?? true)
-  const argsOf = ({ home }: InProcessCli, name: string, { args }: Scenario): string[] => [
-    ...team.expandPaths(...words(`${name} ${args.replace('PAUSED', paused)}`)),
-    '-y'
-  ].map((arg) => arg.replace(/^own:/, `${home}/`))
+  const argsOf = ({ home }: InProcessCli, name: string, { args }: Scenario): string[] =>
+    [...team.expandPaths(...words(`${name} ${args.replace('PAUSED', paused)}`)), '-y'].map((arg) =>
+      arg.replace(/^own:/, `${home}/`)
+    )
 
   const run = (age: 'current' | 'outdated', name: string, scenario: Scenario) =>
     network.withPeer(async (address) => {
@@ -70,7 +70,9 @@ test(`commands of an outdated home, seed ${seed}`, { timeout: 900_000 }, async (
       const seeds = /^(release|promote|rollback|commit)$/.test(name) ? ['--seeds', '1'] : []
       const args = [...argsOf(cli, name, scenario), ...seeds, '--peers', address]
       if (scenario.until !== undefined) {
-        await (await cli.start(scenario.until, ...args))()
+        await (
+          await cli.start(scenario.until, ...args)
+        )()
         return { exit: 0, stderr: '', result: (await stateOf(cli.home)).trust?.body.version }
       }
       const { exit, lines, stderr } = await cli.run(...args, '--json')

@@ -56,7 +56,15 @@ test('one key can brake a release once, and a resume lifts the brake', async (t)
     t.is(result.exit, 2, message)
     t.is(errorOf(result), message)
   }
-  const unknown = await signers.run('a', 'brake', 'yyyyyyyy', '--reason', 'x', '--alone', ...yesJson)
+  const unknown = await signers.run(
+    'a',
+    'brake',
+    'yyyyyyyy',
+    '--reason',
+    'x',
+    '--alone',
+    ...yesJson
+  )
   t.is(unknown.exit, 2)
   t.is(errorOf(unknown), 'no release "yyyyyyyy" is known')
   const unasked = await brake('--reason', 'x')
