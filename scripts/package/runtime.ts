@@ -62,10 +62,14 @@ export function versionOf(node: string): string {
   return parts.map(([, part]) => part).join('.') || 'unknown'
 }
 
-/** Null for a supported version. An LTS line has an even number, and ends three years after it began. */
+/**
+ * Null for a supported version. Up to Node 26, two lines began each year, and only the even one got
+ * LTS. From Node 27, one begins each April and gets LTS in October. LTS ends three years after the start.
+ */
 export function supportWarning(version: string, nowMs: number): string | null {
   const major = Number.parseInt(version)
-  const isSupported = major % 2 === 0 && nowMs < Date.UTC(2_016 + major / 2, 4)
+  const year = major < 27 ? 2_013 + major / 2 : 2_000 + major
+  const isSupported = Number.isInteger(year) && nowMs < Date.UTC(year + 3, 4)
   if (isSupported) return null
   return `the packages carry Node ${version}, which is no supported LTS release, and it runs the public proxy`
 }

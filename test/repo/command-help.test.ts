@@ -87,3 +87,13 @@ test('every flag that the manual names on its own is declared', (t) => {
     []
   )
 })
+
+test('help texts that are joined keep a break between their sentences', (t) => {
+  const joined = programs
+    .flatMap(({ commands }) => commands)
+    .filter(({ description }) => /[a-z]\.[A-Z][a-z]+ /.test(description))
+  t.alike(
+    joined.map(({ name }) => name),
+    []
+  )
+})

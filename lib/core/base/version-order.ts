@@ -4,8 +4,12 @@ const dotted = /^v?(\d+(?:\.\d+)+)(.*)$/i
 const dated = /^(20\d\d-\d\d-\d\d)(.*)$/
 /** A build number or a date. Seven digits or more may otherwise be a commit hash. */
 const counted = /^v?(\d{1,6}|20\d\d[01]\d[0-3]\d)()$/i
-const preRelease = /^[-.~]?(alpha|beta|rc)\.?(\d*)(?:\+.*)?$/i
-const preReleaseStages = ['alpha', 'beta', 'rc']
+/** A pre-release as other conventions write it, such as `1.2rc1` or `1.2.0~beta`. */
+const namedStage = /^[-.~]?(alpha|beta|rc)\.?(\d*)$/i
+const threeNumbers = /^\d+\.\d+\.\d+$/
+const semverSuffix = /^-([\da-z-]+(?:\.[\da-z-]+)*)$/i
+/** `git describe` appends this to the tag of an earlier commit, so it marks no pre-release. */
+const describedCommit = /-(?:\d+-g[\da-f]{4,}(?:-dirty)?|dirty)$/
 
 /** Whether both are versions of one form, and `label` is the lower one. */
 export function isLowerVersion(label: string, than: string): boolean {
@@ -14,9 +18,9 @@ export function isLowerVersion(label: string, than: string): boolean {
     if (a === null || b === null) continue
     const [[, numbers = '', suffix = ''], [, otherNumbers = '', otherSuffix = '']] = [a, b]
     const order = compareNumbers(numbersOf(numbers), numbersOf(otherNumbers))
-    const [rank, otherRank] = [suffixRank(suffix), suffixRank(otherSuffix)]
-    if (order !== 0 || rank === null || otherRank === null) return order < 0
-    return compareNumbers(rank, otherRank) < 0
+    const [ids, otherIds] = [preReleaseOf(numbers, suffix), preReleaseOf(otherNumbers, otherSuffix)]
+    if (order !== 0 || ids === null || otherIds === null) return order < 0
+    return isLowerPreRelease(ids, otherIds)
   }
   return false
 }
@@ -25,13 +29,32 @@ function numbersOf(text: string): readonly number[] {
   return text.split(/[.-]/).map(Number)
 }
 
-/** Null for a suffix without a known order: `git describe` appends one to later commits. */
-function suffixRank(suffix: string): readonly number[] | null {
-  if (suffix === '' || suffix.startsWith('+')) return [preReleaseStages.length]
-  const [, stage, number] = preRelease.exec(suffix) ?? []
-  return stage === undefined
-    ? null
-    : [preReleaseStages.indexOf(stage.toLowerCase()), Number(number)]
+/** The identifiers of a pre-release; none for a release. Null for a suffix without a known order. */
+function preReleaseOf(numbers: string, suffix: string): readonly string[] | null {
+  const [text = ''] = suffix.split('+')
+  if (text === '') return []
+  const [, stage, number = ''] = namedStage.exec(text) ?? []
+  // This puts `rc9` before `rc10`, which semver would compare as text.
+  if (stage !== undefined) return [stage.toLowerCase(), ...(number === '' ? [] : [number])]
+  if (!threeNumbers.test(numbers) || describedCommit.test(text)) return null
+  return semverSuffix.exec(text)?.[1]?.split('.') ?? null
+}
+
+/** The precedence of Semantic Versioning 2.0.0. */
+function isLowerPreRelease(a: readonly string[], b: readonly string[]): boolean {
+  if (a.length === 0 || b.length === 0) return a.length > b.length
+  for (const [index, id] of a.entries()) {
+    const other = b[index]
+    if (other === undefined) return false
+    const [x, y] = [identifierValue(id), identifierValue(other)]
+    if (typeof x !== typeof y) return typeof x === 'bigint'
+    if (x !== y) return x < y
+  }
+  return a.length < b.length
+}
+
+function identifierValue(id: string): bigint | string {
+  return /^\d+$/.test(id) ? BigInt(id) : id
 }
 
 function compareNumbers(a: readonly number[], b: readonly number[]): number {

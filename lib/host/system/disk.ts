@@ -1,5 +1,4 @@
 import { constants, type BigIntStats, type Stats } from 'node:fs'
-import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { alloc, compareText, plain, type Bytes } from '../../core/base/bytes.ts'
 import type { Disk, Stat } from '../../core/base/ports.ts'
@@ -7,6 +6,7 @@ import { KeyedMutex } from '../../core/base/queue.ts'
 import { FileCloner } from './file-cloner.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { readBounded } from './read-bounded.ts'
+import { fs } from './release-files.ts'
 import { forPlatform } from './windows-disk.ts'
 import { withFile, syncPath } from './files.ts'
 
@@ -161,6 +161,8 @@ async function makeWritable(path: string): Promise<void> {
   await fs.chmod(path, 0o700)
   for (const entry of await fs.readdir(path, { withFileTypes: true })) {
     if (entry.isDirectory()) await makeWritable(join(path, entry.name))
+    // In Electron, a recursive removal may take an archive for a folder.
+    else if (/\.asar$/i.test(entry.name)) await fs.unlink(join(path, entry.name))
   }
 }
 

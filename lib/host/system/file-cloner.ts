@@ -1,7 +1,7 @@
 import { constants, type Stats } from 'node:fs'
-import * as fs from 'node:fs/promises'
 import { errnoOf } from './system-errors.ts'
 import { withFile } from './files.ts'
+import { fs } from './release-files.ts'
 
 /** The file system calls that can be replaced with synchronous ones. */
 export interface LinkCalls {

@@ -1,6 +1,7 @@
 /** Small operations on files that need no `Disk`. They throw system errors. */
 import { closeSync, fsyncSync, openSync, readFileSync } from 'node:fs'
-import { access, open, statfs, type FileHandle } from 'node:fs/promises'
+import { access, statfs, type FileHandle } from 'node:fs/promises'
+import { fs } from './release-files.ts'
 import { errnoOf } from './system-errors.ts'
 
 /** Keeps a file open during `use`. A new file gets mode 0600. */
@@ -9,7 +10,7 @@ export async function withFile<T>(
   flags: string | number,
   use: (file: FileHandle) => Promise<T>
 ): Promise<T> {
-  const file = await open(path, flags, 0o600)
+  const file = await fs.open(path, flags, 0o600)
   try {
     return await use(file)
   } finally {

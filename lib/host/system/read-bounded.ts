@@ -1,10 +1,11 @@
 /** Reads a file that a user named, which may be huge, endless or a pipe. */
 import { constants } from 'node:fs'
-import { open, type FileHandle } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { alloc, copy, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { KIB, MIB, SECOND } from '../../core/base/units.ts'
+import { fs } from './release-files.ts'
 import { errnoOf } from './system-errors.ts'
 
 const retryMs = 20
@@ -15,7 +16,7 @@ const inheritedPath = /^\/(?:dev\/(?:fd\/|stdin$)|proc\/)/
 
 /** Throws `OVER_LIMIT` above `bytesMax`, `USAGE` for an unused pipe, or a system error. */
 export async function readBounded(path: string, bytesMax: number): Promise<Bytes> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
+  const file = await fs.open(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   const buffer = alloc(bytesMax + 1)
   let size = 0
   try {

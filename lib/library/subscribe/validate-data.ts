@@ -9,6 +9,7 @@ import {
   modifiedByValidation
 } from '../../host/system/validation-failure.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
+import { nodeProgram } from './node-program.ts'
 import type { ReleaseInfo, SubscribeOptions } from './subscribe-types.ts'
 
 interface DataValidation {
@@ -18,8 +19,8 @@ interface DataValidation {
 }
 
 /**
- * Runs the `validate` command of the release in `tree`, if it has one. Throws `HEALTH_FAILED`, or
- * `NOT_ELIGIBLE` for a release that relies on its `activate` command.
+ * Runs the `validate` command of the release in `tree`, if it has one. Throws `HEALTH_FAILED`,
+ * `NOT_ELIGIBLE` for a release that relies on its `activate` command, or `HOST_UNSUPPORTED`.
  */
 export async function validateData(
   disk: Disk,
@@ -47,8 +48,7 @@ export async function validateData(
     PYTHONDONTWRITEBYTECODE: '1',
     ...(run[0] === 'node' && { ELECTRON_RUN_AS_NODE: '1' })
   }
-  // A desktop app may bring the only Node on its machine.
-  const argv = run[0] === 'node' ? [process.execPath, ...run.slice(1)] : run
+  const argv = run[0] === 'node' ? [await nodeProgram(), ...run.slice(1)] : run
   const bounds = { cwd: tree, env, timeMs, ...(signal && { signal }) }
   const { end, output } = await runBounded(argv, bounds)
   signal?.throwIfAborted()

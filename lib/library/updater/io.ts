@@ -22,7 +22,10 @@ export interface UpdaterIo {
     write(path: string, text: string): boolean
     append(path: string, text: string): void
   }
-  /** Calls `listener` when the process exits. Replaces the earlier listener with this key. */
+  /**
+   * Calls `listener` when the process exits, and also at a crash that the process survives. Replaces
+   * the earlier listener with this key.
+   */
   onExit(key: string, listener: (end: ProcessEnd) => void): void
   /** Calls `listener` if the process is told to stop. Returns a function that ends the watch. */
   onInterrupt(listener: () => void): () => void

@@ -1,4 +1,5 @@
 import { OtaError } from '../../core/base/errors.ts'
+import { isElectron, isSingleExecutable } from '../../host/system/packaged-host.ts'
 import { subscribeOptionNames, warnOfUnknownOptions } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
@@ -70,8 +71,7 @@ function checkDetached(values: Readonly<Record<string, unknown>>): void {
     throw new OtaError('USAGE', message, { hint })
   }
   // Their executable would start the app again instead of a script.
-  const isPackaged = ['electron', 'pkg'].some((name) => name in process.versions)
-  if (isPackaged || process.argv[1] === process.execPath) {
+  if (isElectron() || isSingleExecutable()) {
     const message = 'background "detached" needs a plain Node.js, not a packaged program'
     throw new OtaError('HOST_UNSUPPORTED', message, { hint })
   }

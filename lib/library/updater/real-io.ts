@@ -7,6 +7,7 @@ import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { addonError } from '../../host/system/addons.ts'
 import { realClock } from '../../host/system/clock.ts'
+import { isElectron } from '../../host/system/packaged-host.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
 import type { ProcessEnd, UpdaterIo } from './io.ts'
 import type { UpdaterOptions } from './types.ts'
@@ -67,7 +68,10 @@ function onExit(key: string, listener: (end: ProcessEnd) => void): void {
     let failure: Exclude<ProcessEnd, 'ok'> = 'error'
     // Unlike `uncaughtException`, this event does not change what the process does next.
     process.on('uncaughtExceptionMonitor', (error) => {
-      if (failure !== 'crash') failure = isClosedOutput(error) ? 'closed-output' : 'crash'
+      const cause = isClosedOutput(error) ? 'closed-output' : 'crash'
+      if (cause === 'crash' && onlyElectronHandles()) {
+        for (const notify of exitListeners.values()) notify(cause)
+      } else if (failure !== 'crash') failure = cause
     })
     process.on('exit', (code) => {
       const end = Number(process.exitCode ?? code) === 0 ? 'ok' : failure
@@ -75,6 +79,15 @@ function onExit(key: string, listener: (end: ProcessEnd) => void): void {
     })
   }
   exitListeners.set(key, listener)
+}
+
+/**
+ * Electron has a listener that shows a dialog unless the app has a listener too. The broken app then
+ * runs on, and may end in any way.
+ */
+function onlyElectronHandles(): boolean {
+  const hasDialog = isElectron() && !process.env['ELECTRON_RUN_AS_NODE']
+  return hasDialog && process.listenerCount('uncaughtException') === 1
 }
 
 /** Whether the reader of the program's output has left, as in `tool | head`. */

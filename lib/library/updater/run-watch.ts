@@ -14,6 +14,7 @@ export class RunWatch {
   #run: { readonly record: RunRecord; readonly state: UpdaterState } | null = null
   #isConfirmed = false
   #isClosed = false
+  #hasCrashed = false
   #stopTimer: () => void = noop
   #stopSignals: () => void = noop
 
@@ -27,6 +28,11 @@ export class RunWatch {
 
   get isRecorded(): boolean {
     return this.#run !== null
+  }
+
+  /** Whether the current version has crashed in a process that lives on. */
+  get hasCrashed(): boolean {
+    return this.#hasCrashed
   }
 
   /** Begins a run of the current version, unless `commit` throws. Call with the store locked. */
@@ -44,6 +50,7 @@ export class RunWatch {
     this.#run?.record.discard()
     this.#run = { record, state }
     this.#isConfirmed = false
+    this.#hasCrashed = false
     io.onExit(store.path(), (end) => this.#onExit(end))
     // A listener delays Ctrl-C in a busy program, so there is one only when the answer matters.
     if (isLastChance(state)) this.#stopSignals = io.onInterrupt(() => record.mark('interrupted'))
@@ -77,7 +84,8 @@ export class RunWatch {
   }
 
   #end(end: RunEnd): void {
-    if (this.#run === null) return
+    if (this.#run === null || this.#hasCrashed) return
+    this.#hasCrashed = end === 'crash'
     const { record, state } = this.#run
     this.#stop()
     record.mark(end)

@@ -157,7 +157,7 @@ export class AppUpdater implements Updater {
   async confirm(): Promise<void> {
     this.#requireOpen()
     this.#run.confirm()
-    if (this.#wasConfirmed) return
+    if (this.#wasConfirmed || this.#run.hasCrashed) return
     const { id } = this.current
     try {
       const nowMs = this.#io.clock.wallMs()

@@ -62,7 +62,11 @@ async function checkMigration(machine: Container, { log }: CaseContext): Promise
 
   await machine.sh(`mkdir ${home}/photos; ${setup}`)
   assert.equal(await userOf(machine, 'demo-seeder'), 'upswell-demo-seeder')
-  const refusal = await machine.sh(`if ${setup} --host 192.0.2.1 2>&1; then exit 1; fi`)
+  // This drop-in stands for any setting with which the seeder cannot start.
+  const dropIns = '/etc/systemd/system/ota-node@demo-seeder.service.d'
+  const refusal = await machine.sh(`mkdir ${dropIns}
+    printf '[Service]\\nExecStartPre=/bin/sh -c "! grep 49999 ${home}/ota-node.toml"' > ${dropIns}/a.conf
+    if ${setup} --port 49999 2>&1; then exit 1; fi`)
   assert.match(refusal, /previous unit and settings were put back/)
   await until('the seeder to listen again', async () =>
     (await machine.sh('cat /proc/net/tcp')).includes('0100007F:01BB 00000000:0000 0A')
