@@ -2,6 +2,7 @@
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Random, Disk, Log } from '../core/base/ports.ts'
+import type { Environment } from '../core/base/proxy-settings.ts'
 import { inBackground, Resource } from '../core/base/resource.ts'
 import type { Authority } from '../core/authority/authority.ts'
 import { Pool } from '../core/evidence/pool.ts'
@@ -45,6 +46,8 @@ export interface DaemonContext {
   readonly random: Random
   readonly disk: Disk
   readonly log: Log
+  /** The proxy settings and certificate authorities for TCP peers and mirrors. */
+  readonly proxyEnv: Environment
   readonly join: Join
   readonly identity: Identity
   readonly authority: Authority
@@ -55,13 +58,14 @@ export interface DaemonContext {
 
 /**
  * Reads a home's keys and statements. Throws the errors of `resolveNetwork`. An `anonymous` context
- * has a temporary key, so that preparing a machine image creates no identity.
+ * has a temporary key, so that preparing a machine image creates no identity. The self-update home
+ * trusts the certificate authorities of its `mainHome`.
  */
 export async function openDaemonContext(
   home: string,
   config: NodeConfig,
   log: Log,
-  { anonymous = false } = {}
+  { anonymous = false, mainHome = home } = {}
 ): Promise<DaemonContext> {
   compileLess()
   const clock = new BoundedClock(realClock())
@@ -83,12 +87,8 @@ export async function openDaemonContext(
   const authority = await openHomeAuthority({ clock, disk, log }, home, networkJoin)
   clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
-  const ports = { clock, random, disk, log }
-  const proxyEnv = dialEnvironment(home, config.swarm)
-  const mirrors = new MirrorSet(
-    { ...ports, proxyEnv },
-    { urls: config.mirrors.urls, network: networkJoin.network }
-  )
+  const ports = { clock, random, disk, log, proxyEnv: dialEnvironment(mainHome, config.swarm) }
+  const mirrors = new MirrorSet(ports, { urls: config.mirrors.urls, network: networkJoin.network })
   return { ...ports, home, config, join: networkJoin, identity, authority, pool, mirrors }
 }
 
@@ -136,7 +136,7 @@ export async function createNodeNetwork(
     searchesLan: 'known',
     port: swarm.port === 0 ? null : swarm.port,
     tcp: swarm.tcp === 0 ? null : swarm.tcp,
-    proxyEnv: dialEnvironment(home, swarm),
+    proxyEnv: context.proxyEnv,
     bootstrap: Array.isArray(swarm.bootstrap)
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,

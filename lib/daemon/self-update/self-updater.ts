@@ -58,8 +58,9 @@ export class SelfUpdater {
     const disk = realDisk()
     await prepareSelfUpdateHome(disk, this.#home, hostFacts)
     this.#packaged = toText((await disk.read(join(this.#home, 'packaged'))) ?? alloc(0)).trim()
-    const config = selfUpdateConfig(join(this.#home, '..'), this.#config)
-    const context = await openDaemonContext(this.#home, config, this.#log)
+    const mainHome = join(this.#home, '..')
+    const config = selfUpdateConfig(mainHome, this.#config)
+    const context = await openDaemonContext(this.#home, config, this.#log, { mainHome })
     this.#node = await openNode(context, {
       own,
       local: daemonAppSettings,

@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { bestEffort } from '../../host/system/system-errors.ts'
-import { quoteArg, quoteMount } from './unit-syntax.ts'
+import { quoteArg, quoteMount, quotePath } from './unit-syntax.ts'
 
 export interface Restriction {
   /** A name that starts with `upswell-`. */
@@ -11,7 +11,7 @@ export interface Restriction {
   readonly home: string
   /** Files outside the home that become the user's, so that the service can read them. */
   readonly files: readonly string[]
-  /** Paths that the service needs, and that lie in a hidden folder. */
+  /** The parts of the program that lie in a hidden folder. */
   readonly mounts: readonly string[]
   /** Folders that the user cannot search. The service sees only the paths above in them. */
   readonly closed: readonly string[]
@@ -47,7 +47,7 @@ const fixedLines = [
 ]
 
 const variableLine =
-  /^(?:User=upswell-|ExecStartPre=-\+chown -fhR |BindPaths=|BindReadOnlyPaths=-|TemporaryFileSystem=.*:ro$)/
+  /^(?:User=upswell-|ExecStartPre=-\+chown -fhR |BindPaths=|ReadOnlyPaths=-|BindReadOnlyPaths=-|TemporaryFileSystem=.*:ro$)/
 
 /** `ProtectHome` and `PrivateTmp` replace these with empty folders. */
 const emptiedFolders = ['/home', '/root', '/run/user', '/tmp', '/var/tmp']
@@ -62,6 +62,11 @@ export function restrictionLines({ user, home, files, mounts, closed }: Restrict
     ...fixedLines,
     ...closed.map((folder) => `TemporaryFileSystem=${quoteMount(folder)}:ro`),
     `BindPaths=${quoteMount(home)}`,
+    // A read-only mount would also stop chown, to which `ReadOnlyPaths` does not apply.
+    ...files.flatMap((path) => [
+      `BindPaths=-${quoteMount(path)}`,
+      `ReadOnlyPaths=-${quotePath(path)}`
+    ]),
     ...mounts.map((path) => `BindReadOnlyPaths=-${quoteMount(path)}`)
   ]
 }
@@ -78,14 +83,19 @@ export function planRestriction(
 ): Restriction {
   const { user, home } = service
   const files = service.files.filter((path) => !isWithin(path, home))
-  const mounts = [...programPaths(program), ...files].filter(isHidden)
-  const closed = [home, ...mounts].flatMap((path) => (isEmptied(path) ? [] : closedParents(path)))
+  const mounts = programPaths(program).filter(isHidden)
+  const closed = [home, ...mounts, ...files]
+    .filter((path) => !isEmptied(path))
+    .flatMap((path) => [
+      ...closedParents(path),
+      ...(files.includes(path) ? missingParents(path) : [])
+    ])
   const outermost = closed.filter((folder) => !closed.some((one) => isWithin(dirname(folder), one)))
   return { user, home, files, mounts, closed: [...new Set(outermost)] }
 }
 
 /** Whether a restricted service cannot reach this path without a mount. */
-export function isHidden(path: string): boolean {
+function isHidden(path: string): boolean {
   return isEmptied(path) || closedParents(path).length > 0
 }
 
@@ -113,6 +123,12 @@ function closedParents(path: string): readonly string[] {
   const parent = dirname(path)
   if (parent === dirname(parent)) return []
   return [...closedParents(parent), ...(othersMay(parent, 0o1) ? [] : [parent])]
+}
+
+/** The folders that are made for a new file are closed to other users. */
+function missingParents(path: string): readonly string[] {
+  const parent = dirname(path)
+  return existsSync(parent) ? [] : [...missingParents(parent), parent]
 }
 
 /** True for a path that is missing or cannot be inspected. */

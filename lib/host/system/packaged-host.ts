@@ -6,5 +6,5 @@ export function isElectron(): boolean {
 
 /** Whether this is a Node single executable application, or one made by pkg. */
 export function isSingleExecutable(): boolean {
-  return 'pkg' in process.versions || process.getBuiltinModule('node:sea')?.isSea() === true
+  return 'pkg' in process.versions || process.getBuiltinModule('node:sea').isSea()
 }

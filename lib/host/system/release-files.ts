@@ -4,12 +4,11 @@
  */
 import type * as nodeFs from 'node:fs'
 import promises from 'node:fs/promises'
-import { isElectron } from './packaged-host.ts'
 
 type Operation = (...args: readonly unknown[]) => unknown
 
 /** `node:fs/promises`, except in Electron. */
-export const fs: typeof promises = isElectron() ? withArchivesAsFiles() : promises
+export const fs: typeof promises = 'electron' in process.versions ? withArchivesAsFiles() : promises
 
 /** A path inside an archive still goes to Electron, because the bundled version may lie in one. */
 function withArchivesAsFiles(): typeof promises {

@@ -35,7 +35,8 @@ async function findNode(): Promise<string | null> {
 /** Whether Electron honours `ELECTRON_RUN_AS_NODE`. Null if the binary shows no fuses. */
 async function readRunAsNodeFuse(): Promise<boolean | null> {
   const framework = '../../Frameworks/Electron Framework.framework/Electron Framework'
-  const binary = process.platform === 'darwin' ? join(process.execPath, framework) : process.execPath
+  const binary =
+    process.platform === 'darwin' ? join(process.execPath, framework) : process.execPath
   const state = await readFirstFuse(binary).catch(() => null)
   // `p` is on only in a packaged app, and `d` only during development.
   const enabled = ['1', 'defaultApp' in process && process.defaultApp === true ? 'd' : 'p']

@@ -76,13 +76,14 @@ async function checkMigration(machine: Container, { log }: CaseContext): Promise
 
 async function checkHiddenPaths(machine: Container, { log }: CaseContext): Promise<void> {
   const paths = `--home '/srv/closed/a:b 100%' --config /etc/closed/seeder.toml`
-  await machine.sh(`mkdir -m 700 /srv/closed /etc/closed; echo secret > /srv/closed/other
+  await machine.sh(`mkdir -m 700 /srv/closed; echo secret > /srv/closed/other
     ${fromRootsHome} setup demo.invite --seed --service second ${paths} ${loopback} --port 49950`)
   assert.equal(await userOf(machine, 'second'), 'upswell-second')
   const inside = `nsenter --mount --target ${await mainPid(machine, 'second')}`
   assert.equal(await machine.sh(`${inside} ls -A /srv/closed`), 'a:b 100%')
   assert.equal(await machine.sh(`${inside} ls -A /root`), '.nvm')
   await machine.sh(`if ${inside} touch /var/lib/upswell/x; then exit 1; fi`)
+  await machine.sh(`if ${inside} touch /etc/closed/seeder.toml; then exit 1; fi`)
   log("a seeder runs from root's folder, and sees no other file there")
 
   await machine.sh(`mkdir /etc/systemd/system/ota-node@second.service.d

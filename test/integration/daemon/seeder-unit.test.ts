@@ -54,12 +54,14 @@ test('the unit of a seeder that runs as root is replaced, unless it was edited',
   t.absent(isOutdatedUnit(text.replace('ProtectSystem=strict', 'ProtectSystem=full'), text))
 })
 
-test('only a program or file in a hidden folder is mounted', (t) => {
+test('what lies in a hidden or new folder is mounted', (t) => {
   const service = { user: 'upswell-demo', home: '/home/a/seeder' }
   const files = ['/home/a/seeder/own.toml', '/home/a/seeder.toml']
   const plan = planRestriction({ ...service, files }, fromNvm)
   t.alike(plan.files, ['/home/a/seeder.toml'])
-  t.alike(plan.mounts, [fromNvm[0], modules, '/home/a/seeder.toml'])
+  t.alike(plan.mounts, [fromNvm[0], modules])
+  const inNewFolder = { ...service, files: ['/etc/upswell-test/a/seeder.toml'] }
+  t.alike(planRestriction(inNewFolder, packaged).closed, ['/etc/upswell-test'])
   t.alike(planRestriction({ ...service, files: [] }, packaged).mounts, [])
 })
 

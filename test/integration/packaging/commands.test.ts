@@ -95,6 +95,7 @@ test('Node is downloaded only with the listed checksum, and an old one is named'
   const old = versions.filter((version) => supportWarning(version, Date.UTC(2_026, 11)) !== null)
   t.alike(old, ['20.20.2', '25.0.0'])
   const later = ['26.9.0', '27.9.0', '28.9.0', '29.9.0']
-  const supported = (year: number) => later.filter((one) => !supportWarning(one, Date.UTC(year, 11)))
+  const supported = (year: number) =>
+    later.filter((one) => !supportWarning(one, Date.UTC(year, 11)))
   t.alike([supported(2_029), supported(2_030)], [later.slice(1), later.slice(2)])
 })

@@ -11,9 +11,8 @@ type Call = (...args: unknown[]) => unknown
 const original = { ...fs, promises: { ...fs.promises } }
 
 Object.defineProperty(process.versions, 'electron', { value: '45.0.0', enumerable: true })
-process.on('uncaughtException', () => {
-  if (process.listenerCount('uncaughtException') === 1) console.log('dialog')
-})
+// Electron shows its dialog here.
+process.on('uncaughtException', () => undefined)
 
 /** Maps a path in an archive to its content. Throws if the archive is not valid. */
 function mapped(path: unknown): unknown {

@@ -15,7 +15,9 @@ const changeFlags = {
   output: outputFlag('REQ', 'default env-CHANNEL-N.req'),
   ...decisionFlags
 }
-const changeHelp = `One server tries the change first. If the app fails with the new values, every
+const changeHelp = `
+
+One server tries the change first. If the app fails with the new values, every
 server keeps the previous values. Needs a private network and the release quorum.${decisionHelp}`
 
 export const remoteCommands: readonly Command[] = [

@@ -31,24 +31,28 @@ function launcher(options: object, code: string): string {
 const confirm = 'await updater.confirm();'
 const throws = `setTimeout(() => { throw new Error() }); await new Promise((go) => setTimeout(go, 20));`
 
-test('in Electron, an exception fails a version unless the app handles it', socketTimeout, async (t) => {
-  const endings = [
-    ['staged', throws, '2 1'],
-    ['staged', `${throws} ${confirm} await updater.close()`, '2 1'],
-    ['confirmed', `${confirm} ${throws} await updater.close()`, '2 2 2 1'],
-    ['confirmed', `${confirm} await updater.close(); ${throws} ${throws}`, '2 2 2 1'],
-    ['staged', `process.on('uncaughtException', () => {}); ${throws} ${confirm}`, '2 2']
-  ] as const
-  const results = endings.map(async ([second, code, expected]) => {
-    const folder = await t.tmp()
-    installVersions(folder, second)
-    const source = launcher({ ...offlineOptions, background: false, folder }, code)
-    const majors: unknown[] = []
-    for (const _ of expected.split(' ')) majors.push((await run(source))[0])
-    t.is(majors.join(' '), expected, `${second}: ${code}`)
-  })
-  await Promise.all(results)
-})
+test(
+  'in Electron, an exception fails a version unless the app handles it',
+  socketTimeout,
+  async (t) => {
+    const endings = [
+      ['staged', throws, '2 1'],
+      ['staged', `${throws} ${confirm} await updater.close()`, '2 1'],
+      ['confirmed', `${confirm} ${throws} await updater.close()`, '2 2 2 1'],
+      ['confirmed', `${confirm} await updater.close(); ${throws} ${throws}`, '2 2 2 1'],
+      ['staged', `process.on('uncaughtException', () => {}); ${throws} ${confirm}`, '2 2']
+    ] as const
+    const results = endings.map(async ([second, code, expected]) => {
+      const folder = await t.tmp()
+      installVersions(folder, second)
+      const source = launcher({ ...offlineOptions, background: false, folder }, code)
+      const majors: unknown[] = []
+      for (const _ of expected.split(' ')) majors.push((await run(source))[0])
+      t.is(majors.join(' '), expected, `${second}: ${code}`)
+    })
+    await Promise.all(results)
+  }
+)
 
 test('in Electron, archives are downloaded, reused and removed', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)
@@ -75,11 +79,14 @@ const singleExecutable = `process.getBuiltinModule('node:sea').isSea = () => tru
 const findNode = `const { nodeProgram } = await import('${distPath('lib/library/subscribe/node-program.js')}')
   console.log(await nodeProgram().catch(({ code }) => code))`
 
+/** The sentinel lies across the end of the first piece that is read. */
+function binary(fuses: string): string {
+  return `${'x'.repeat(2 ** 20 - 33)}dL7pKGdnNz796PbbjQWNKmHXBZaB9tsX\x01\x02${fuses}`
+}
+
 test('a validate command never starts the app again', async (t) => {
   const app = join(await t.tmp(), 'app')
   const nodeOnPath = `process.env.PATH = '${dirname(process.execPath)}';`
-  // The sentinel lies across the end of the first piece that is read.
-  const binary = (fuses: string) => `${'x'.repeat(2 ** 20 - 33)}dL7pKGdnNz796PbbjQWNKmHXBZaB9tsX\x01\x02${fuses}`
   for (const [fuses, before, expected] of [
     ['10', nodeOnPath, app],
     ['01', nodeOnPath, process.execPath],

@@ -2,7 +2,8 @@ import test from 'brittle'
 import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
 
 test('pre-releases have the precedence of semver, whatever their build metadata', (t) => {
-  const suffixes = `-0 -0.3.7 -2 -10 -9007199254740992 -9007199254740993 -1a -Nightly -alpha -alpha.0
+  const suffixes =
+    `-0 -0.3.7 -2 -10 -9007199254740992 -9007199254740993 -1a -Nightly -alpha -alpha.0
     -alpha.1 -alpha.1.5 -alpha.beta -beta -beta.2 -beta.11 -canary.3 -dev -next.9 -next.10
     -nightly.20261230 -rc.1 -rc.1.1 -x.7.z.92 -x-y-z.--`.split(/\s+/)
   const labels = ['0.9.9', ...suffixes.map((suffix) => `1.0.0${suffix}`), '1.0.0', '1.0.1-0']
