@@ -5,6 +5,7 @@ import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
 import { drawHistory, type HardHistory } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
 import { mutants, type Mutant } from './mutants.ts'
+import { searches } from './searches.ts'
 
 const { values } = readFlags({
   options: {
@@ -15,10 +16,24 @@ const { values } = readFlags({
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 /** The seeds of `test:histories`, those with the fewest servers first. */
-function historiesFor({ needsCluster = false, suits }: Mutant): readonly HardHistory[] {
+function historiesFor({ needsCluster = false, suits = () => true }: Mutant): readonly HardHistory[] {
   const draw = needsCluster ? drawClusterHistory : drawHistory
   const all = Array.from({ length: 2_000 }, (_, index) => draw(index + 1))
   return all.toSorted((a, b) => a.servers - b.servers).filter(suits)
+}
+
+/** The seeds to try, each with a check that it passes without the mutant. */
+function candidatesFor(mutant: Mutant): { seed: number; passes: () => Promise<boolean> }[] {
+  const { search } = mutant
+  if (search === undefined)
+    return historiesFor(mutant).map((history) => ({
+      seed: history.seed,
+      passes: async () => (await play(history)).violation === null
+    }))
+  return Array.from({ length: Number(values.runs) }, (_, index) => ({
+    seed: index + 1,
+    passes: async () => (await searches[search](index + 1)) === null
+  }))
 }
 
 /** Describes the first history that fails with the mutant and passes without it, or returns null. */
@@ -31,11 +46,10 @@ async function findKiller(name: string, mutant: Mutant): Promise<string | null> 
     Promise.race([new Promise<never>((resolve) => child.once('message', resolve)), exited])
   try {
     await reply()
-    for (const history of historiesFor(mutant).slice(0, Number(values.runs))) {
-      child.send(history.seed)
+    for (const { seed, passes } of candidatesFor(mutant).slice(0, Number(values.runs))) {
+      child.send(seed)
       const { violation } = await reply()
-      if (violation !== null && (await play(history)).violation === null)
-        return `seed ${history.seed}, ${violation}`
+      if (violation !== null && (await passes())) return `seed ${seed}, ${violation.split('\n')[0]}`
     }
     return null
   } finally {

@@ -1,13 +1,20 @@
 /** Faults to plant in the compiled product, each of which the history test must find. */
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { HardHistory, HardStep } from '../../support/histories/hardships.ts'
+import { analysisMutants } from './analysis-mutants.ts'
+import type { searches } from './searches.ts'
+import { updaterMutants } from './updater-mutants.ts'
+
+type Selector = (history: HardHistory) => boolean
 
 export interface Mutant {
   readonly description: string
   /** A file below `dist/lib`, text that occurs there once, and what replaces it. */
   readonly edits: readonly (readonly [file: string, from: string, to: string])[]
   /** Selects the histories that could show the fault, so that the search is short. */
-  readonly suits: (history: HardHistory) => boolean
+  readonly suits?: Selector
+  /** The seeded search that must find it, in place of the histories of releases. */
+  readonly search?: keyof typeof searches
   /** Whether it is searched for among the histories of clusters. */
   readonly needsCluster?: boolean
 }
@@ -15,7 +22,7 @@ export interface Mutant {
 type Tags = readonly HardStep['tag'][]
 
 /** Whether the history has a step of each of these kinds, in this order. */
-function inOrder(...kinds: readonly Tags[]): Mutant['suits'] {
+function inOrder(...kinds: readonly Tags[]): Selector {
   return ({ steps }) =>
     steps.reduce((found, { tag }) => found + Number(kinds[found]?.includes(tag) ?? 0), 0) ===
     kinds.length
@@ -23,7 +30,7 @@ function inOrder(...kinds: readonly Tags[]): Mutant['suits'] {
 
 const releases: Tags = ['release']
 const newServer: Tags = ['join', 'replace-all', 'lose-site']
-const isStrict: Mutant['suits'] = ({ cluster }) => cluster?.maxUnavailable !== null
+const isStrict: Selector = ({ cluster }) => cluster?.maxUnavailable !== null
 const guard = 'core/cutover/guard'
 const decide = 'core/rollout/decide'
 const outcome = 'core/rollout/outcome'
@@ -32,6 +39,8 @@ const stages = 'core/rollout/stages'
 const state = 'core/rollout/state'
 
 export const mutants: Readonly<Record<string, Mutant>> = {
+  ...analysisMutants,
+  ...updaterMutants,
   gate: {
     description: 'the statistical gate never holds or halts',
     edits: [
