@@ -62,16 +62,3 @@ export function withoutOverridden(
 ): readonly Variable[] {
   return variables.filter(({ name }) => !Object.hasOwn(own, name))
 }
-
-/** Shorter values are too common in ordinary text. */
-const hiddenLengthMin = 8
-
-/** Replaces the values in an app's output, also each line of a value that has several. */
-export function hideValues(text: string, values: readonly string[]): string {
-  return values
-    .flatMap((value) => value.split('\n'))
-    .map((line) => line.trim())
-    .filter(({ length }) => length >= hiddenLengthMin)
-    .toSorted((a, b) => b.length - a.length)
-    .reduce((rest, value) => rest.replaceAll(value, '***'), text)
-}

@@ -38,7 +38,7 @@ export function publishStatus(
   context: DaemonContext,
   node: Node,
   gossip: GossipNetwork,
-  deployer: Pick<Deployer, 'failures' | 'folders' | 'services' | 'hideVariables'>
+  deployer: Pick<Deployer, 'failures' | 'folders' | 'services' | 'mask'>
 ): Closable {
   const { failures, services } = deployer
   const { command } = deployer.folders
@@ -221,7 +221,7 @@ function idleState({ status, why }: FleetReportInput, target: string | null): Re
 function shareFailures(
   { authority, config, disk, home, identity: { pair }, random }: DaemonContext,
   gossip: Pick<GossipNetwork, 'failures'>,
-  { failures: store, hideVariables }: Pick<Deployer, 'failures' | 'hideVariables'>
+  { failures: store, mask }: Pick<Deployer, 'failures' | 'mask'>
 ): void {
   gossip.failures.serve({
     pair,
@@ -230,12 +230,8 @@ function shareFailures(
       if (trust === undefined || !sharesFailures(config.policy, trust)) return null
       const regression = await readLastRegression(disk, home)
       const failures = [
-        ...reportedFailures(store.all).map((failure) => ({
-          ...failure,
-          output: hideVariables(failure.output),
-          probe: failure.probe && hideVariables(failure.probe)
-        })),
-        ...(regression === null ? [] : [regression])
+        ...reportedFailures(store.all.map((failure) => mask.hideInFailure(failure))),
+        ...(regression === null ? [] : [mask.hideInReport(regression)])
       ]
       const newestFirst = failures.toSorted((a, b) => b.atMs - a.atMs)
       const report = encodeFailureReport({ node: pair.key, failures: newestFirst })

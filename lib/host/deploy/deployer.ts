@@ -25,6 +25,9 @@ import { startedAt } from '../launcher/pid-files.ts'
 import { findJail, type JailLookup } from '../sandbox/jail/jail.ts'
 import { canMonitorEgress } from '../sandbox/egress/probe.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
+import { OutputMask } from './diagnostics/output-mask.ts'
+import { hasHadVariables, valuesInUse } from './diagnostics/values-in-use.ts'
+import { haveSameValues } from '../../core/variables/values.ts'
 import { CrashPoint } from './home/crash-point.ts'
 import { Home } from './home/home.ts'
 import { JournalFile, type Notes } from './home/journal-file.ts'
@@ -65,6 +68,7 @@ import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 export class Deployer extends Resource {
   readonly home: Home
   readonly failures: FailureStore
+  readonly mask: OutputMask
   /** The time that recovery assumed: never before the journal's last line. */
   recoveredMs = 0
   readonly traffic: AppMeasurements
@@ -108,6 +112,7 @@ export class Deployer extends Resource {
     this.home = new Home(disk, options.home, options.user ?? null, options.runners.stateFolders)
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
+    this.mask = new OutputMask({ clock, disk, home: options.home })
     const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
     const own = {
@@ -214,13 +219,21 @@ export class Deployer extends Resource {
     return true
   }
 
-  /** Replaces the values of the channel's variables in text that leaves the machine. */
-  readonly hideVariables = (text: string): string => this.#options.variables?.hide(text) ?? text
+  /** Replaces the values of the app's variables in a message that leaves the machine. */
+  readonly hideVariables = (text: string): string => this.mask.hide(text)
 
   /** Hands the app over if its values change. */
   assignVariables(next: AssignedVariables): void {
     const state = this.#state ?? this.recovered.state
-    if (this.#options.variables?.assign(next, state.pointer?.release ?? null) !== true) return
+    const { variables } = this.#options
+    if (variables === undefined) return
+    const before = variables.all
+    const hasChanged = variables.assign(next, state.pointer?.release ?? null)
+    if (!haveSameValues(before, variables.all)) {
+      this.mask.add(variables.all)
+      this.#enqueue(async () => await this.mask.update(await valuesInUse(this.#parts())))
+    }
+    if (!hasChanged) return
     this.settings.onChanged()
     if (awaitsNewSettings(state)) this.#hostFaults.forward({ tag: 'reconfigured' })
   }
@@ -284,6 +297,9 @@ export class Deployer extends Resource {
     await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
     await keepDefaultProxies({ disk: this.#disk, home: this.home })
     await this.own(this.repair).open()
+    const mayHoldSecrets = await hasHadVariables(this.#parts())
+    await this.mask.load({ mayHoldSecrets, failures: this.failures.all })
+    await this.mask.update(await valuesInUse(this.#parts()))
     const journal = await JournalFile.open(this.#disk, this.home.path, () => this.#clock.wallMs())
     this.#journal = journal
     const { client, view } = await LauncherClient.open(

@@ -1,5 +1,5 @@
 /** Faults in a node's canary analysis. */
-import type { Mutant } from './mutants.ts'
+import type { Mutant } from './mutant.ts'
 
 const signals = 'core/rollout/analysis/request-signals.js'
 const measuring = 'core/rollout/analysis/measuring.js'

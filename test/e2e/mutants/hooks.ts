@@ -1,6 +1,7 @@
 /** Module hooks that plant one mutant while the product is loaded. No file is changed. */
 import type { InitializeHook, LoadHook } from 'node:module'
-import { applyEdit, type Mutant } from './mutants.ts'
+import type { Mutant } from './mutant.ts'
+import { applyEdit } from './mutants.ts'
 
 let planted: Mutant['edits'] = []
 

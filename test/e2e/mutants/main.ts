@@ -4,7 +4,8 @@ import { readFlags } from '../../support/flags.ts'
 import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
 import { drawHistory, type HardHistory } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
-import { mutants, type Mutant } from './mutants.ts'
+import type { Mutant } from './mutant.ts'
+import { mutants } from './mutants.ts'
 import { searches } from './searches.ts'
 
 const { values } = readFlags({
@@ -16,7 +17,10 @@ const { values } = readFlags({
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 /** The seeds of `test:histories`, those with the fewest servers first. */
-function historiesFor({ needsCluster = false, suits = () => true }: Mutant): readonly HardHistory[] {
+function historiesFor({
+  needsCluster = false,
+  suits = () => true
+}: Mutant): readonly HardHistory[] {
   const draw = needsCluster ? drawClusterHistory : drawHistory
   const all = Array.from({ length: 2_000 }, (_, index) => draw(index + 1))
   return all.toSorted((a, b) => a.servers - b.servers).filter(suits)

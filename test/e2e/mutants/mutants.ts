@@ -1,23 +1,9 @@
 /** Faults to plant in the compiled product, each of which the history test must find. */
 import { MINUTE } from '../../../lib/core/base/units.ts'
-import type { HardHistory, HardStep } from '../../support/histories/hardships.ts'
+import type { HardStep } from '../../support/histories/hardships.ts'
 import { analysisMutants } from './analysis-mutants.ts'
-import type { searches } from './searches.ts'
+import type { Mutant, Selector } from './mutant.ts'
 import { updaterMutants } from './updater-mutants.ts'
-
-type Selector = (history: HardHistory) => boolean
-
-export interface Mutant {
-  readonly description: string
-  /** A file below `dist/lib`, text that occurs there once, and what replaces it. */
-  readonly edits: readonly (readonly [file: string, from: string, to: string])[]
-  /** Selects the histories that could show the fault, so that the search is short. */
-  readonly suits?: Selector
-  /** The seeded search that must find it, in place of the histories of releases. */
-  readonly search?: keyof typeof searches
-  /** Whether it is searched for among the histories of clusters. */
-  readonly needsCluster?: boolean
-}
 
 type Tags = readonly HardStep['tag'][]
 

@@ -1,5 +1,5 @@
 /** Faults in the updater of programs that update themselves. */
-import type { Mutant } from './mutants.ts'
+import type { Mutant } from './mutant.ts'
 
 const updater = 'library/updater'
 
@@ -24,7 +24,11 @@ export const updaterMutants: Readonly<Record<string, Mutant>> = {
   'updater-crashes': {
     description: 'crashes are never counted',
     edits: [
-      [`${updater}/runs.js`, 'result.failure === null ? result.state', 'true ? { ...state, starts: 0 }']
+      [
+        `${updater}/runs.js`,
+        'result.failure === null ? result.state',
+        'true ? { ...state, starts: 0 }'
+      ]
     ],
     search: 'updaters'
   }

@@ -7,7 +7,11 @@ import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settin
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { SimulatedAnalysis } from '../../../lib/publisher/sim/simulated-analysis.ts'
 import { defaultRequestRate, TrafficModel } from '../../../lib/publisher/sim/traffic-model.ts'
-import { badWorkloads, goodWorkloads, scaledWorkload } from '../../../lib/publisher/sim/workloads.ts'
+import {
+  badWorkloads,
+  goodWorkloads,
+  scaledWorkload
+} from '../../../lib/publisher/sim/workloads.ts'
 
 const nodes = 7
 const bad = {

@@ -1,20 +1,53 @@
 /** Reads a bounded end of the app's log, with the time and release of each line. */
-import { open } from 'node:fs/promises'
+import { open, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
+import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { orNull } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import { hash } from '../../../core/trust/hash.ts'
 import { KIB } from '../../../core/base/units.ts'
 import { outputTimesName } from '../../launcher/output-times.ts'
 import { unlessGone } from '../../system/files.ts'
 import { onDisk } from '../../system/system-errors.ts'
+import { flagsOf, maskedText, type ByteRange } from './secret-finder.ts'
 
 const newline = 0x0a
 /** A mark takes about 45 bytes, and a line of the app seldom under 15. */
 const markBytesPerByte = 3
 
-/** The end of what has been read. */
-export interface LogCursor {
+/** The bytes before a place in a file that identify it. Inode numbers are reused, and copies lose them. */
+const endBytes = 256
+
+/** The files whose end can be read, oldest first. */
+export const sentLogFiles = ['log/app.log.1', 'log/app.log']
+
+interface Position {
   readonly inode: bigint
   readonly offset: number
 }
+
+/** The end of what has been read. */
+export interface LogCursor extends Position {
+  /** The length of the unfinished line that was left there. */
+  readonly unfinished?: number
+}
+
+/** Where a log file ended at some time. */
+interface LogEnd {
+  readonly size: number
+  readonly hash: string
+}
+
+/** What must not be read. */
+export interface LogMask {
+  /** How far back a secret can begin. */
+  readonly reach: number
+  /** A note takes the place of all output up to these ends. */
+  readonly withheld: { readonly ends: readonly LogEnd[]; readonly note: string }
+  find(bytes: Buffer): readonly ByteRange[]
+}
+
+const noMask: LogMask = { reach: 0, withheld: { ends: [], note: '' }, find: () => [] }
 
 export interface TimedLine {
   readonly atMs: number
@@ -30,51 +63,103 @@ export interface LogTail {
 }
 
 /** Part of a file. */
-interface Piece extends LogCursor {
+interface Piece extends Position {
+  /** The bytes before `offset`, in which a secret or a line may have begun. */
+  readonly before: Buffer
   readonly bytes: Buffer
   readonly skippedBytes: number
+  readonly hasWithheld: boolean
   readonly modifiedMs: number
 }
 
-interface Mark extends LogCursor {
+interface Mark extends Position {
   readonly atMs: number
   readonly release: string
 }
 
-/** The complete lines after `cursor`, or of the whole log, as far as they fit in `bytesMax`. */
+/**
+ * The lines after `cursor`, or of the whole log, as far as they fit in `bytesMax`. After a cursor, an
+ * unfinished line is left until a call finds that it has not grown.
+ */
 export async function readLogTail(
   home: string,
   cursor: LogCursor | null,
-  bytesMax: number
+  bytesMax: number,
+  mask: LogMask = noMask
 ): Promise<LogTail> {
   const folder = join(home, 'log')
   return await onDisk('read', folder, async () => {
-    const pieces = await readPieces(join(folder, 'app.log'), cursor, bytesMax)
+    const pieces = await readPieces(join(folder, 'app.log'), cursor, bytesMax, mask)
     const last = pieces.at(-1)
     if (last === undefined)
       return { lines: [], skippedBytes: 0, cursor: cursor ?? { inode: 0n, offset: 0 } }
     const size = pieces.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
     const marks = size === 0 ? [] : await readMarks(folder, 4 * KIB + markBytesPerByte * size)
-    // An unfinished line is left for the next call, unless it alone fills the limit.
+    const { length } = last.bytes
     const complete = last.bytes.lastIndexOf(newline) + 1
-    const end = complete === 0 && last.bytes.byteLength >= bytesMax ? bytesMax : complete
-    const kept = [...pieces.slice(0, -1), { ...last, bytes: last.bytes.subarray(0, end) }]
+    const isStalled = complete === 0 && (length >= bytesMax || length === cursor?.unfinished)
+    const end = cursor === null || isStalled ? length : complete
+    // A secret can span writes, lines and files.
+    const all = Buffer.concat(pieces.flatMap(({ before, bytes }) => [before, bytes]))
+    const flags = flagsOf(all.length, size === 0 ? [] : mask.find(all))
+    let offset = 0
+    const lines = pieces.flatMap((piece) => {
+      const own = flags.subarray(offset + piece.before.length)
+      offset += piece.before.length + piece.bytes.length
+      const bytes = piece === last ? piece.bytes.subarray(0, end) : piece.bytes
+      return linesOf({ ...piece, bytes }, marks, own)
+    })
+    const withheld = pieces.findLast(({ hasWithheld }) => hasWithheld)
+    const atMs = lines[0]?.atMs ?? last.modifiedMs
     return {
-      lines: kept.flatMap((piece) => linesOf(piece, marks)),
+      lines: withheld ? [{ atMs, release: '', text: mask.withheld.note }, ...lines] : lines,
       skippedBytes: pieces.reduce((sum, { skippedBytes }) => sum + skippedBytes, 0),
-      cursor: { inode: last.inode, offset: last.offset + end }
+      cursor: { inode: last.inode, offset: last.offset + end, unfinished: length - end }
     }
   })
+}
+
+const endHash = (bytes: Bytes): string => toHex(hash([bytes]).subarray(0, 8))
+
+/** Where the log files end now. */
+export async function readLogEnds(disk: Disk, home: string): Promise<readonly LogEnd[]> {
+  const ends: LogEnd[] = []
+  for (const path of sentLogFiles.map((name) => join(home, name))) {
+    await orNull(async () => {
+      const size = (await disk.stat(path))?.size ?? 0
+      const length = Math.min(size, endBytes)
+      if (size > 0)
+        ends.push({ size, hash: endHash(await disk.readAt(path, size - length, length)) })
+    })
+  }
+  return ends
+}
+
+async function readRange(handle: FileHandle, start: number, end: number): Promise<Buffer> {
+  const from = Math.max(0, start)
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(end - from), 0, end - from, from)
+  return buffer.subarray(0, bytesRead)
+}
+
+/** The length of the file's start that lies before one of the ends. */
+async function withheldBytes(handle: FileHandle, { ends }: LogMask['withheld']): Promise<number> {
+  let length = 0
+  for (const { size, hash: expected } of ends)
+    if (endHash(await readRange(handle, size - endBytes, size)) === expected)
+      length = Math.max(length, size)
+  return length
 }
 
 /** From the file in use and the one before it, oldest first. */
 async function readPieces(
   path: string,
   cursor: LogCursor | null,
-  bytesMax: number
+  bytesMax: number,
+  mask: LogMask = noMask
 ): Promise<readonly Piece[]> {
   const pieces: Piece[] = []
   let room = bytesMax
+  let isRead = false
   for (const name of [path, `${path}.1`]) {
     const handle = await unlessGone(open(name))
     if (handle === null) continue
@@ -82,29 +167,21 @@ async function readPieces(
       const stats = await handle.stat({ bigint: true })
       const [inode, size] = [stats.ino, Number(stats.size)]
       const isCursors = inode === cursor?.inode
-      // A rotation between the two calls shows one file twice, and an older file has been read.
-      if (
-        pieces[0]?.inode === inode ||
-        (name !== path && cursor?.offset && !isCursors && size <= room)
-      )
-        break
-      const from = cursor?.inode === inode && cursor.offset <= size ? cursor.offset : 0
+      // A rotation between the two calls shows one file twice.
+      if (pieces[0]?.inode === inode) break
+      // Of an older file that has been read, only `before` is needed.
+      isRead ||= name !== path && Boolean(cursor?.offset) && !isCursors && size <= room
+      const resumed = cursor?.inode === inode && cursor.offset <= size ? cursor.offset : 0
+      const unread: number = isRead ? size : resumed
+      const from = Math.max(unread, Math.min(size, await withheldBytes(handle, mask.withheld)))
       const offset = Math.max(from, size - room)
-      const { buffer, bytesRead } = await handle.read(
-        Buffer.alloc(size - offset),
-        0,
-        size - offset,
-        offset
-      )
-      const piece = {
-        inode,
-        offset,
-        bytes: buffer.subarray(0, bytesRead),
-        modifiedMs: Number(stats.mtimeMs)
-      }
-      pieces.unshift({ ...piece, skippedBytes: offset - from })
-      room -= bytesRead
-      if (isCursors) break
+      const before = await readRange(handle, offset - mask.reach - 1, offset)
+      const bytes = await readRange(handle, offset, size)
+      const gaps = { skippedBytes: offset - from, hasWithheld: from > unread && offset === from }
+      pieces.unshift({ inode, offset, before, bytes, modifiedMs: Number(stats.mtimeMs), ...gaps })
+      room -= bytes.length
+      isRead = isCursors || from > unread
+      if (isRead && offset > mask.reach) break
     } finally {
       await handle.close()
     }
@@ -136,18 +213,20 @@ function marksOf({ inode }: Piece, marks: readonly Mark[]): readonly Mark[] {
 }
 
 /** A line without a mark, as from an older launcher, gets the next known time. */
-function linesOf(piece: Piece, allMarks: readonly Mark[]): readonly TimedLine[] {
-  const { bytes, offset, skippedBytes, modifiedMs } = piece
+function linesOf(piece: Piece, allMarks: readonly Mark[], flags: Uint8Array): readonly TimedLine[] {
+  const { before, bytes, offset, skippedBytes, modifiedMs } = piece
   const marks = marksOf(piece, allMarks)
   const lines: TimedLine[] = []
   let index = -1
-  // After a gap, the first line is only the end of one.
-  let start = skippedBytes > 0 ? bytes.indexOf(newline) + 1 : 0
+  // After a gap, the first line is only the end of one. An unfinished line may only have lacked its end.
+  const endsEarlierLine = bytes[0] === newline && (before.at(-1) ?? newline) !== newline
+  let start = skippedBytes > 0 || endsEarlierLine ? bytes.indexOf(newline) + 1 : 0
   while (start < bytes.byteLength) {
     const end = (bytes.indexOf(newline, start) + 1 || bytes.byteLength + 1) - 1
     while ((marks[index + 1]?.offset ?? Infinity) <= offset + start) index++
     const { atMs = marks[0]?.atMs ?? modifiedMs, release = '' } = marks[index] ?? {}
-    lines.push({ atMs, release, text: bytes.toString('utf8', start, end).replace(/\r$/, '') })
+    const text = maskedText(bytes.subarray(start, end), flags.subarray(start, end))
+    lines.push({ atMs, release, text: text.replace(/\r$/, '') })
     start = end + 1
   }
   return lines

@@ -66,9 +66,22 @@ export async function probeFailure(
   }
 }
 
+/** An excerpt leaves out a word that it would cut, because part of a secret cannot be recognised. */
+function firstWords(output: string): string {
+  const text = output.trim()
+  if (text.length <= excerptMax) return text
+  return /^[^]*(?=[\s"',])/.exec(text.slice(0, excerptMax + 1))?.[0] ?? text.slice(0, excerptMax)
+}
+
+function lastWords(output: string): string {
+  const text = output.trim()
+  if (text.length <= excerptMax) return text
+  return /(?<=[\s"',])[^]*/.exec(text.slice(-excerptMax - 1))?.[0] ?? text.slice(-excerptMax)
+}
+
 /** Only exit code 0 passes. */
 export function commandFailure({ end, output: rawOutput }: CommandResult): string | null {
-  const output = rawOutput.trim() === '' ? '' : `: ${rawOutput.trim().slice(-excerptMax)}`
+  const output = rawOutput.trim() === '' ? '' : `: ${lastWords(rawOutput)}`
   if (end.timedOut) return `command timed out${output}`
   if (end.overflowed) return `command printed too much${output}`
   if (end.exit === null) return `command was killed by ${end.signal}${output}`
@@ -121,10 +134,10 @@ function responseFailure(response: string, probe: HttpProbe): string | null {
   const expected = probe.expect
   const status = parseStatus(response)
   if (status === expected) return null
-  if (status === null) return `not an HTTP response: ${response.trim().slice(0, excerptMax)}`
+  if (status === null) return `not an HTTP response: ${firstWords(response)}`
   const [head = '', body = ''] = response.split(/\r?\n\r?\n/)
   const isChunked = /^transfer-encoding: *chunked/im.test(head)
-  const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
+  const text = firstWords(isChunked ? (body.split('\r\n')[1] ?? '') : body)
   const hint = headerHint(status, head, probe)
   return `HTTP ${status}, expected ${expected}${hint}${text === '' ? '' : `: ${text}`}`
 }

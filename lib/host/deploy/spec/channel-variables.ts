@@ -1,11 +1,6 @@
 /** The variables that the signers have set for the node's channel, as each release is to get them. */
 import type { VariablesMemory } from '../../../core/variables/state.ts'
-import {
-  haveSameValues,
-  hideValues,
-  withoutOverridden,
-  type Variable
-} from '../../../core/variables/values.ts'
+import { haveSameValues, withoutOverridden, type Variable } from '../../../core/variables/values.ts'
 import type { LocalApp } from './runspec.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 
@@ -17,12 +12,8 @@ export interface AssignedVariables {
   readonly others: readonly Variable[]
 }
 
-/** The values of earlier assignments that are still hidden in output. */
-const hiddenMax = 1_024
-
 export class ChannelVariables {
   #assigned: AssignedVariables
-  #values: readonly string[] = []
   #isInUse: boolean
 
   constructor(memory: VariablesMemory | null) {
@@ -33,7 +24,6 @@ export class ChannelVariables {
       others: approved?.variables ?? []
     }
     this.#isInUse = memory !== null
-    this.#remember()
   }
 
   /** Whether the channel has ever had any. */
@@ -41,12 +31,16 @@ export class ChannelVariables {
     return this.#isInUse
   }
 
+  /** Those of all releases. */
+  get all(): readonly Variable[] {
+    return [...this.#assigned.running, ...this.#assigned.others]
+  }
+
   /** Returns whether the values of the `installed` release have changed. */
   assign(next: AssignedVariables, installed: string | null): boolean {
     const before = this.#of(installed)
     this.#assigned = next
     this.#isInUse = true
-    this.#remember()
     return installed !== null && !haveSameValues(before, this.#of(installed))
   }
 
@@ -60,15 +54,6 @@ export class ChannelVariables {
 
   #of(release: string | null): readonly Variable[] {
     return release === this.#assigned.release ? this.#assigned.running : this.#assigned.others
-  }
-
-  /** Also those that have failed, which the app may well have printed. */
-  readonly hide = (text: string): string => hideValues(text, this.#values)
-
-  #remember(): void {
-    const { running, others } = this.#assigned
-    const current = [...running, ...others].map(({ value }) => value)
-    this.#values = [...new Set([...current, ...this.#values])].slice(0, hiddenMax)
   }
 }
 

@@ -13,7 +13,7 @@ import {
   variablesDigest
 } from '../../../../lib/core/trust/state/variable-changes.ts'
 import { judgedChanges, listEarlier } from '../../../../lib/core/variables/current.ts'
-import { applyChanges, hideValues } from '../../../../lib/core/variables/values.ts'
+import { applyChanges } from '../../../../lib/core/variables/values.ts'
 import { nextVerdict, type Report } from '../../../../lib/core/variables/verdict.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { changeProgress, lostNames } from '../../../../lib/publisher/variables/change-result.ts'
@@ -216,14 +216,4 @@ test('--wait ends only when every server has the change, has left it, or cannot 
     ['reverting', 'reverting', 'failed']
   )
   t.alike([stateOf(null, lacks), stateOf(null, lacks, stuck)], ['overridden', 'waiting'])
-})
-
-test('values are hidden in output, also line by line', (t) => {
-  const values = [
-    'true',
-    'postgres://u:hunter2@db',
-    'postgres://u',
-    'line one of a key\nline two of a key\n'
-  ]
-  t.is(hideValues('true postgres://u:hunter2@db, line two of a key', values), 'true ***, ***')
 })

@@ -51,7 +51,19 @@ test('a flood is skipped, and a line without an end does not block the rest', as
   write('x'.repeat(25))
   t.alike(await read(25), [`one ${'x'.repeat(25)}`])
   write('\nlast\n')
-  t.alike(await read(25), ['one ', 'one last'])
+  t.alike(await read(25), ['one last'])
+})
+
+test('an unfinished line is shown at first, and later once it has stopped growing', async (t) => {
+  const { write, read } = openLog(t)
+  write('started\nwaiting for lock 7...')
+  t.alike(await read(), ['one started', 'one waiting for lock 7...'])
+  write('\nwaiting')
+  t.alike(await read(), [])
+  write(' for lock 8...')
+  t.alike([await read(), await read(), await read()], [[], ['one waiting for lock 8...'], []])
+  write(' done\n')
+  t.alike(await read(), ['one  done'])
 })
 
 test('the output of an older launcher has the time of the file', async (t) => {

@@ -1,0 +1,238 @@
+/**
+ * Hides the app's variables in output that leaves the server. The daemon does so when it reads the
+ * output, because the launcher that writes it may be older, and the local log stays unchanged.
+ */
+import { dirname, join } from 'node:path'
+import { randomBytes } from 'node:crypto'
+import { fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
+import { attempt, isOtaError, orNull } from '../../../core/base/errors.ts'
+import type { Clock, Disk } from '../../../core/base/ports.ts'
+import { DAY } from '../../../core/base/units.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { decodeFailureReport, type ReportedFailure } from '../../../core/records/failure-report.ts'
+import { hash128 } from '../../../core/trust/hash.ts'
+import type { Failure } from './failure-store.ts'
+import { readLogEnds, sentLogFiles, type LogMask } from './log-tail.ts'
+import {
+  edgeBytes,
+  fingerprintFormat,
+  fingerprintsOf,
+  flagsOf,
+  maskedText,
+  SecretFinder,
+  unfinishedSecret,
+  type ByteRange
+} from './secret-finder.ts'
+import { secretPieces } from './secret-pieces.ts'
+
+/** A process that has a replaced value has ended by then. */
+const retirementMs = DAY
+/** A failure's output of this length may be only the end of what was printed. */
+const cutOutputLength = 500
+const regressionFile = 'daemon/regression'
+const outputFiles = [...sentLogFiles, 'daemon/failures.json', regressionFile]
+
+const withheldNote =
+  'upswell: earlier output is not sent, because it may hold values that this server no longer knows; "ota-node logs" on the server shows it'
+
+const secretFormat = json.struct({
+  fingerprints: json.array(fingerprintFormat),
+  /** Since when it has been neither in use nor found in output; null while it is in use. */
+  unusedMs: json.nullable(json.number)
+})
+const fileFormat = json.struct({
+  v: json.oneOf(1),
+  key: json.converted(json.matching(/^[0-9a-f]{64}$/), (hex) => Buffer.from(hex, 'hex'), toHex),
+  /** By a keyed hash of the variable. */
+  secrets: json.record(secretFormat),
+  /** The output from before this file existed: the ends of the log files, and the failures' times. */
+  earlierLogs: json.array(json.struct({ size: json.count, hash: json.string })),
+  earlierFailures: json.array(json.number)
+})
+type Stored = Omit<json.Infer<typeof fileFormat>, 'key'> & { readonly key: Buffer<ArrayBuffer> }
+
+export interface NamedValue {
+  readonly name: string
+  readonly value: string
+}
+
+export interface OutputMaskDeps {
+  readonly clock: Pick<Clock, 'wallMs'>
+  readonly disk: Disk
+  readonly home: string
+}
+
+/**
+ * Keeps keyed hashes of the values in `daemon/masked.json`. Those of a replaced value stay only as
+ * long as stored output contains it, so the file tells no more than the rest of the home.
+ */
+export class OutputMask implements LogMask {
+  readonly #deps: OutputMaskDeps
+  readonly #path: string
+  #stored: Stored = {
+    v: 1,
+    key: Buffer.from(randomBytes(32)),
+    secrets: {},
+    earlierLogs: [],
+    earlierFailures: []
+  }
+  #savedText = ''
+  #finder: SecretFinder | null = null
+  #inUse: readonly Buffer[] = []
+
+  constructor(deps: OutputMaskDeps) {
+    this.#deps = deps
+    this.#path = join(deps.home, 'daemon', 'masked.json')
+  }
+
+  get reach(): number {
+    return this.#currentFinder().reach
+  }
+
+  get withheld(): LogMask['withheld'] {
+    return { ends: this.#stored.earlierLogs, note: withheldNote }
+  }
+
+  /** Without the file, nothing is known of earlier values, so existing output is never sent. */
+  async load(earlier: {
+    readonly mayHoldSecrets: boolean
+    readonly failures: readonly Pick<Failure, 'atMs'>[]
+  }): Promise<void> {
+    const bytes = await orNull(() => this.#deps.disk.read(this.#path))
+    const stored = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
+    if (bytes !== null && stored !== null) {
+      this.#stored = stored
+      this.#savedText = toText(bytes)
+    } else if (earlier.mayHoldSecrets || bytes !== null) {
+      const { disk, home } = this.#deps
+      const earlierLogs = await readLogEnds(disk, home)
+      const report = await orNull(() => disk.read(join(home, regressionFile)))
+      const regressions = (report && orNull(() => decodeFailureReport(report).failures)) ?? []
+      const earlierFailures = [...earlier.failures, ...regressions].map(({ atMs }) => atMs)
+      this.#stored = { ...this.#stored, earlierLogs, earlierFailures }
+    }
+    this.#finder = null
+  }
+
+  /** Hides the values from now on. `update` stores them. Returns their ids. */
+  add(variables: readonly NamedValue[]): ReadonlySet<string> {
+    const { key } = this.#stored
+    const secrets = { ...this.#stored.secrets }
+    const ids = new Set<string>()
+    for (const { name, value } of variables) {
+      const id = toHex(hash128([fromText(`${name}=${value}`)], key).subarray(0, 8))
+      const fingerprints =
+        secrets[id]?.fingerprints ??
+        secretPieces(name, value).flatMap((piece) => fingerprintsOf(piece, key))
+      if (fingerprints.length > 0) secrets[id] = { fingerprints, unusedMs: null }
+      ids.add(id)
+    }
+    this.#stored = { ...this.#stored, secrets }
+    this.#finder = null
+    return ids
+  }
+
+  /** Takes all values that a process has or may get, and forgets those that need no more hiding. */
+  async update(inUse: readonly NamedValue[]): Promise<void> {
+    const ids = this.add(inUse)
+    this.#inUse = inUse.flatMap(({ name, value }) =>
+      secretPieces(name, value).map(({ text }) => Buffer.from(text))
+    )
+    const nowMs = this.#deps.clock.wallMs()
+    const isDue = (unusedMs: number | null): boolean =>
+      unusedMs !== null && nowMs - unusedMs >= retirementMs
+    const due = Object.values(this.#stored.secrets).filter(({ unusedMs }) => isDue(unusedMs))
+    const forgotten = new Set(await this.#absentFromOutput(due))
+    const kept = Object.entries(this.#stored.secrets).flatMap(([id, secret]) => {
+      if (forgotten.has(secret)) return []
+      const isRenewed = !ids.has(id) && (secret.unusedMs === null || isDue(secret.unusedMs))
+      return [[id, isRenewed ? { ...secret, unusedMs: nowMs } : secret] as const]
+    })
+    this.#stored = { ...this.#stored, secrets: Object.fromEntries(kept) }
+    this.#finder = null
+    await this.#save()
+  }
+
+  /** The secrets in `bytes`, which end where the app's output ends for now. */
+  find(bytes: Buffer): readonly ByteRange[] {
+    return [...this.#currentFinder().find(bytes), ...unfinishedSecret(bytes, this.#inUse)]
+  }
+
+  /** For a complete text, such as a message. */
+  readonly hide = (text: string): string => {
+    const bytes = Buffer.from(text)
+    return maskedText(bytes, flagsOf(bytes.length, this.#currentFinder().find(bytes)))
+  }
+
+  hideInFailure(failure: Failure): Failure {
+    const { atMs, message, probe, output, fault } = failure
+    const hidden = {
+      ...failure,
+      message: this.hide(message),
+      ...(fault && {
+        fault: { ...fault, text: this.hide(fault.text), remedy: this.hide(fault.remedy) }
+      })
+    }
+    if (!this.#stored.earlierFailures.includes(atMs))
+      return { ...hidden, probe: probe && this.hide(probe), output: this.#hideInTail(output) }
+    return { ...hidden, probe: null, output: output === '' && probe === null ? '' : withheldNote }
+  }
+
+  /** For a regression in traffic. The name of a route can have a token in its path. */
+  hideInReport(failure: ReportedFailure): ReportedFailure {
+    const { atMs, message, routes, output } = failure
+    const isEarlier = output !== '' && this.#stored.earlierFailures.includes(atMs)
+    return {
+      ...failure,
+      message: this.hide(message),
+      routes: routes.map((route) => ({ ...route, name: this.hide(route.name) })),
+      output: isEarlier ? withheldNote : this.#hideInTail(output)
+    }
+  }
+
+  /** A tail can begin with an end of a secret that is too short to recognise. */
+  #hideInTail(output: string): string {
+    const bytes = Buffer.from(output)
+    const mayBeCut = bytes.length >= cutOutputLength && this.reach > 0
+    const cut = mayBeCut ? [{ start: 0, end: edgeBytes - 1 }] : []
+    return maskedText(bytes, flagsOf(bytes.length, [...cut, ...this.find(bytes)]))
+  }
+
+  #currentFinder(): SecretFinder {
+    const { secrets, key } = this.#stored
+    const all = (): ReturnType<typeof fingerprintsOf> =>
+      Object.values(secrets).flatMap(({ fingerprints }) => fingerprints)
+    return (this.#finder ??= new SecretFinder(all(), key))
+  }
+
+  /** None if a file cannot be read. */
+  async #absentFromOutput<T extends Stored['secrets'][string]>(
+    secrets: readonly T[]
+  ): Promise<readonly T[]> {
+    if (secrets.length === 0) return []
+    const { disk, home } = this.#deps
+    const files: Bytes[] = []
+    for (const name of outputFiles) {
+      const bytes = await attempt(() => disk.read(join(home, name)))
+      if (isOtaError(bytes)) return []
+      if (bytes !== null) files.push(bytes)
+    }
+    const all = secrets.flatMap(({ fingerprints }) => fingerprints)
+    const matches = new SecretFinder(all, this.#stored.key).find(Buffer.concat(files))
+    const found = new Set(matches.map(({ print }) => print))
+    return secrets.filter(({ fingerprints }) => !fingerprints.some((print) => found.has(print)))
+  }
+
+  /** A full disk must not stop a node. The outdated file is then removed, as it lacks a value. */
+  async #save(): Promise<void> {
+    const { disk } = this.#deps
+    const text = `${json.stringify(fileFormat, this.#stored)}\n`
+    if (text === this.#savedText) return
+    const result = await attempt(async () => {
+      await disk.makeFolder(dirname(this.#path), 0o700)
+      await disk.writeDurable(this.#path, fromText(text))
+    })
+    this.#savedText = isOtaError(result) ? '' : text
+    if (isOtaError(result)) await orNull(() => disk.remove(this.#path))
+  }
+}
