@@ -9,6 +9,7 @@ const knownMessages: readonly (readonly [string, Code, string])[] = [
   ['could not be locked', 'LOCKED', 'another process has the core store open'],
   ['moved unsafely', 'STORE_MOVED', 'it was copied or moved, and a copy would fork its feeds'],
   ['Batch was not applied', 'NO_SPACE', writeFailedMessage],
+  ['ENOSPC', 'NO_SPACE', writeFailedMessage],
   ['No space left', 'NO_SPACE', writeFailedMessage]
 ]
 

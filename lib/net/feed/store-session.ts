@@ -7,6 +7,7 @@ import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
 import { inBackground, type Closable } from '../../core/base/resource.ts'
 import { closeStore, CoreManager } from './core-manager.ts'
+import { isHostFault } from './store-corruption.ts'
 import { translateStoreError } from './store-errors.ts'
 import { FeedSet, type FeedListeners } from './signer-feeds/feed-set.ts'
 import type { MirrorSet } from './mirror/mirror-set.ts'
@@ -152,7 +153,7 @@ async function openCorestore(log: Log, options: StoreOptions): Promise<Corestore
       return await openCorestore(log, { ...options, movable: false })
     }
     const isBroken = isOtaError(error, 'INTERNAL') || isOtaError(error, 'STORE_MOVED')
-    if (cache !== true || !isBroken) throw error
+    if (cache !== true || !isBroken || isHostFault(error)) throw error
     log('store-reset', { text: error.message })
     await disk.remove(`${folder}/cores`)
     return await tryOpen(options)
@@ -172,6 +173,8 @@ async function tryOpen({
   } catch (error) {
     // Release the lock, but report the original error.
     await closeStore(corestore).catch(inBackground)
+    // A device file that could not be written keeps its lock, even when it is closed.
+    await corestore.storage.deviceFile?.lock?.close()
     throw error
   }
   return { corestore, close: async () => await closeStore(corestore) }

@@ -56,8 +56,11 @@ export class Team {
   /** The kinds of the problems that the dashboard lists for a machine. */
   async problemsOf(name: string): Promise<readonly string[]> {
     const response = await fetch('http://127.0.0.1:7480/api/fleet')
-    const { problems } = (await response.json()) as FleetSnapshot
-    return problems.flatMap(({ node, kind }) => (node?.name === name ? [kind] : []))
+    const { problems, nodes } = (await response.json()) as FleetSnapshot
+    // A machine that has lost its key leaves a second node of its name behind.
+    const [own] = nodes.filter((node) => node.name === name).toSorted((a, b) => a.ageMs - b.ageMs)
+    if (own === undefined || own.state === 'offline') return ['offline']
+    return problems.flatMap(({ node, kind }) => (node?.key === own.key ? [kind] : []))
   }
 
   close(): void {

@@ -29,6 +29,7 @@ declare module 'corestore' {
       getAuth(discoveryKey: Uint8Array): Promise<Auth | null>
       resumeCore(discoveryKey: Uint8Array): Promise<CoreStorage | null>
       deleteCore(record: object): Promise<void>
+      readonly deviceFile: { readonly lock: { close(): Promise<void> } | null } | null
       close(): Promise<void>
     }
     /** Cores in memory by discovery key. */

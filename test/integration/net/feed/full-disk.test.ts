@@ -39,3 +39,14 @@ test('a store recovers from a full disk without a restart', async (t) => {
     'true'
   ])
 })
+
+test('a cache that starts on a full disk opens once there is room', async (t) => {
+  if (!(await canMount())) {
+    skipTest(t, 'no mount namespace can be made here')
+    return
+  }
+  const starter = fileURLToPath(new URL('./full-start-child.js', import.meta.url))
+  const script = 'mount -t tmpfs -o size=60m tmpfs "$1" && exec "$0" "$2" "$1"'
+  const shell = ['-rm', 'sh', '-c', script, process.execPath, await t.tmp(), starter]
+  t.is((await run('unshare', shell)).stdout, 'NO_SPACE null\nNO_SPACE null\n')
+})
