@@ -9,6 +9,7 @@ import { Faults } from './faults.ts'
 import { isFault, type HardHistory, type Hardship } from './hardships.ts'
 import { type Action, type Target, applyAction, type ActionOf, type Playable } from './history.ts'
 import { Network, type Process } from './network.ts'
+import { LostChecker } from './lost-checker.ts'
 import { ProblemChecker } from './problem-checker.ts'
 import type { Published } from './published.ts'
 import { Seeder } from './publisher.ts'
@@ -58,6 +59,7 @@ class World implements ServerWorld, Playable<Server> {
   isDatabaseDown = false
   readonly #views: ViewChecker
   readonly #problems = new ProblemChecker(this)
+  readonly #lost = new LostChecker(this)
   readonly #faults = new Faults(this)
   readonly #rebooting = new Map<Server, () => void>()
   #checksMs: number[] = []
@@ -152,6 +154,7 @@ class World implements ServerWorld, Playable<Server> {
       if (this.#cluster === null) checker.checkProgress()
       this.#isRolloutOpen = await this.#views.check()
       await this.#problems.check()
+      this.#lost.check()
     }
   }
 
