@@ -57,7 +57,7 @@ export async function savePeerFlags(
   context.out.note(`saved the network settings in ${settingsPath(publisher)}`)
 }
 
-function readSwarmFlags({ flags }: CommandContext): SwarmConfig {
+export function readSwarmFlags({ flags }: CommandContext): SwarmConfig {
   const peers = flags.commaList('peers')
   return {
     peers: peers.length > 0 ? peers : undefined,

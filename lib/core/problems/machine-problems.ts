@@ -44,7 +44,7 @@ export function partsFault(subject: Subject): Finding | null {
   }
 }
 
-function describePart({ part, number, code }: PartFault): string {
+export function describePart({ part, number, code }: PartFault): string {
   if (part === 'tcp' || part === 'udp')
     return `cannot accept peers on ${part.toUpperCase()} port ${number} (${code})`
   if (part === 'cache') return `cannot open its cache, so it downloads no release (${code})`

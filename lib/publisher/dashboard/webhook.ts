@@ -68,6 +68,13 @@ export class Webhook {
     return true
   }
 
+  /** Posts an event without retrying or recording it. Returns why that failed, or null. */
+  async sendOnce(event: FleetEvent): Promise<string | null> {
+    const outcome = await this.#try(event)
+    if (outcome === 'delivered') return null
+    return outcome === 'stopped' ? 'it does not exist' : outcome.failure
+  }
+
   /** Stops retrying, and waits for the request in flight. */
   async close(): Promise<void> {
     this.#closing.abort()
@@ -78,9 +85,7 @@ export class Webhook {
   async #deliver(event: FleetEvent): Promise<void> {
     const { clock, disk } = this.#deps
     for (let delayMs = SECOND; ; delayMs = Math.min(retryMaxMs, 2 * delayMs)) {
-      const outcome = await this.#requests
-        .run(() => this.#attempt(event))
-        .catch((error: unknown) => ({ failure: errorMessage(error) }))
+      const outcome = await this.#try(event)
       if (outcome === 'delivered') break
       if (outcome === 'stopped') return
       this.#warn(`failed: ${outcome.failure}; retrying in ${formatDuration(delayMs)}`)
@@ -88,6 +93,12 @@ export class Webhook {
     }
     const ids = [...this.#delivered.add(event.id)].slice(-storedIdsMax)
     await this.#writes.run(() => disk.writeDurable(this.#path, fromText(ids.join('\n'))))
+  }
+
+  async #try(event: FleetEvent): Promise<Outcome> {
+    return await this.#requests
+      .run(() => this.#attempt(event))
+      .catch((error: unknown) => ({ failure: errorMessage(error) }))
   }
 
   /** Waits out `Retry-After` inside the queue, since it applies to every event. */

@@ -103,7 +103,11 @@ function readProblems(viewer: Host, gone: readonly Gone[]): readonly Problem[] {
   }
   const peers = () => [{ ...viewer.process!.peers()[0]!, ready: true }]
   const passive = { pool, authority, coverage, clockSkewMs, clock, peers, settled: () => true }
-  const observer = observerOf({ ...passive, startSyncRound: noop }, new MemoryDisk(), () => statuses)
+  const observer = observerOf(
+    { ...passive, startSyncRound: noop },
+    new MemoryDisk(),
+    () => statuses
+  )
   observer.nodes.read()
   waitedMs = answerMs
   return problemsOf(observer.poll())

@@ -37,6 +37,12 @@ import {
   prepareHome,
   type HomePlan
 } from '../setup/prepare-home.ts'
+import {
+  readBaseline,
+  requireFreePorts,
+  trySettings,
+  type Baseline
+} from '../setup/try-settings.ts'
 import { waitForApp, waitForDaemon, type StartedUnit } from '../setup/wait-for-app.ts'
 import { installUnit, restartUnit } from '../setup/install-unit.ts'
 import { planSeeder, startSeeder } from '../setup/setup-seeder.ts'
@@ -63,6 +69,8 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     return { data, message: `would set up ${unit.file}` }
   }
   if (isNew) requireStopped(plan.home)
+  if (isNew) await requireFreePorts(context)
+  const baseline = isNew || seeder !== null ? null : await readBaseline(plan)
   const sinceMs = Date.now()
   const revert = await prepareHome(disk, plan)
   if (seeder !== null) {
@@ -70,7 +78,7 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     out.result('setup', data, [line, `  log  journalctl -u ota-node@${name}`])
     return { data }
   }
-  const started = await startService(context, disk, unit, { plan, revert })
+  const started = await startService(context, disk, unit, { plan, revert, baseline })
   const first = await waitForDaemon(context, started)
   const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
   if (labels !== '') await askDaemon(context, setLabels)
@@ -177,14 +185,15 @@ async function startService(
   context: CommandContext,
   disk: Disk,
   unit: UnitFile,
-  change: Pick<SettingsChange, 'plan' | 'revert'>
+  files: Pick<SettingsChange, 'plan' | 'revert'> & { readonly baseline: Baseline | null }
 ): Promise<StartedUnit> {
   const started = await installUnit(context, disk, unit)
-  const path = join(unitFolder, unit.file)
+  const [path, change] = [join(unitFolder, unit.file), { ...started, ...files }]
   const isNewUnit = modifiedMs(path) > modifiedMs(join(change.plan.home, 'run', 'launch.json'))
   const isRunning = !isNewUnit && (await isActive(unit.file))
-  if (!isRunning || !(await applySettings(context, { ...started, ...change })))
-    await restartUnit(context, started)
+  await trySettings(context, change, async () => {
+    if (!isRunning || !(await applySettings(context, change))) await restartUnit(context, started)
+  })
   return started
 }
 
@@ -208,6 +217,8 @@ function printWarnings({ out }: CommandContext, status: NodeStatus): void {
   const closed = status.machine?.data?.closedFolder ?? null
   if (closed !== null)
     out.warn(`other users cannot read the data; admit one with: setfacl -m u:USER:x ${closed}`)
+  for (const { kind, text } of status.problems ?? [])
+    if (kind === 'parts') out.warn(`this node ${text}`)
   const { state, text, next, forOthers } = checkSlot(status)
   if (state === 'fail') out.warn(`${text}; ${next}`, forOthers)
 }

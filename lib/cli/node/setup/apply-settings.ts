@@ -79,7 +79,10 @@ async function changesLauncher({ home, file }: HomePlan): Promise<boolean> {
 }
 
 /** As `systemctl reload` does, which a unit from an earlier version may not support. */
-async function replaceDaemon(context: CommandContext, change: SettingsChange): Promise<void> {
+export async function replaceDaemon(
+  context: CommandContext,
+  change: SettingsChange
+): Promise<void> {
   const run = join(change.plan.home, 'run')
   const daemon = () => runningPid(join(run, 'pids'), 'daemon')
   const [old, launcher] = [daemon(), runningPid(run, 'launcher.pid')]

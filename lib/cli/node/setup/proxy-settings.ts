@@ -1,15 +1,11 @@
-/** Gives a service the proxy and the authorities of the shell that sets it up. */
-import { readFile } from 'node:fs/promises'
-import { fromText, type Bytes } from '../../../core/base/bytes.ts'
-import { errorCode, isOtaError } from '../../../core/base/errors.ts'
+/** Gives a service the proxy of the shell that sets it up. */
+import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import {
-  authorityFiles,
   ignoredProxyNote,
   portOf,
   proxyFor,
   readProxyVariable,
-  systemAuthorityFiles,
   type Environment
 } from '../../../core/base/proxy-settings.ts'
 import { parseUrl } from '../../../core/base/url-login.ts'
@@ -59,22 +55,4 @@ function routeOf(
     warn(`${error.message}, so it is not saved for the mirror ${url.host}`)
     return { url, proxy: null }
   }
-}
-
-/**
- * The certificates in the files that the variables name, or null. A key in such a file is left out,
- * and so is the system's store, which the node reads itself.
- */
-export async function privateAuthorities(env: Environment, warn: Warn): Promise<Bytes | null> {
-  const certificates: string[] = []
-  for (const file of authorityFiles(env).filter((path) => !systemAuthorityFiles.includes(path))) {
-    const text = await readFile(file, 'utf8').catch((error: unknown) => {
-      warn(`the certificate file ${file} cannot be read (${errorCode(error)}), so it is not saved`)
-      return null
-    })
-    const found = text?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
-    if (found === null) warn(`${file} has no certificate in PEM format, so it is not saved`)
-    certificates.push(...(found ?? []))
-  }
-  return certificates.length === 0 ? null : fromText(`${[...new Set(certificates)].join('\n')}\n`)
 }

@@ -15,6 +15,8 @@ export async function waitForSeeder(
   do {
     await sleep(pollMs, undefined, { signal: context.signal })
     const lines = await journalTail(started.unit, started.sinceMs, 1_000)
+    // A seeder that has run before goes on without a port that is taken.
+    if (lines.some((text) => text.includes('port unavailable: '))) break
     const line = lines.findLast((text) => text.startsWith('seeding at '))
     if (line !== undefined) return line
   } while (performance.now() < untilMs && (await isActive(started.unit)))

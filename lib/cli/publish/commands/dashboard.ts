@@ -1,6 +1,7 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
+import { parseUrl } from '../../../core/base/url-login.ts'
 import { recordAdoption } from '../../../publisher/dashboard/adoption.ts'
 import { currentEvents } from '../../../publisher/dashboard/events.ts'
 import { ProblemEvents } from '../../../publisher/dashboard/problem-events.ts'
@@ -25,6 +26,8 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   const { out, signal } = context
   const listen = readListenOptions(context)
   const webhookOptions = readWebhookOptions(context)
+  if (context.flags.has('install'))
+    return await (await import('../monitor/install.ts')).installMonitor(context, webhookOptions)
   const home = await online(context, await openHome(context))
   const { publisher, authority } = home
   const { clock } = publisher
@@ -88,9 +91,10 @@ function readWebhookOptions({ flags, terminal: { env } }: CommandContext): Webho
     if (format === null) return null
     throw new OtaError('USAGE', '--webhook-format needs --webhook or OTA_WEBHOOK_URL')
   }
-  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) {
+  const url = parseUrl(text)
+  if (!/^https?:\/\//i.test(text) || url === null) {
     throw new OtaError('USAGE', 'the webhook must be an http:// or https:// URL')
   }
   const secret = env['OTA_WEBHOOK_SECRET']?.trim() ?? ''
-  return { url: new URL(text), format, key: secret === '' ? null : signingKey(secret) }
+  return { url, format, key: secret === '' ? null : signingKey(secret) }
 }

@@ -104,11 +104,15 @@ not answer.`,
     description:
       'Serves a live, read-only page about the fleet, and Prometheus metrics at /metrics. Needs no keys.',
     flags: {
+      install: toggle(
+        `keep it running as a systemd service, with a user and a home of its own; needs root. With
+        --invite FILE, the machine need not have joined the network`
+      ),
       listen: option('[HOST:]PORT', 'default 127.0.0.1:7480; the page has no login'),
       'allow-host': repeatable('NAME', 'accept this name in the Host header'),
       webhook: option(
         'URL',
-        `POST halts, stalls, completions and trust expiry; default $OTA_WEBHOOK_URL. Requests are
+        `POST problems, halts, stalls, completions and trust expiry; default $OTA_WEBHOOK_URL. Requests are
         signed if $OTA_WEBHOOK_SECRET is set`
       ),
       'webhook-format': option(

@@ -14,9 +14,9 @@ migrate_seeder() {
 for service in $(services); do
   if systemctl is-active --quiet "$service"; then
     if migrate_seeder "$service"; then continue; fi
-    # Replaces the daemon. The launcher and the app keep running. A seeder has neither, and restarts.
+    # Replaces the daemon. The launcher and the app keep running. Seeders and monitors restart.
     action=reload
-    if is_seeder "$service"; then action=restart; fi
+    if is_seeder "$service" || [ "${service%@*}" = ota-monitor ]; then action=restart; fi
     deb-systemd-invoke "$action" "$service" || echo "$service still runs the previous version" >&2
   elif [ -z "$2" ] && systemctl is-enabled --quiet "$service"; then
     # Installed again after a removal. An upgrade leaves a stopped service stopped.

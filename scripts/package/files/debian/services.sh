@@ -4,7 +4,7 @@ set -e
 # The services that `ota-node setup` or `install` wrote for this package, and not for a copy from npm.
 services() {
   [ -d /run/systemd/system ] || return 0
-  for file in /etc/systemd/system/ota-node@*.service; do
+  for file in /etc/systemd/system/ota-node@*.service /etc/systemd/system/ota-monitor@*.service; do
     if grep -qs '^ExecStart=/usr/lib/upswell/' "$file"; then echo "${file##*/}"; fi
   done
 }
