@@ -16,7 +16,7 @@ elif [ ! -f dist/bin/ota-node.js ]; then
   # With --global, npm omits a git package's build tools and links to a clone that it then deletes.
   cat >&2 <<'END'
 upswell cannot be built: its development dependencies are not installed.
-To install globally from git, run:  npm install -g "./$(npm pack --silent GIT_URL)"
+To install globally from git, run:  npm install -g "./$(npm pack --silent --allow-git=all GIT_URL)"
 In a clone, run:                    npm install --include=dev
 END
   exit 1

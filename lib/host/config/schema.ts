@@ -136,7 +136,7 @@ const swarm = v.strictObject({
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
   tcp: v.optional(integer(0, portMax), 0), // Accept peers on this TCP port. 0 is off.
   peers: v.optional(peers, []), // Static peers, `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY`.
-  proxy: orNull(trimmedString), // Replaces `HTTPS_PROXY` for `tcp://` peers.
+  proxy: orNull(trimmedString), // The HTTP proxy for TCP peers and mirrors; replaces `HTTPS_PROXY`.
   noProxy: orNull(trimmedString), // Replaces `NO_PROXY` if `proxy` is set.
   // The DHT: the public one, none, or the HOST:PORT addresses of its bootstrap nodes.
   bootstrap: v.optional(

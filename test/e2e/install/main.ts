@@ -31,8 +31,15 @@ async function install(
   const source = isGit
     ? await (repository ??= createRepository(join(root, 'repository')))
     : await (tarball ??= packTarball(join(root, 'package')))
-  if (!method.endsWith('global')) return await installInProject(folder, [source], node)
-  const file = isGit ? `./${await npm(folder, ['pack', '--silent', source], node)}` : source
+  if (!method.endsWith('global')) {
+    // As the guide says, for npm 12.
+    await mkdir(folder, { recursive: true })
+    if (isGit) await writeFile(join(folder, '.npmrc'), 'allow-git=root\n')
+    return await installInProject(folder, [source], node)
+  }
+  const file = isGit
+    ? `./${await npm(folder, ['pack', '--silent', '--allow-git=all', source], node)}`
+    : source
   await npm(folder, ['install', '--global', '--prefix', folder, file], node)
   return join(folder, 'bin')
 }

@@ -43,7 +43,7 @@ export async function show(context: CommandContext): Promise<CommandResult> {
     const text =
       key === 'policy.windows'
         ? `[${values.policy.windows.map(windowText).join(', ')}]`
-        : JSON.stringify(value, redactCredentials)
+        : JSON.stringify(value, key === 'swarm.proxy' ? redactProxy : redactCredentials)
     const isDuration = durations.has(key) && typeof value === 'number'
     const line = `${key} = ${text}${isDuration ? ` = ${formatDuration(value)}` : ''}  (${origin})`
     context.out.result('config', { key, value: text, origin }, line)
@@ -85,6 +85,11 @@ function maskEnv(config: NodeConfig): NodeConfig {
 /** Strips credentials from URLs, because this output is often shared. */
 function redactCredentials(_: string, value: unknown): unknown {
   return typeof value === 'string' ? withoutLogin(value) : value
+}
+
+/** A proxy may lack a scheme, and its password may contain a slash. */
+function redactProxy(_: string, value: unknown): unknown {
+  return typeof value === 'string' ? value.replace(/^([a-z\d]+:\/\/)?.*@/i, '$1') : value
 }
 
 export async function check(context: CommandContext): Promise<CommandResult> {
