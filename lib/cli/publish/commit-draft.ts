@@ -44,13 +44,13 @@ export async function commitDraft(
   const count = tally(draft, commit.entries, await loadTrusts(publisher, draft))
   const counted = tallyData(draft, count)
   context.out.result('verify', counted, null)
-  const verified = await verifyCommit(context, publisher, commit, count).catch(
-    async (error: unknown) => {
-      if (isOtaError(error, 'ORPHANS_RELEASE'))
-        await writeOrphanRequests(context, publisher, commit, error)
-      throw error
-    }
-  )
+  // The sync before the commit may bring a release that the first check could not see.
+  const explainOrphans = async (error: unknown): Promise<never> => {
+    if (isOtaError(error, 'ORPHANS_RELEASE'))
+      await writeOrphanRequests(context, publisher, commit, error)
+    throw error
+  }
+  const verified = await verifyCommit(context, publisher, commit, count).catch(explainOrphans)
   const isFirst = isZero(draft.statement.network)
   if (context.dryRun) return { data: { ...counted, dryRun: true } }
   // No countdown for the first trust: it affects no nodes yet.
@@ -61,7 +61,8 @@ export async function commitDraft(
   }
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await readNetworkOptions(context, publisher)
-  const committed = await publish(context, publisher, { ...verified, isAlone: alone }, online)
+  const checked = { ...verified, isAlone: alone }
+  const committed = await publish(context, publisher, checked, online).catch(explainOrphans)
   await afterCommit?.()
   const { trustState } = afterCommit === undefined ? committed : await requireAuthority(publisher)
   return report(context, draft, counted, { ...committed, trustState })

@@ -13,6 +13,7 @@ import { unpackInput } from '../../host/builder/unpack-input.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { withPeer, withSession } from '../network/peer-session.ts'
+import type { SyncResult } from '../home/sync-need.ts'
 import { syncHome } from '../network/sync-home.ts'
 import type { PublisherContext, Operation } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
@@ -33,7 +34,7 @@ import {
 } from '../operations/pack.ts'
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
-import { publishCommit, verifySigned } from '../operations/commit.ts'
+import { isAheadOfHome, publishCommit, verifySigned } from '../operations/commit.ts'
 import { publishReleaseCommit } from '../operations/commit-release.ts'
 import { findBlockedRollout, type KeyOpener } from '../operations/settle-clash.ts'
 import { openAuthority, readJoin } from '../trust-store.ts'
@@ -244,7 +245,8 @@ async function commit(
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
   const network = isSeeded ? null : ((await home.network?.()) ?? null)
-  const isUnanswered = network !== null && !(await syncBeforeCommit(operation, publisher, network))
+  const isUnanswered =
+    network !== null && (await syncIfBehind(operation, publisher, draft, network)) === 'unanswered'
   const verified = await verifySigned(operation, publisher, draft, entries)
   const isSynced = isSeeded || isUnanswered
   const wait = seeds || ('alone' as const)
@@ -257,20 +259,18 @@ async function commit(
   return { id: toZ32(id), copies: copies.whole }
 }
 
-/** The request may name a trust or a release that this home lacks. False if no peer answers. */
-async function syncBeforeCommit(
+/** Returns null if the home has all that the draft builds on. */
+async function syncIfBehind(
   operation: Operation,
   publisher: PublisherContext,
+  draft: Draft,
   network: PublisherNetworkOptions
-): Promise<boolean> {
+): Promise<SyncResult | null> {
   const authority = await openAuthority(publisher)
-  if (authority === null) return false
-  const result = await withPeer(
-    operation,
-    { publisher, authority, network, feeds: false },
-    (peer) => syncHome(operation, { publisher, authority, peer }, { subject: 'statements' })
+  if (authority === null || !isAheadOfHome(authority.trustState, draft)) return null
+  return await withPeer(operation, { publisher, authority, network, feeds: false }, (peer) =>
+    syncHome(operation, { publisher, authority, peer }, { subject: 'statements' })
   )
-  return result === 'synced'
 }
 
 async function resolveNetwork(

@@ -64,7 +64,7 @@ export async function referencedTrust(
   return body.tag === 'trust' ? body.trust : null
 }
 
-function referencedTrustId({ body }: Draft): Bytes | null {
+export function referencedTrustId({ body }: Draft): Bytes | null {
   switch (body.tag) {
     case 'release':
       return body.release.head.trustId

@@ -1,7 +1,7 @@
 /** Verifies and publishes a signed draft. */
 import type { Authority } from '../../core/authority/authority.ts'
-import { equal, isZero, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { equal, isZero, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { PublisherContext, Operation } from '../context.ts'
@@ -28,6 +28,7 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { syncHome, type ConnectedHome } from '../network/sync-home.ts'
+import { referencedTrustId } from '../drafts/draft-trust.ts'
 import { outdatedError, whyOutdated } from '../drafts/outdated-draft.ts'
 import { isUnsynced, markSynced } from '../home/restored-home.ts'
 import type { SyncNeed } from '../home/sync-need.ts'
@@ -166,6 +167,19 @@ export function syncNeedOf({ network, body }: Draft): SyncNeed {
 export function isUrgent({ body }: Draft): boolean {
   if (body.tag !== 'control' || retirementOf(body.control) !== null) return false
   return body.control.action === 'pause' || body.control.action === 'abort'
+}
+
+/**
+ * Whether a draft builds on something that this home lacks. The home must then sync before it can
+ * verify the draft; otherwise the sync that follows the verification is enough.
+ */
+export function isAheadOfHome(trustState: TrustState, draft: Draft): boolean {
+  const { body } = draft
+  const trustId = referencedTrustId(draft)
+  if (trustId !== null && !trustState.held.has(toHex(trustId))) return true
+  if (body.tag === 'trust') return body.trust.version > (trustState.trust?.body.version ?? 0) + 1
+  if (body.tag === 'control') return !trustState.held.has(toHex(body.control.release))
+  return isOtaError(attempt(() => refuseStaleKey(trustState, draft)))
 }
 
 /** Syncs once more, since signing takes time, and checks the draft against what has arrived. */

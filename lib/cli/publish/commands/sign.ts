@@ -172,7 +172,7 @@ export async function verify(context: CommandContext): Promise<CommandResult> {
 export async function commit(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const wait = readSeedCount(context, 2)
-  const loaded = await loadDraft(context, !context.dryRun)
+  const loaded = await loadForCommit(context)
   const { publisher, draft, trustState, sync } = loaded
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
@@ -187,7 +187,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     entries: [...draft.statement.entries, ...own],
     requestName: context.args[0] ?? 'REQ',
     wait,
-    isSynced: sync !== 'synced',
+    isSynced: sync !== null && sync !== 'synced',
     carryover: { dropped: ids, answers: releases }
   })
 }
@@ -204,6 +204,30 @@ async function loadDraft(
   const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
   return { ...(await loadTrusts(publisher, draft, trustState)), sync: home?.sync ?? 'offline' }
+}
+
+/** `sync` is null if the commit's own sync is enough, so that mistakes are reported at once. */
+async function loadForCommit(
+  context: CommandContext
+): Promise<LoadedDraft & { readonly sync: SyncResult | null }> {
+  const publisher = createPublisherContext(context)
+  const [arg = ''] = context.args
+  // A statement that is named by its id gets its signatures from peers.
+  const isId = /^[a-z0-9]+$/.test(arg) && (await publisher.disk.stat(arg)) === null
+  if (isId || context.flags.has('drop') || context.dryRun)
+    return await loadDraft(context, !context.dryRun)
+  const authority = await openAuthority(publisher)
+  const draft = await readDraft(publisher, arg, authority?.trustState ?? null)
+  const { isAheadOfHome } = await import('../../../publisher/operations/commit.ts')
+  const request = { subject: 'statements', isOnline: true } as const
+  const home =
+    authority !== null && isAheadOfHome(authority.trustState, draft)
+      ? await syncOpenHome(context, { publisher, authority }, request)
+      : null
+  return {
+    ...(await loadTrusts(publisher, draft, authority?.trustState)),
+    sync: home?.sync ?? null
+  }
 }
 
 async function readAnswerArgs({ args }: CommandContext, loaded: LoadedDraft): Promise<Answers> {
