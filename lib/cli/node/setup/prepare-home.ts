@@ -89,7 +89,9 @@ export async function planHome(
   const envFile = env === null ? undefined : join(dirname(file) === home ? '' : home, envFileName)
   const invited =
     invite === null ? await readInviteAddresses(disk, home) : addressesOf(invite.file.invite)
-  const addresses = [...config.swarm.peers, ...(invited?.peers ?? []), ...config.mirrors.urls]
+  const { self, mirrors } = config
+  const peers = [...config.swarm.peers, ...(invited?.peers ?? []), ...self.peers]
+  const addresses = [...peers, ...mirrors.urls, ...self.mirrors]
   const warn = (warning: string): void => out.warn(warning)
   const proxy = proxySettings(addresses, context.terminal.env, warn)
   const swarm = { ...(isTable(layer['swarm']) ? layer['swarm'] : {}), ...proxy }
