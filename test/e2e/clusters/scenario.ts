@@ -129,13 +129,19 @@ export class EtcdScenario {
     member.node = await this.#shell.start(name, 'ota-node', ...args)
   }
 
-  /** Returns the version, once every running node has its files. */
+  /** Returns the version, once a node has its files. */
   async #release(isBroken = false): Promise<string> {
     const { program, isQuick } = this.#options
     const version = `${++this.#releases}.0.0`
     const release = { version, program, isBroken, isQuick, maxUnavailable: this.#maxUnavailable }
     await writeRelease(join(this.#shell.folder, 'app'), release)
-    await this.#shell.withKey('release', 'app', ...(isQuick ? ['--plan', 'fast'] : []))
+    await this.#shell.withKey(
+      'release',
+      'app',
+      '--seeds',
+      '1',
+      ...(isQuick ? ['--plan', 'fast'] : [])
+    )
     return version
   }
 

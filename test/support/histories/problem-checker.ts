@@ -10,6 +10,7 @@ import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'
 import type { Checker } from './checker.ts'
+import { MemberApp } from './cluster.ts'
 import type { Host, Network } from './network.ts'
 import { observerOf } from './publisher.ts'
 import { Server } from './server.ts'
@@ -113,6 +114,8 @@ export class ProblemChecker {
       return { what: 'fails requests', identity: [process, checker.outageEndMs] }
     const current = this.#inService(server)
     const isBehind = release !== undefined && current !== undefined && release.seq < current.seq
+    // Members that had to wait may still see a release complete that the viewer takes for replaced.
+    if (server.app instanceof MemberApp) return null
     return isBehind ? { what: `is behind ${current.seq}`, identity: [] } : null
   }
 

@@ -13,8 +13,14 @@ export function appState(state: CutoverState): AppState {
   if (isSwitching(state)) return 'switching'
   const status = pointer === null ? 'down' : (slots[live]?.status ?? 'down')
   if (status === 'healthy') return 'serving'
-  const isKnownToFail = lateFailure !== null || op?.state === 'stuck'
+  const isKnownToFail = lateFailure !== null || op?.state === 'stuck' || hasCrashed(state)
   return status === 'bad' || status === 'down' || isKnownToFail ? 'failing' : 'starting'
+}
+
+/** An exit before this daemon's start says nothing: the process may have been serving since. */
+function hasCrashed({ slots, live, recoveredMs }: CutoverState): boolean {
+  const slot = slots[live]
+  return slot?.status === 'starting' && slot.exits.some((ms) => ms > (recoveredMs ?? -Infinity))
 }
 
 /** Whether the op replaces the process with a pause in between. */

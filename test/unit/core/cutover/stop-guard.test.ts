@@ -93,12 +93,13 @@ test('every planned stop of the app is recognised, with the release that follows
   t.alike(stops({ handover: 'overlap' }), [b, null, null, null, null, null])
 })
 
-test('an app that a new daemon has not probed yet does not count as failing', (t) => {
-  const { state } = installed(releaseA)
-  const withStatus = (status: 'starting' | 'bad') =>
-    appState({ ...state, slots: { ...state.slots, [state.live]: { release: releaseA, status } } })
-  t.alike(
-    [appState(state), withStatus('starting'), withStatus('bad')],
-    ['serving', 'starting', 'failing']
-  )
+test('an app that is starting counts as failing only if this daemon has seen it exit', (t) => {
+  const state = { ...installed(releaseA).state, recoveredMs: 100 }
+  const stateOf = (status: 'starting' | 'bad', exits: number[]) => {
+    const slot = { release: releaseA, status, exits }
+    return appState({ ...state, slots: { ...state.slots, [state.live]: slot } })
+  }
+  t.is(appState(state), 'serving')
+  t.alike([stateOf('starting', []), stateOf('starting', [99])], ['starting', 'starting'])
+  t.alike([stateOf('starting', [101]), stateOf('bad', [])], ['failing', 'failing'])
 })
