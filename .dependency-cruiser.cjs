@@ -13,7 +13,7 @@ const modules = {
     ['records'],
     ['trust'],
     ['evidence'],
-    ['rollout', 'cutover', 'authority', 'artifact', 'variables'],
+    ['rollout', 'cutover', 'authority', 'artifact', 'variables', 'processes'],
     ['problems']
   ],
   'core/rollout': [

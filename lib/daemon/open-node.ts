@@ -55,6 +55,9 @@ import { suspendedAtStart } from './node/eras/startup-check.ts'
 import type { Own } from '../net/replica/replication.ts'
 import { VariablesStore } from '../host/deploy/home/variables-store.ts'
 import { ChannelVariables } from '../host/deploy/spec/channel-variables.ts'
+import { connectCoordinator, createCoordinator } from './processes/open-coordinator.ts'
+import type { ProcessCoordinator } from './processes/process-coordinator.ts'
+import { describeRestart } from './processes/process-status.ts'
 import { serveSigners } from './remote/serve-signers.ts'
 import { announceShutdown } from './shutdown.ts'
 import { handoverStateOf } from './node/variables-controller.ts'
@@ -78,7 +81,7 @@ export interface OpenNodeOptions {
 /** Opens a home's components in dependency order and returns its `Node`. */
 export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
   const { own, local, onFatal } = options
-  const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
+  const { clock, disk, log, home, authority, pool, identity, config } = context
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context, {
     opensLate: true,
@@ -92,6 +95,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const stored = await VariablesStore.open({ ...context, channel: config.channel })
   const variables = new ChannelVariables(stored.memory)
   const deployer = createDeployer(context, { ...options, facts, variables }, readings, source)
+  const processes = createCoordinator(context, deployer)
   await own(deployer).ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
     network: context.join.network,
@@ -109,6 +113,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ownEvidence,
       readings,
       ...deployerDeps(deployer),
+      processFaults: () => processes.faults,
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
       partFaults: () => partFaults(context, store, gossip),
@@ -125,20 +130,12 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     onFatal
   )
   await own(node).ready()
-  const server = createControlServer(context, options, { node, deployer, store, gossip, opened })
+  const parts = { node, deployer, store, gossip, opened, processes }
+  const server = createControlServer(context, options, parts)
   await own(server).ready()
   await own(store).ready()
   await options.beforeNetwork?.(node.runs() !== null)
-  await own(gossip).ready()
-  own({ close: followWithdrawals(context, node, deployer) })
-  await node.attach()
-  own({ close: () => node.leave() })
-  own(noticeReleases(context, () => node.runs()))
-  own({ close: () => options.isShutdown?.() === true && announceShutdown(context, gossip) })
-  own(publishStatus(context, node, gossip, deployer))
-  if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))
-  await own(mirrors).ready()
-  mirrors.follow(createMirrorReceiver(context, gossip))
+  await joinNetwork(context, options, parts)
   // Owned again, so that its downloads end before the store closes.
   own(deployer.repair)
   onOpened()
@@ -147,16 +144,39 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   return node
 }
 
+interface NodeParts {
+  readonly node: Node
+  readonly deployer: Deployer
+  readonly store: ReleaseStore
+  readonly gossip: GossipNetwork
+  readonly opened: Promise<void>
+  readonly processes: ProcessCoordinator
+}
+
+/** Opens the gossip, and everything that answers peers or mirrors. */
+async function joinNetwork(
+  context: DaemonContext,
+  options: OpenNodeOptions,
+  { node, deployer, gossip, processes }: NodeParts
+): Promise<void> {
+  const [{ own }, { mirrors }] = [options, context]
+  await own(gossip).ready()
+  own({ close: followWithdrawals(context, node, deployer) })
+  await node.attach()
+  own({ close: () => node.leave() })
+  own(noticeReleases(context, () => node.runs()))
+  own({ close: () => options.isShutdown?.() === true && announceShutdown(context, gossip) })
+  connectCoordinator(processes, context, gossip)
+  own(publishStatus({ ...context, processes }, node, gossip, deployer))
+  if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))
+  await own(mirrors).ready()
+  mirrors.follow(createMirrorReceiver(context, gossip))
+}
+
 function createControlServer(
   context: DaemonContext,
   { self, deployer: { user = null } }: OpenNodeOptions,
-  parts: {
-    node: Node
-    deployer: Deployer
-    store: ReleaseStore
-    gossip: GossipNetwork
-    opened: Promise<void>
-  }
+  parts: NodeParts
 ): ControlServer {
   const { disk, home, config } = context
   const { node, deployer, store, gossip, opened } = parts
@@ -174,9 +194,15 @@ function createControlServer(
     self,
     traffic: deployer.traffic,
     inviteFiles: () => findInviteCopies(context),
-    machine: (names) => readDeploymentView(disk, deployer, user, names),
+    machine: async (names) => ({
+      ...(await readDeploymentView(disk, deployer, user, names)),
+      ...parts.processes.view
+    }),
     params: (release, running) => previewParamsChange(disk, deployer.home, { release, running }),
-    restart: () => deployer.settings.restart(),
+    restart: async () => {
+      await deployer.settings.restart()
+      return describeRestart(deployer.furtherProcesses.spec)
+    },
     quit: (quitOptions) => deployer.quit(quitOptions)
   }
   const handlers = createControlHandlers(node, deps, bundles)

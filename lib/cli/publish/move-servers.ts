@@ -1,6 +1,7 @@
 /** The first half of `revoke --move-to`: gives the servers of an invite a slot in another. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull, OtaError } from '../../core/base/errors.ts'
+import { countServers } from '../../core/problems/name-nodes.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { inviteChannelsOf } from '../../core/records/authority/channel-keys.ts'
@@ -13,7 +14,7 @@ import {
 import type { InviteFile } from '../../core/records/signer-exchange.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { revokedSlotsOf } from '../../core/trust/revocations.ts'
-import { toShortZ32 } from '../../core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import { makeInvite, writeInvite } from '../../publisher/drafts/invite.ts'
 import { withObserver, type Observation } from '../../publisher/fleet/with-observer.ts'
@@ -79,7 +80,8 @@ export async function moveServers(
     const revoked = revokedSlotsOf(authority.trustState, target.invite) ?? []
     const moves = assignSlots(servers, target, given === null ? [] : [...taken, ...revoked])
     const names = listFirst(moves.map(labelOf), shownMax)
-    const count = pluralize(moves.length, 'server')
+    const rows = list.nodes.filter((row) => moves.some(({ node }) => toZ32(node) === row.key))
+    const count = pluralize(countServers(rows), 'server')
     context.out.note(
       moves.length === 0 ? 'no server with that invite is online' : `${count} to move: ${names}`
     )

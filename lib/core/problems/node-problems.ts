@@ -1,6 +1,6 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
 import { formatShare } from '../base/quantities.ts'
-import { PPM, SECOND } from '../base/units.ts'
+import { MINUTE, PPM, SECOND } from '../base/units.ts'
 import { analysisCodes, describeReason, isHostFaultReason } from '../records/status-report.ts'
 import { graceMs, type NodeFacts } from './facts.ts'
 import {
@@ -21,10 +21,13 @@ import {
   showFailure,
   type Subject
 } from './remedies.ts'
+import { processProblems } from './process-problems.ts'
 import type { Figure, Problem } from './types.ts'
 import { stopWait } from './waiting-problem.ts'
 
 const minShownShare = 0.01
+/** A first install may have to download a large release, and to wait for a migration. */
+const installGraceMs = 15 * MINUTE
 
 type Finding = Omit<Problem, 'channel' | 'node'>
 
@@ -36,7 +39,12 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const rest = upgrade ?? resourceHold(subject) ?? behind(subject)
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
-  return [service, isSame && service !== null ? null : rest, variablesFault(subject)]
+  return [
+    service,
+    isSame && service !== null ? null : rest,
+    variablesFault(subject),
+    ...processProblems(subject)
+  ]
     .concat(stopWait(subject), clockFault(subject), partsFault(subject))
     .filter((finding) => finding !== null)
     .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
@@ -71,7 +79,9 @@ function noRelease(subject: Subject): Finding | null {
   const { node, channel } = subject
   const { app } = node.faults ?? {}
   const isAwaited = channel.inService !== null && channel.inService.forMs >= graceMs
-  const isOverdue = app ? app.forMs >= graceMs : isAwaited && !isUpgrading(node)
+  const isInstalling = isUpgrading(node) || node.reason?.code === 'release-command'
+  const limitMs = isInstalling ? installGraceMs : graceMs
+  const isOverdue = app ? app.forMs >= limitMs : isAwaited && !isInstalling
   const isExcluded = node.kind === 'library' || node.reason?.code === 'selector'
   if (node.state !== 'failed' && (isExcluded || !isOverdue)) return null
   return {

@@ -8,6 +8,7 @@ export const problemKinds = [
   'errors',
   'regression',
   'failed',
+  'process',
   'waiting',
   'disk',
   'variables',
@@ -35,14 +36,16 @@ export type Problem = {
   readonly channel: string | null
   readonly node: { readonly key: string; readonly name: string } | null
   readonly release: string | null
+  /** The name of the further process that it concerns, if any. */
+  readonly process?: string
   /** What is wrong, with its figure. It follows the node's name. It quotes nodes, so escape it. */
   readonly text: string
   readonly figure: Figure | null
-  /** At least one, the likeliest first. Nodes do not choose any part of them. */
+  /** At least one, the likeliest first. Nodes choose no part of them but a process name. */
   readonly remedies: readonly Remedy[]
 }
 
 /** The same for as long as the problem lasts, while its text and figure change. */
-export function problemId({ kind, channel, node, release }: Problem): string {
-  return [kind, channel, node?.key, release].join('/')
+export function problemId({ kind, channel, node, release, process }: Problem): string {
+  return [kind, channel, node?.key, release, ...(process ? [process] : [])].join('/')
 }

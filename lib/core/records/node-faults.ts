@@ -51,6 +51,16 @@ export type NodeFaults = {
   readonly behind?: { readonly forMs: number }
   /** The app lacks its channel's variables: `failed`, `restart`, `unreadable` or `incomplete`. */
   readonly variables?: { readonly state: string }
+  /** What is wrong with the release's further processes, one entry for each. */
+  readonly processes?: readonly {
+    readonly name: string
+    /** `crashing`, `unassigned`, `unknown`, or for a run `failed`, `missed`, `skipped` or `lost`. */
+    readonly state: string
+    /** When the run was due. */
+    readonly dueMs: number | null
+    /** Such as `exited with code 1`; empty if unknown. */
+    readonly exit: string
+  }[]
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

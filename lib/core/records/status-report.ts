@@ -1,4 +1,4 @@
-/** What a node tells the fleet about itself. For display only; no rollout decision uses it. */
+/** What a node tells the fleet about itself. No rollout decision uses it. */
 import { alloc, fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
@@ -6,6 +6,7 @@ import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
 import { fixed, id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
+import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
 
 const labelsMax = 32
 const sharesFailuresTag = 129
@@ -14,6 +15,7 @@ const hasInviteTag = 130
 const isAloneTag = 132
 const hasStoppedTag = 133
 const variablesTag = 146
+const processesTag = 153
 const clockTag = 149
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
@@ -105,6 +107,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly hasInvite?: boolean | undefined
   /** Absent if its channel has no variables. Older nodes omit it. */
   readonly variables?: Infer<typeof variables> | undefined
+  /** Absent unless a process of its release runs on one server only. */
+  readonly processes?: SharedProcesses | undefined
   /** Absent if it has none. Older nodes omit them. */
   readonly faults?: NodeFaults | undefined
 }
@@ -114,8 +118,21 @@ const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesM
 
 type Faults = Required<Omit<NodeFaults, 'clock'>>
 
+const processFault = struct({
+  name: clipped(32),
+  state: clipped(16),
+  dueMs: opt(uint),
+  exit: clipped(40)
+})
+
+/** A list that is shortened on writing. */
+function firstOf<T>(max: number, item: Codec<T>): Codec<readonly T[]> {
+  const list = inOrder(max, item)
+  return { ...list, write: (writer, values) => list.write(writer, values.slice(0, max)) }
+}
+
 const awaitedMembers = inOrder(awaitedMembersMax, struct({ key: clipped(8), state: clipped(16) }))
-const parts = inOrder(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
+const parts = firstOf(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
 
 /** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
 const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
@@ -128,10 +145,8 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   behind: [143, struct({ forMs: uint })],
   regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
   waiting: [152, struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })],
-  parts: [
-    148,
-    { ...parts, write: (writer, all) => parts.write(writer, all.slice(0, partFaultsMax)) }
-  ],
+  parts: [148, parts],
+  processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
 }
 const faultNames = Object.keys(faultFields) as readonly (keyof Faults)[]
@@ -188,6 +203,11 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
   if (value.variables !== undefined)
     flags.push({ tag: variablesTag, bytes: encodeWhole(variables, value.variables, 'status') })
+  if (value.processes !== undefined)
+    flags.push({
+      tag: processesTag,
+      bytes: encodeWhole(sharedProcesses, value.processes, 'status')
+    })
   flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
@@ -209,8 +229,11 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const stopped = extensions.find(({ tag }) => tag === hasStoppedTag)
   const clock = extensions.find(({ tag }) => tag === clockTag)
   const clockMs = clock && orNull(() => decodeWhole(uint, clock.bytes, options))
+  const shared = extensions.find(({ tag }) => tag === processesTag)
+  const processes = shared && orNull(() => decodeWhole(sharedProcesses, shared.bytes, options))
   return {
     ...value,
+    ...(processes && { processes }),
     ...(stopped && { hasStopped: stopped.bytes[0] === 1 }),
     ...(typeof clockMs === 'number' && { clockMs }),
     ...(faults && { faults }),

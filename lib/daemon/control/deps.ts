@@ -34,8 +34,8 @@ export interface ControlDeps {
   readonly traffic?: Pick<TrafficPort, 'read'>
   /** Reports the app's isolation, limits, shadow result and failures. */
   readonly machine: (names: DeploymentReleases) => Promise<DeploymentView>
-  /** Hands over to a fresh process, and rejects if that fails. */
-  readonly restart?: () => Promise<void>
+  /** Hands over to a fresh process, and rejects if that fails. Resolves with what was restarted. */
+  readonly restart?: () => Promise<string | null>
   /** Stops launcher and daemon. With `keep`, leaves the app running and returns its pid. */
   readonly quit: (options: { readonly keep: boolean }) => Promise<number | null>
   /** Compares a release's parameters with those of the running release. */

@@ -168,8 +168,7 @@ export function createControlHandlers(
       if (command === 'check') return await checkForUpdates(node, deps)
       if (command === 'quit') return await quit(deps, args)
       if (command === 'restart' && deps.restart !== undefined) {
-        await deps.restart()
-        return { message: 'a fresh process of the app is serving' }
+        return { message: (await deps.restart()) ?? 'a fresh process of the app is serving' }
       }
       if (command === 'versions') return fleetView(deps)
       if (command === 'import') return await bundles.importBundle(args)

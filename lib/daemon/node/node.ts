@@ -235,6 +235,7 @@ export class Node extends Resource {
       ...(parts.length > 0 && { parts }),
       ...(clock && { clock }),
       ...variablesFault(variables),
+      ...this.#services.processFaults?.(),
       ...this.#stops?.fault,
       ...(errors && { errors }),
       ...(disk && { disk }),

@@ -7,6 +7,7 @@ import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import type { DaemonContext } from '../context.ts'
 import { acceptGrant } from '../identity/accept-grant.ts'
 import { sharesFailures } from '../status/publish-status.ts'
+import { describeRestart } from '../processes/process-status.ts'
 import { RemoteService } from './remote-service.ts'
 
 /**
@@ -16,7 +17,7 @@ import { RemoteService } from './remote-service.ts'
 export function serveSigners(
   context: DaemonContext,
   gossip: Pick<GossipNetwork, 'remote'>,
-  deployer: Pick<Deployer, 'settings' | 'hideVariables'>
+  deployer: Pick<Deployer, 'furtherProcesses' | 'settings' | 'hideVariables' | 'mask'>
 ): Closable {
   const { authority, config, home, identity, log } = context
   const refusalOf = (request: RemoteRequest): string | null => {
@@ -34,10 +35,11 @@ export function serveSigners(
     refusalOf,
     hide: deployer.hideVariables,
     move: async (grant) => await acceptGrant(context, grant),
-    read: async (cursor, bytesMax) => await readLogTail(home, cursor, bytesMax),
+    read: async (cursor, bytesMax) => await readLogTail(home, cursor, bytesMax, deployer.mask),
     restart: async () => {
       log('restart-requested', {})
       await deployer.settings.restart()
+      return describeRestart(deployer.furtherProcesses.spec)
     }
   })
 }

@@ -15,6 +15,9 @@ import { detailLines } from './failure-details.ts'
 import { runners, type RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { SettingsView } from '../../host/deploy/settings-handover.ts'
 import type { RunSpec } from '../../host/deploy/spec/runspec-format.ts'
+import type { ProcessRow } from '../processes/process-status.ts'
+import { isSelected } from '../../host/deploy/spec/processes.ts'
+import { mainProcess } from '../../core/records/ota-json/process-names.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 
 /** The `machine` field of the status response. */
@@ -41,6 +44,10 @@ export interface DeploymentView extends RunnerStatus {
   readonly written?: readonly string[]
   /** Present while the next release's command runs or waits for its turn. */
   readonly releaseCommand?: CommandPhase
+  /** The further processes of the installed release. Absent if it has none. */
+  readonly processes?: readonly ProcessRow[]
+  /** Set if this server leaves out the main process. */
+  readonly isMainOff?: true
   /** About the running app, such as a private port that other machines can reach. Absent if none. */
   readonly warnings?: readonly string[]
 }
@@ -79,6 +86,7 @@ export async function readDeploymentView(
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),
+    ...(spec !== null && !isSelected(spec, mainProcess) && { isMainOff: true }),
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: settings.view.fault ?? null,

@@ -24,6 +24,7 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
 import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import type { Node } from '../node/node.ts'
+import type { ProcessCoordinator } from '../processes/process-coordinator.ts'
 import type { DaemonContext } from '../context.ts'
 import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
 import { findInviteCopies } from '../identity/invite-copies.ts'
@@ -35,7 +36,7 @@ import { networkRules } from '../../core/evidence/modes.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
-  context: DaemonContext,
+  context: DaemonContext & { readonly processes?: Pick<ProcessCoordinator, 'shared'> },
   node: Node,
   gossip: GossipNetwork,
   deployer: Pick<Deployer, 'failures' | 'folders' | 'services' | 'mask'>
@@ -54,6 +55,7 @@ export function publishStatus(
     const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
+      processes: context.processes?.shared,
       ...(isIdle &&
         hasEnded(context) && {
           reason: plainReason('revoked', 'revoked, or its invite has ended')

@@ -11,6 +11,7 @@ import type { Failure, FailureStore } from './diagnostics/failure-store.ts'
 import type { FileExecutor } from './install/file-executor.ts'
 import type { RunnerSet } from './runner/runner-set.ts'
 import type { HomeContext } from './spec/installation.ts'
+import { unknownProcesses } from './spec/processes.ts'
 import type { RunSpec } from './spec/runspec-format.ts'
 import { readRunSpec, writeRunSpec } from './spec/runspec.ts'
 import { RequestedRestart } from './requested-restart.ts'
@@ -186,6 +187,9 @@ export class SettingsHandover {
     if (runners.find(running)?.program === undefined) return applied
     const wanted = await files.currentSpec(pointer.release)
     const isOwn = op !== null && isSettingsHandover(op)
+    const unknown = unknownProcesses(wanted).find((name) => !running.selected?.includes(name))
+    if (unknown !== undefined)
+      return { state: 'failed', fault: `the release has no process "${unknown}"` }
     if (movesListener(running, wanted)) return needsRestart
     if (this.#restart?.isDue && awaitsNewSettings(state))
       this.#restart.follow({ state: 'failed', fault: 'it keeps crashing, and restarts by itself' })

@@ -7,6 +7,7 @@ import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { describeDisk, describeErrors } from '../../core/problems/fault-text.ts'
 import { nameNodes } from '../../core/problems/name-nodes.ts'
+import { describeProcessFault } from '../../core/problems/process-problems.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { describeReason, type VersionRates } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -83,6 +84,7 @@ function statusRow(
     isCurrent ? '' : `last reported: ${report.state}`,
     faults?.errors ? describeErrors(faults.errors) : '',
     faults?.disk ? describeDisk(faults.disk) : '',
+    ...(faults?.processes ?? []).map((one) => `process "${one.name}" ${describeProcessFault(one)}`),
     reason === null ? '' : subject + describeReason(reason),
     invite,
     rates === null || report.state === 'running' ? '' : describeRates(rates)

@@ -2,9 +2,9 @@
 import { basename } from 'node:path'
 import * as consumers from 'node:stream/consumers'
 import { KIB } from '../../core/base/units.ts'
-import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { filterAsync, type AppFolder } from './app-folder.ts'
 import { guessOf, isLikelyHttp, type Guess, type Port } from './guess.ts'
+import { guessFromProcfile } from './procfile.ts'
 
 const entryFiles = ['server', 'app', 'main', 'index'].flatMap((name) =>
   ['js', 'mjs', 'cjs', 'py'].map((extension) => `${name}.${extension}`)
@@ -67,7 +67,19 @@ async function withLocalProgram(folder: AppFolder, guess: Guess): Promise<Guess>
     return [(await folder.has(local)) ? local : program, ...args]
   }
   const release = guess.release && { release: await resolve(guess.release) }
-  return { ...guess, start: await resolve(guess.start), ...release }
+  const processes = await mapProcesses(guess, resolve)
+  return { ...guess, start: await resolve(guess.start), ...release, ...processes }
+}
+
+async function mapProcesses(
+  { processes }: Guess,
+  map: (start: readonly string[]) => Promise<readonly string[]>
+): Promise<Pick<Guess, 'processes'>> {
+  if (processes === undefined) return {}
+  const entries = Object.entries(processes).map(
+    async ([name, one]) => [name, { ...one, start: await map(one.start) }] as const
+  )
+  return { processes: Object.fromEntries(await Promise.all(entries)) }
 }
 
 /** Reads the port from the script's source. `command` is what `npm start` runs. */
@@ -131,6 +143,13 @@ const servers: Readonly<Record<string, (name: string) => readonly string[]>> = {
   waitress: (name) => [`--listen=${address}`, `${name}.wsgi:application`]
 }
 
+/** The module behind the script of each queue library. */
+const workers: Readonly<Record<string, string>> = {
+  celery: 'celery',
+  dramatiq: 'dramatiq',
+  rq: 'rq.cli'
+}
+
 /** Null for another kind of app. Keeps the command of the project's Procfile, if it has one. */
 async function guessDjango(folder: AppFolder, procfile: Guess | null): Promise<Guess | null> {
   const manage = await folder.text('manage.py')
@@ -145,14 +164,16 @@ async function guessDjango(folder: AppFolder, procfile: Guess | null): Promise<G
     folder.isFile(`${path}/django/__init__.py`)
   )
   const base = procfile ?? (await guessServer(folder, name, vendor))
-  const [program = '', ...args] = base.start
+  // The scripts of vendored packages are not on PATH.
+  const asModule = async ([program = '', ...args]: readonly string[]): Promise<string[]> => {
+    const isVendored =
+      vendor !== null && (Object.hasOwn(servers, program) || Object.hasOwn(workers, program))
+    return isVendored ? ['python3', '-m', workers[program] ?? program, ...args] : [program, ...args]
+  }
   const guess: Guess = {
     ...base,
-    // The scripts of vendored packages are not on PATH.
-    start:
-      vendor !== null && Object.hasOwn(servers, program)
-        ? ['python3', '-m', program, ...args]
-        : base.start,
+    start: await asModule(base.start),
+    ...(await mapProcesses(base, asModule)),
     env: { ...(vendor !== null && { PYTHONPATH: `{tree}/${vendor}` }), ...base.env },
     assets: staticFiles(settings),
     notes: [...base.notes, ...projectNotes(settings, vendor)]
@@ -273,83 +294,4 @@ async function readManifest(path: string): Promise<string> {
     if (error instanceof Error) return ''
     throw error
   }
-}
-
-/** A port written after an option that usually takes one. */
-const literalPort =
-  /(?<=(?:(?:^| )(?:--port|-p|-Dserver\.port|--server\.port|http\.server)[= ]|(?:^| )(?:-b|--bind|--listen|--addr|runserver)[= ](?:[\d.]*:|localhost:)?))\d{2,5}(?= |$)/
-const portVariable = /\$PORT\b|\$\{PORT(?::?-(\d+))?\}/g
-const word = /(?:[^\s"']|"[^"]*"|'[^']*')+/g
-
-/** Null if the file names no process. */
-function guessFromProcfile(text: string): Guess | null {
-  const processes = new Map(
-    [...text.matchAll(/^[ \t]*([\w-]+)[ \t]*:[ \t]*(\S.*)$/gm)].map(([, name = '', line = '']) => [
-      name,
-      line.replaceAll('\t', ' ').trim()
-    ])
-  )
-  const name = processes.has('web') ? 'web' : [...processes.keys()].find((key) => key !== 'release')
-  if (name === undefined) return null
-  const line = processes.get(name) ?? ''
-  const { command, port } = findPort(line, name === 'web')
-  const others = [...processes.keys()].filter((key) => key !== name && key !== 'release')
-  const notes = [
-    `Nodes run only the Procfile's "${name}" process, not ${others.map((key) => `"${key}"`).join(' or ')}.`
-  ].filter(() => others.length > 0)
-  const { start, env } = splitCommand(withPython3(command), 'START_COMMAND')
-  const release = releaseCommand(processes.get('release'))
-  return guessOf(start, { port, notes, ...release, env: { ...env, ...release.env } })
-}
-
-/** Stock servers have no `python`. */
-function withPython3(command: string): string {
-  return command.replaceAll(/(?<=^|&& |; |exec )python(?= )/g, 'python3')
-}
-
-/** The command shares the app's environment, so its own variables stay on its command line. */
-function releaseCommand(line: string | undefined): Partial<Pick<Guess, 'release' | 'env'>> {
-  if (line === undefined) return {}
-  const command = withPython3(line).replaceAll('${PORT}', '$PORT')
-  const { start, env } = splitCommand(command, 'RELEASE_COMMAND')
-  if ('RELEASE_COMMAND' in env) return { release: start, env }
-  return { release: Object.keys(env).length > 0 ? ['sh', '-c', command] : start }
-}
-
-/** By convention, the `web` process listens on `PORT`. */
-function findPort(line: string, isWeb: boolean): { command: string; port: Port } {
-  const [variable] = line.matchAll(portVariable)
-  const literal = variable === undefined && isWeb ? literalPort.exec(line)?.[0] : undefined
-  const number = Number(variable?.[1] ?? literal ?? 0) || null
-  const command = (literal === undefined ? line : line.replace(literalPort, '$PORT')).replaceAll(
-    portVariable,
-    '${PORT}'
-  )
-  const hasPort = isWeb || variable !== undefined
-  return { command, port: hasPort ? { tag: 'proxied', number, isHttp: isWeb } : { tag: 'none' } }
-}
-
-/** Uses a shell only for a command that needs one. */
-function splitCommand(command: string, variable: string): Pick<Guess, 'start' | 'env'> {
-  const rest = command.replaceAll('${PORT}', '')
-  // Nodes would take `${NAME}` and `{name}` in an argument for placeholders.
-  if (/\$\{|\{[A-Za-z_]+\}/.test(rest) || command.length > 1_024) {
-    return { start: ['sh', '-c', `eval "$${variable}"`], env: { [variable]: command } }
-  }
-  const words = (command.match(word) ?? []).map((text) =>
-    text.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2')
-  )
-  const first = words.findIndex((text) => !/^[A-Za-z_]\w*=/.test(text))
-  const settings = words
-    .slice(0, first)
-    .map((text) => [text.slice(0, text.indexOf('=')), text.slice(text.indexOf('=') + 1)] as const)
-  const start = words.slice(words[first] === 'exec' ? first + 1 : first)
-  const needsShell =
-    first === -1 ||
-    /[$`\\|&;<>()*?[~#]/.test(rest) ||
-    /^\/|^$|\.\./.test(start[0] ?? '') ||
-    settings.some(([name]) => isReservedEnv(name))
-  return needsShell
-    ? { start: ['sh', '-c', command], env: {} }
-    : { start, env: Object.fromEntries(settings) }
 }

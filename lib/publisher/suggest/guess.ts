@@ -6,6 +6,8 @@ export interface Guess {
   readonly env: Readonly<Record<string, string>>
   /** The command to run before each handover. */
   readonly release?: readonly string[]
+  /** Those beside `start`, by name. */
+  readonly processes?: Readonly<Record<string, ProcessGuess>>
   readonly persist?: Partial<Persist>
   /** Folders of front-end files, by URL path. */
   readonly assets?: Readonly<Record<string, string>>
@@ -15,6 +17,12 @@ export interface Guess {
   readonly isSingleFile: boolean
   /** What the user must check or do, as sentences. */
   readonly notes: readonly string[]
+}
+
+export interface ProcessGuess {
+  readonly start: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+  readonly servers?: 'one'
 }
 
 /**

@@ -62,7 +62,8 @@ export function appName(declared: string | null, fileName: string | null, path: 
   return name || 'app'
 }
 
-function programFields({ start, release, env, port, data, persist, assets }: Guess): object {
+function programFields(guess: Guess): object {
+  const { start, processes, release, env, port, data, persist, assets } = guess
   const number = 'number' in port ? (port.number ?? defaultPort) : null
   // Two versions must not write to one folder at the same time.
   const kind = data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
@@ -70,6 +71,7 @@ function programFields({ start, release, env, port, data, persist, assets }: Gue
   const host = port.tag === 'proxied' && !port.isHttp ? '127.0.0.1' : '0.0.0.0'
   return {
     start,
+    ...(processes && { processes }),
     ...(release && { release: { run: release } }),
     ...(Object.keys(env).length > 0 && { env }),
     ...(number !== null && { listen: [{ name: 'http', default: `${host}:${number}` }] }),
@@ -99,16 +101,19 @@ function notesOf({ port, data, notes }: Guess): readonly string[] {
   ]
 }
 
-/** Strict JSON with one field per line, and one variable per line if there are several. */
+/** Strict JSON with one field per line, and one line for each process and for each of several variables. */
 export function formatOtaJson(fields: object): string {
   const lines = Object.entries(fields).map(([key, value]: [string, unknown]) => {
-    const isLong = key === 'env' && Object.keys(Object(value)).length > 1
-    const text = isLong
-      ? JSON.stringify(value, null, 2).replaceAll('\n', '\n  ')
-      : JSON.stringify(value, null, 1)
-          .replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '')
-          .replaceAll(/\n */g, ' ')
-    return `  "${key}": ${text}`
+    const entries: readonly [string, unknown][] = Object.entries(Object(value))
+    const isLong = key === 'processes' || (key === 'env' && entries.length > 1)
+    const inner = entries.map(([name, item]) => `    ${JSON.stringify(name)}: ${inOneLine(item)}`)
+    return `  "${key}": ${isLong ? `{\n${inner.join(',\n')}\n  }` : inOneLine(value)}`
   })
   return `{\n${lines.join(',\n')}\n}\n`
+}
+
+function inOneLine(value: unknown): string {
+  return JSON.stringify(value, null, 1)
+    .replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '')
+    .replaceAll(/\n */g, ' ')
 }

@@ -9,6 +9,7 @@ import { readChildren, readStat } from '../../../lib/host/system/proc.ts'
 import { cannotRunContainers } from '../../support/host/image-tree.ts'
 import { base, openNode, sh } from '../../support/host/container-node.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
+import { until } from '../../support/wait.ts'
 
 const options = { skip: cannotRunContainers || !enterOwnNetwork(['mount']), timeout: 240_000 }
 
@@ -68,6 +69,33 @@ test(
     t.ok(node.shown().includes('allowContainer = ["NET_ADMIN"]'))
   }
 )
+
+const job = (version: string) =>
+  sh(
+    `trap 'sleep 1; echo ${version} ends >> jobs; exit' INT; echo ${version} $(id -u) $COLOUR $(ls /sys/class/net) >> jobs; while :; do sleep 0.1; done`
+  )
+
+test('each further process has a container, and finishes its job', options, async (t) => {
+  const worker = { stop: { signal: 'SIGINT' } }
+  const node = await openNode(t, {
+    i: { processes: { worker: { ...worker, start: job('i') } } },
+    j: {
+      image: { isolated: true },
+      listen: [{ name: 'http', default: '127.0.0.1:0', containerPort: 80 }],
+      start: sh('exec httpd -f -p 80 -h /data'),
+      processes: { worker: { ...worker, start: job('j'), user: 'root', env: { COLOUR: 'red' } } }
+    }
+  })
+  const path = join(node.home, 'state/live/image-volumes/data/jobs')
+  const jobs = () => (fs.existsSync(path) ? fs.readFileSync(path, 'utf8').trim().split('\n') : [])
+  t.is(await node.install('i'), 'installed')
+  await until(() => jobs().length === 1)
+  t.is(await node.install('j'), 'installed')
+  await until(() => jobs().length === 3)
+  t.ok(jobs()[0]?.startsWith('i 1234 blue'))
+  t.alike(jobs().slice(1).toSorted(), ['i ends', 'j 0 red eth0 lo upswell-proxy'])
+  await until(() => fs.readdirSync(join(node.home, 'containers/writable')).length === 2)
+})
 
 test('an app gets its socket and control stream, and its limit', options, async (t) => {
   const check = '[ $LISTEN_PID = $$ ] && [ -S /proc/self/fd/3 ] && echo READY=1 >&$OTA_FD'

@@ -126,6 +126,12 @@ export function dailyDownloads(): string {
   return downloadsOf('daily', ['acl', 'caddy', 'git', 'iproute2', 'libatomic1', 'postgresql'])
 }
 
+/** The same for `productionScenario`. */
+export function productionDownloads(): string {
+  const wanted = ['caddy', 'iproute2', 'libatomic1', 'postgresql', 'redis-server']
+  return downloadsOf('production', wanted)
+}
+
 /** The same for `runFirewalls`. */
 export function firewallDownloads(): string {
   const wanted = ['busybox', 'iproute2', 'libatomic1', 'nftables', 'runc', 'slirp4netns', 'ufw']
@@ -151,9 +157,10 @@ export function giteaProgram(): string {
   return join(folder, 'env/bin/gitea')
 }
 
-/** A `node_modules` folder with the PostgreSQL client. */
-export function pgModules(): string {
-  const folder = cached('pg', (root) => run('npm', ['install', '--prefix', root, 'pg@8']))
+/** A `node_modules` folder with the PostgreSQL client and BullMQ. */
+export function shopModules(): string {
+  const args = ['--omit=optional', 'pg@8', 'bullmq@5']
+  const folder = cached('shop', (root) => run('npm', ['install', '--prefix', root, ...args]))
   return join(folder, 'node_modules')
 }
 

@@ -16,9 +16,10 @@ import {
   dailyDownloads,
   giteaProgram,
   installPrograms,
-  pgModules,
   prepareContainers,
-  run
+  productionDownloads,
+  run,
+  shopModules
 } from './debian.ts'
 import { productionScenario } from './production-scenario.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
@@ -61,7 +62,7 @@ function prepare(): void {
   if (names.every((name) => name === 'activate' || name === 'seeder')) return
   installPrograms()
   if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
-  if (names.includes('production')) for (const fetch of [dailyDownloads, pgModules]) fetch()
+  if (names.includes('production')) for (const fetch of [productionDownloads, shopModules]) fetch()
   rmSync(work, { recursive: true, force: true })
   run('mkdir', ['-p', work])
   if (flags.packages === '') {

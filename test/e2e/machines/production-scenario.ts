@@ -1,6 +1,6 @@
 /**
- * Follows docs/production.md at terminals, with default timers. Only two things differ from the page:
- * the DHT is a local one, and Caddy issues the certificate itself.
+ * Follows docs/production.md at terminals, with default timers. Three things differ from the page:
+ * the DHT is a local one, Caddy issues the certificate itself, and the report runs every minute.
  */
 import assert from 'node:assert/strict'
 import { appendFileSync, copyFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs'
@@ -14,8 +14,9 @@ import { writeTree } from '../../support/core/artifact/trees.ts'
 import { repoRoot } from '../../support/paths.ts'
 import type { CaseContext } from '../install/matrix.ts'
 import { until } from '../platforms/foreign-node.ts'
-import { dailyDownloads, pgModules } from './debian.ts'
+import { productionDownloads, shopModules } from './debian.ts'
 import { Container, type Typed } from './machine.ts'
+import { shopFiles } from './shop-app.ts'
 
 const domain = 'shop.localhost'
 const passphrase = 'a passphrase for the test'
@@ -36,22 +37,11 @@ const [otaJson, ignore, database, first, setup, caddyfile, daily, ciKey, ciJob] 
 const answers: readonly (readonly [RegExp, string])[] = [
   [/(new role|it again): $/, 'hunter22'],
   [/value of DATABASE_URL: $/, 'postgres://shop:hunter22@127.0.0.1/shop'],
+  [/value of JOBS_DATABASE_URL: $/, 'postgres://shop:mistyped@127.0.0.1/shop'],
   [/(passphrase.*|repeat it): (\(start typing.*\) )?$/, passphrase],
   [/\[y\/n\] $/i, 'y']
 ]
 const answer = (line: string) => answers.find(([prompt]) => prompt.test(line))?.[1] ?? null
-
-const migrate = `const db = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })
-db.query('create table if not exists visits (id serial)').then(() => db.end())`
-const server = (
-  version: number
-): string => `const db = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })
-require('node:http').createServer(({ url }, response) =>
-  db.query(url === '/health' ? 'select 1' : 'insert into visits default values').then(
-    () => response.end('${version}'),
-    () => response.writeHead(500).end()
-  )
-).listen(process.env.PORT, '127.0.0.1', () => console.log('shop ${version} is listening'))`
 
 class Guide {
   readonly laptop: Container
@@ -93,13 +83,26 @@ class Guide {
     return output
   }
 
-  async writeApp(version: number): Promise<void> {
+  async writeApp(version: number, isWorkerBroken = false): Promise<void> {
     await writeTree(join(this.#context.folder, 'app'), {
-      'ota.json': otaJson.replace('1.0.0', `${version}.0.0`),
-      'server.js': server(version),
-      'migrate.js': migrate,
-      '.env': 'DATABASE_URL=postgres://localhost/development\n'
+      'ota.json': otaJson.replace('1.0.0', `${version}.0.0`).replace('0 3 * * *', '* * * * *'),
+      ...shopFiles(version, isWorkerBroken)
     })
+  }
+
+  async query(sql: string): Promise<string> {
+    return await this.server.sh(`cd /; runuser -u postgres -- psql -Atc "${sql}" shop`)
+  }
+
+  /** The times at which the worker has printed `error`. */
+  async timesOf(error: string): Promise<readonly number[]> {
+    const lines = await this.server.sh(
+      `journalctl -o short-unix -u 'ota-node@*' | grep 'worker.1 | .*${error}' || true`
+    )
+    return lines
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => 1_000 * Number.parseFloat(line))
   }
 
   /** Sends about ten requests a second through Caddy until `signal` aborts. */
@@ -160,6 +163,43 @@ async function dailyWork(guide: Guide): Promise<void> {
   await guide.untilServed(1)
 }
 
+/** Each of the two fails every job, and no request. */
+async function mistakes(guide: Guide, log: CaseContext['log']): Promise<void> {
+  const [release = ''] = daily.split('\n')
+  const expectStopped = async (command: string, error: string): Promise<void> => {
+    const typed = guide.start(guide.laptop, command)
+    assert.ok(![0, 75].includes((await typed.exit) ?? 0), `${command}\n${typed.output()}`)
+    await delay(15_000)
+    const times = await guide.timesOf(error)
+    // The server may try the change once more, to rule out an outage.
+    const stoppedMs = times.find((ms, i) => (times[i + 1] ?? Infinity) - ms > 10_000) ?? NaN
+    const seconds = Math.round((stoppedMs - (times[0] ?? NaN)) / 1_000)
+    log(`"${error}": the worker stopped after ${seconds} s; ${times.length} jobs failed in all`)
+    assert.ok(seconds <= 180 && Date.now() - (times.at(-1) ?? NaN) > 5_000)
+  }
+  await guide.writeApp(4, true)
+  await expectStopped(release, 'TypeError')
+  await guide.untilServed(3)
+  await expectStopped('ota-publish env set JOBS_DATABASE_URL --wait', 'password authentication')
+}
+
+async function checkJobs(guide: Guide, log: CaseContext['log']): Promise<void> {
+  const missing =
+    'select count(*) from visits where id % 4 = 0 and id not in (select visit from jobs where finished)'
+  await until('the last jobs', async () => (await guide.query(missing)) === '0')
+  assert.equal(await guide.query('select count(*) from jobs where not finished'), '0')
+  const reports = await guide.query(
+    'select count(*), count(distinct minute), 1 + extract(epoch from max(minute) - min(minute))::int / 60 from reports'
+  )
+  assert.equal(new Set(reports.split('|')).size, 1, `one report each minute: ${reports}`)
+  const jobs = await guide.query('select count(*) from jobs')
+  log(`all ${jobs} jobs were finished, and ${reports.split('|')[0]} reports ran`)
+  const memory = await guide.server.sh(
+    'for p in /proc/[0-9]*; do case $(tr \'\\0\' \' \' <$p/cmdline) in *upswell/*dist/*) grep ^Pss: $p/smaps_rollup; grep ^Rss: $p/smaps_rollup;; esac; done 2>/dev/null | awk \'{ sum[$1] += $2; n++ } END { printf "%d processes, %d MB resident, %d MB proportional", n / 2, sum["Rss:"] / 1024, sum["Pss:"] / 1024 }\''
+  )
+  log(`Upswell on the server: ${memory}`)
+}
+
 /** Step 7. */
 async function releaseFromCi(guide: Guide, folder: string): Promise<void> {
   const network = /\w{52}@\d+:\w{52}/.exec(await guide.type(guide.laptop, ciKey))?.[0]
@@ -176,7 +216,7 @@ export async function productionScenario(
 ): Promise<void> {
   const { folder, log } = context
   copyFileSync(deb, join(folder, 'upswell_test.deb'))
-  cpSync(pgModules(), join(folder, 'app/node_modules'), { recursive: true })
+  cpSync(shopModules(), join(folder, 'app/node_modules'), { recursive: true })
   const testnet = await createTestnet(6)
   const guide = new Guide(
     context,
@@ -186,7 +226,7 @@ export async function productionScenario(
   const done = new AbortController()
   try {
     for (const machine of machines) {
-      machine.addDownloads(dailyDownloads())
+      machine.addDownloads(productionDownloads())
       // Recommended packages have not been downloaded.
       writeFileSync(join(machine.root, 'etc/apt/apt.conf.d/test'), 'APT::Install-Recommends "no";')
       await machine.boot()
@@ -197,12 +237,16 @@ export async function productionScenario(
     await guide.untilServed(1)
     await dailyWork(guide)
     await releaseFromCi(guide, folder)
+    await mistakes(guide, log)
     done.abort()
     await visiting
-    const count = 'cd /; runuser -u postgres -- psql -Atc "select count(*) from visits" shop'
     const { answered, failed } = guide.visits
-    assert.deepEqual([await guide.server.sh(count), failed], [String(answered), 0])
+    assert.deepEqual(
+      [await guide.query('select count(*) from visits'), failed],
+      [String(answered), 0]
+    )
     log(`all ${answered} requests were answered and stored`)
+    await checkJobs(guide, log)
   } finally {
     done.abort()
     for (const machine of machines) await machine.close()

@@ -133,6 +133,12 @@ const slotMs = 30 * SECOND
 export function judgeStart(status: NodeStatus, why: WhyView): StartState {
   const { running, slot, worst, channel } = status
   const { sentence } = why
+  const unknown = status.faults?.processes?.find(({ state }) => state === 'unknown')
+  if (unknown !== undefined) {
+    const message = `the release has no process "${escapeText(unknown.name)}"`
+    const hint = 'run setup again with other --processes'
+    return { ...failure('starting the app', 0, 'CONFIG_INVALID', message), hint }
+  }
   if (running !== null && isServing(status)) {
     const message = `${escapeText(running.label) || 'the app'} is serving`
     return slot?.state === 'doubled'

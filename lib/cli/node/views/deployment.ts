@@ -1,8 +1,11 @@
 import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
 import { showParam } from '../../../core/records/ota-json/params.ts'
 import { formatSize } from '../../../core/base/units.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import type { DeploymentView } from '../../../daemon/status/deployment.ts'
+import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
+import type { ProcessRow } from '../../../daemon/processes/process-status.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
 
 /** A row without a name continues the one before it. */
@@ -15,7 +18,8 @@ export function namedRows(name: string, texts: readonly string[]): Row[] {
 /** Formats the `status` rows for the app's isolation, limits, parameters and last shadow. */
 export function deploymentRows(view: DeploymentView): Row[] {
   const { user, limits, shadow, overridden, configFault = null } = view
-  const rows: Row[] = []
+  const main = view.isMainOff ? [`${mainProcess}: ${processStates.off}`] : []
+  const rows = namedRows('processes', [...main, ...(view.processes ?? []).map(processText)])
   if (view.data !== undefined) {
     const { path, closedFolder } = view.data
     rows.push(['data', escapeText(path)])
@@ -54,6 +58,26 @@ export function deploymentRows(view: DeploymentView): Row[] {
  */
 export function isShadowInconclusive({ shadow }: DeploymentView): boolean {
   return shadow[0]?.startsWith('shadow inconclusive') === true
+}
+
+const processStates: Readonly<Record<ProcessRow['state'], string>> = {
+  running: 'running',
+  starting: 'waiting to start',
+  failing: 'keeps crashing',
+  scheduled: 'scheduled on this server',
+  elsewhere: 'on another server',
+  off: 'left out by [app] processes'
+}
+
+function processText({ name, state, pids, stoppingPids, crashes, nextMs }: ProcessRow): string {
+  const parts = [
+    `${processStates[state]}${pids.length > 0 ? ` (pid ${pids.join(', ')})` : ''}`,
+    crashes > 0 && pluralize(crashes, 'crash', 'crashes'),
+    nextMs !== null && state !== 'off' && `next run ${formatTime(nextMs)}`,
+    stoppingPids.length > 0 &&
+      `an earlier one is finishing its job (pid ${stoppingPids.join(', ')})`
+  ]
+  return escapeText(`${name}: ${parts.filter((part) => part !== false).join(', ')}`)
 }
 
 function limitsText({ memory, pids, nofile }: LimitsView): string {

@@ -77,6 +77,7 @@ key. Exits 16 if no server shares its output, and 75 if none answers.`,
         short: 'n'
       },
       since: option('D', 'start with the lines of the last D, such as 10m'),
+      process: option('NAME', 'only the output of this process; "web" is that of "start"'),
       channel: option('C', 'only servers of this channel'),
       ...keyFlags,
       ...networkFlags

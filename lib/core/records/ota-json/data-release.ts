@@ -11,6 +11,7 @@ const serviceKeys = ['startTimeout', 'listen', 'health', 'handover', metricsKey]
 
 /** Their presence suggests that `start` was left out by mistake. */
 const programKeys = [
+  'processes',
   'level',
   'stop',
   'persist',

@@ -1,5 +1,4 @@
 import type { Bytes } from '../../base/bytes.ts'
-import { GIB, MIB } from '../../base/units.ts'
 import { readActivate } from './activate-section.ts'
 import {
   namedPortVariable,
@@ -15,6 +14,7 @@ import { blankComments } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
+import { readLimits, readProcesses, readStop } from './process-section.ts'
 import { readHandover, readHealth, readListen } from './service-sections.ts'
 import { readCheck, readMigrate, readPersist, readRelease, readState } from './state-sections.ts'
 import type { OtaJson, Responsibility, AssetFolder, Listen } from './types.ts'
@@ -31,6 +31,7 @@ const keys = [
   'level',
   'requires',
   'start',
+  'processes',
   'image',
   'validate',
   'activate',
@@ -72,18 +73,20 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     handover.proxy === 'off' ? [] : listen.map((value, i) => portVariable(value.name, i))
   const scope = { ports, isImage }
   const { signal, timeoutMs } = readStop(get('stop'))
+  const processes = get('processes').or([], (field) => readProcesses(field, isImage))
   const ota: OtaJson = {
     name: get('name').text(32, namePattern),
     version: get('version').or('', (field) => field.text(64)),
     level: get('level').or(0, (field) => field.oneOf(0, 1, 2)),
     requires: readRequires(get('requires')),
     start: get('start').or([], (field) => readStart(field, scope)),
+    ...(processes.length > 0 && { processes }),
     ...get('image').or({}, (field) => ({ image: readImage(field, signal) })),
     ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
     ...get('activate').or({}, (field) => ({ activate: readActivate(field) })),
     env: get('env').or(new Map(), (field) => readEnv(field, isImage ? 'image' : 'process')),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
-    stop: { signal: signal ?? 'SIGTERM', timeoutMs },
+    stop: { signal: signal ?? 'SIGTERM', timeoutMs: timeoutMs ?? 30_000 },
     listen,
     health: readHealth(get('health'), { listen, ...scope }),
     ...get(metricsKey).or({}, (field) => ({ metrics: readMetrics(field, listen) })),
@@ -127,32 +130,12 @@ function readIdentifiers(field: Field): readonly string[] {
   return field.set(16, (value) => value.text(32, /^[a-z0-9_]+$/))
 }
 
-function readStop(field: Field): { signal: string | null; timeoutMs: number } {
-  const get = orEmpty(field).object('signal', 'timeout')
-  return {
-    signal: get('signal').or(null, (value) =>
-      value.oneOf('SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2')
-    ),
-    timeoutMs: get('timeout').or(30_000, (value) => value.seconds(0, 3_600))
-  }
-}
-
 function readShadow(field: Field, scope: CommandScope): OtaJson['shadow'] {
   const get = orEmpty(field).object('policy', 'window', 'probe')
   return {
     policy: get('policy').or('prefer', (value) => value.oneOf('off', 'prefer', 'require')),
     windowMs: get('window').or(60_000, (value) => value.seconds(1, DAY_S)),
     probe: get('probe').or(null, (value) => readStart(value, scope))
-  }
-}
-
-function readLimits(field: Field): OtaJson['limits'] {
-  const get = orEmpty(field).object('memory', 'pids', 'nofile', 'disk')
-  return {
-    memory: get('memory').or(null, (value) => value.integer(MIB, 1_048_576 * GIB)),
-    pids: get('pids').or(null, (value) => value.integer(1, 4_194_304)),
-    nofile: get('nofile').or(null, (value) => value.integer(16, 1_048_576)),
-    disk: get('disk').or(null, (value) => value.integer(MIB, 1_048_576 * GIB))
   }
 }
 
@@ -355,8 +338,10 @@ function checkLevel({ level, health, responsibility, state }: OtaJson, get: GetF
 }
 
 /** Changing a parameter without a full restart requires the control stream. */
-function checkParams({ level, params, parts, start }: OtaJson, get: GetField): void {
-  if (params.size === 0 && start.some((argument) => argument.includes('{params}'))) {
+function checkParams(ota: OtaJson, get: GetField): void {
+  const { level, params, parts, processes = [] } = ota
+  const words = [ota, ...processes].flatMap(({ start }) => start)
+  if (params.size === 0 && words.some((argument) => argument.includes('{params}'))) {
     get('params').fail('is required because start uses {params}')
   }
   for (const [name, { restart }] of params) {

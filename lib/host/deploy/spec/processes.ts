@@ -59,6 +59,13 @@ export function isSelected(
   return selected?.includes(name) ?? true
 }
 
+/** The selected names that the release does not have. */
+export function unknownProcesses({ selected = [], processes = [] }: RunSpec): readonly string[] {
+  return selected.filter(
+    (name) => name !== mainProcess && !processes.some((one) => one.name === name)
+  )
+}
+
 /** The further processes that this server may run. */
 export function selectedProcesses(spec: RunSpec): readonly ProcessSpec[] {
   return (spec.processes ?? []).filter(({ name }) => isSelected(spec, name))

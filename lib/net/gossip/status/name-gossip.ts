@@ -28,6 +28,7 @@ const stateless = {
   rollout: null,
   rates: null,
   faults: undefined,
+  processes: undefined,
   variables: undefined
 }
 

@@ -12,6 +12,20 @@ const validate = new Ajv({ strict: false }).compile(JSON.parse(schemaText) as ob
 const minimal = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' } }
 const listen = [{ name: 'http', default: '[::1]:80' }]
 const samples: readonly object[] = [
+  {
+    ...minimal,
+    processes: {
+      worker: {
+        start: ['a'],
+        count: 2,
+        servers: 'all',
+        env: { A: 'b' },
+        stop: { signal: 'SIGINT', timeout: 1 },
+        limits: { memory: 2 ** 20, pids: 1, nofile: 16 }
+      },
+      report: { start: ['a'], schedule: '0 3 * * *', tz: 'Europe/Berlin' }
+    }
+  },
   { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
     ota: 1,
@@ -108,7 +122,7 @@ const samples: readonly object[] = [
 
 /** Errors about the relation between fields, which the schema leaves to the validator. */
 const crossField =
-  / needs | requires |is required|no listen entry|not listed|cannot be used|must (?:not )?list (?:a|only) schema|above max|no state to/
+  / needs | requires |is required|no listen entry|not listed|cannot be used|must (?:not )?list (?:a|only) schema|above max|no state to|not a cron schedule|not a time zone/
 
 const limits = [...schemaText.matchAll(/"m(?:in|ax)imum": (-?[\d.]+)/g)].map(([, text]) =>
   Number(text)

@@ -58,6 +58,33 @@ test('a Procfile gives the command and the port', async (t) => {
   t.is(worker.release, 'm')
 })
 
+test("a Procfile's other lines become processes", async (t) => {
+  const lines = [
+    'web: w',
+    'Mail_Worker: QUEUE=mail python work.py',
+    'jobs: bull ${N:-2}',
+    'next: next build',
+    'scheduled: celery -A shop beat',
+    'console: rails console',
+    'admin: a --port $PORT'
+  ]
+  const files = { Procfile: lines.join('\r\n'), 'node_modules/.bin/next': '' }
+  const { text, notes } = await suggestOtaJson(disk, await writeTree(await t.tmp(), files))
+  const { processes = [] } = decodeOtaJson(fromText(text))
+  t.alike(
+    processes.map(
+      ({ name, start, env, servers }) => `${name} ${start.join('|')} ${[...env].join()} ${servers}`
+    ),
+    [
+      'mail_worker python3|work.py QUEUE,mail all',
+      'jobs sh|-c|eval "$PROCESS_COMMAND" PROCESS_COMMAND,bull ${N:-2} all',
+      'next ./node_modules/.bin/next|build  all',
+      'scheduled celery|-A|shop|beat  one'
+    ]
+  )
+  t.ok(/"console" is left out.*"admin" is left out/.test(notes.join(' ')))
+})
+
 test("a Procfile's release line becomes the release command", async (t) => {
   const cases = [
     ['python manage.py migrate', 'python3|manage.py|migrate'],

@@ -1,0 +1,52 @@
+/** The problems of a node's further processes. */
+import type { NodeFaults } from '../records/node-faults.ts'
+import { processNamePattern } from '../records/ota-json/process-names.ts'
+import { labelOf, onNode, replaceVersion, showFailure, type Subject } from './remedies.ts'
+import type { Problem, Remedy } from './types.ts'
+
+type ProcessFault = NonNullable<NodeFaults['processes']>[number]
+
+export function processProblems(subject: Subject): readonly Omit<Problem, 'channel' | 'node'>[] {
+  const { release, faults } = subject.node
+  const label = release === null ? '' : ` of ${labelOf(subject.channel, release)}`
+  return (faults?.processes ?? []).map((fault) => ({
+    kind: 'process',
+    severity: fault.state === 'crashing' ? 'critical' : 'warning',
+    release,
+    process: fault.name,
+    text: `process "${fault.name}"${label} ${describeProcessFault(fault)}`,
+    figure: null,
+    remedies: remediesOf(subject, fault)
+  }))
+}
+
+/** Follows the name of the process. */
+export function describeProcessFault({ state, dueMs, exit }: ProcessFault): string {
+  // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
+  const time = new Date(dueMs ?? 0).toJSON() as string | null
+  const run = `its run of ${time?.slice(0, 16).replace('T', ' ')} UTC`
+  const texts = new Map([
+    ['crashing', 'keeps crashing'],
+    ['failed', `failed ${run}`],
+    ['missed', `missed ${run}, since no server could start it in time`],
+    ['skipped', `missed ${run}, since the run before it had not ended`],
+    ['lost', `did not finish ${run}, since its server stopped`],
+    ['unassigned', 'runs on no server'],
+    ['unknown', "does not exist, but this server's [app] processes names it"]
+  ])
+  return `${texts.get(state) ?? `has a fault (${state})`}${exit === '' ? '' : `: it ${exit}`}`
+}
+
+function remediesOf(subject: Subject, { name, state }: ProcessFault): readonly Remedy[] {
+  if (state === 'unknown' || state === 'unassigned') {
+    return [onNode(subject, 'to run every process', 'ota-node setup --processes all')]
+  }
+  const logs = subject.isLocal
+    ? 'ota-node logs'
+    : `ota-publish logs ${subject.node.key.slice(0, 8)}`
+  // A node chooses the name, so only a plain word may become part of a command.
+  const command = processNamePattern.test(name) ? `${logs} --process ${name}` : logs
+  const showOutput = { purpose: 'to see its output', command }
+  if (state !== 'crashing' && state !== 'failed') return [showOutput]
+  return [showFailure(subject), showOutput, ...replaceVersion(subject)]
+}

@@ -1,0 +1,113 @@
+/** What `status` shows about a release's further processes, and what is wrong with them. */
+import { MINUTE } from '../../core/base/units.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
+import { mainProcess } from '../../core/records/ota-json/process-names.ts'
+import type { RunRecord } from '../../core/records/shared-processes.ts'
+import {
+  isSelected,
+  selectedProcesses,
+  unknownProcesses
+} from '../../host/deploy/spec/processes.ts'
+import type { ProcessSpec, RunSpec } from '../../host/deploy/spec/runspec-format.ts'
+import { describeExit, isRunning } from '../../host/deploy/supervisor/process-monitor.ts'
+import type { ProcessView } from '../../host/launcher/types.ts'
+
+/** Longer than a change of server takes. */
+const unassignedMs = 4 * MINUTE
+
+interface OneProcess {
+  readonly spec: ProcessSpec
+  /** Whether it is this server's to run. */
+  readonly isHolder: boolean
+  /** For how long no server has been known to run it; null if one is. */
+  readonly vacantForMs: number | null
+  readonly record: RunRecord | null
+  readonly nextMs: () => number | null
+}
+
+export interface ProcessFacts {
+  readonly spec: RunSpec | null
+  readonly instances: readonly ProcessView[]
+  readonly processes: readonly OneProcess[]
+}
+
+/** A further process of the installed release, in `machine.processes` of the status. */
+export interface ProcessRow {
+  readonly name: string
+  /** `elsewhere`: another server runs it; `off`: `[app] processes` leaves it out. */
+  readonly state: 'running' | 'starting' | 'failing' | 'scheduled' | 'elsewhere' | 'off'
+  readonly count: number
+  readonly pids: readonly number[]
+  /** Those of replaced versions, which are finishing their jobs. */
+  readonly stoppingPids: readonly number[]
+  /** Its unplanned exits since this version started. */
+  readonly crashes: number
+  /** The time of its next run, if it has a schedule. */
+  readonly nextMs: number | null
+}
+
+type ProcessFault = NonNullable<NodeFaults['processes']>[number]
+
+export function processRows({ spec, processes, instances }: ProcessFacts): readonly ProcessRow[] {
+  return processes.map((one) => {
+    const { name, count } = one.spec
+    const all = instances.filter((view) => view.name === name && isRunning(view))
+    const current = all.filter(({ slot, status }) => slot !== null && status !== 'ending')
+    return {
+      name,
+      state: isSelected(spec ?? {}, name) ? stateOf(one, current) : 'off',
+      count,
+      pids: current.flatMap(({ pid }) => pid ?? []),
+      stoppingPids: all.filter((view) => !current.includes(view)).flatMap(({ pid }) => pid ?? []),
+      crashes: current.reduce((sum, { crashes }) => sum + crashes, 0),
+      nextMs: one.nextMs()
+    }
+  })
+}
+
+function stateOf(one: OneProcess, current: readonly ProcessView[]): ProcessRow['state'] {
+  if (current.some(({ isFailing }) => isFailing)) return 'failing'
+  if (current.some(({ status }) => status === 'up')) return 'running'
+  if (!one.isHolder) return one.vacantForMs === null ? 'elsewhere' : 'starting'
+  return one.spec.schedule === null ? 'starting' : 'scheduled'
+}
+
+/** Names what a restart has replaced; null for an app that is only one process. */
+export function describeRestart(spec: RunSpec | null): string | null {
+  if (spec?.processes === undefined) return null
+  const names = selectedProcesses(spec).flatMap(({ name, schedule }) => (schedule ? [] : [name]))
+  const all = isSelected(spec, mainProcess) ? [mainProcess, ...names] : names
+  return `${spec.name} has fresh processes: ${all.join(', ') || 'none'}`
+}
+
+export function processFaults(facts: ProcessFacts): Pick<NodeFaults, 'processes'> {
+  const { spec, processes, instances } = facts
+  const unknown = spec === null ? [] : unknownProcesses(spec)
+  const faults = [
+    ...processes.flatMap((one) => faultOf(one, instances) ?? []),
+    ...unknown.map((name) => ({ name, state: 'unknown', dueMs: null, exit: '' }))
+  ]
+  return faults.length === 0 ? {} : { processes: faults }
+}
+
+function faultOf(one: OneProcess, instances: readonly ProcessView[]): ProcessFault | null {
+  const { spec, isHolder, vacantForMs, record } = one
+  const { name } = spec
+  const own = instances.filter((view) => view.name === name)
+  const failing = own.find(({ slot, isFailing }) => slot !== null && isFailing)
+  if (failing !== undefined) return { name, state: 'crashing', dueMs: null, exit: exitOf(failing) }
+  if ((vacantForMs ?? 0) >= unassignedMs)
+    return { name, state: 'unassigned', dueMs: null, exit: '' }
+  if (!isHolder || record === null || record.fault === 'none') return null
+  const dueMs = record.faultAt * MINUTE
+  return {
+    name,
+    state: record.fault,
+    dueMs,
+    exit: exitOf(own.find((view) => view.dueMs === dueMs))
+  }
+}
+
+function exitOf(view: ProcessView | undefined): string {
+  return view?.failure ? describeExit(view.failure) : ''
+}

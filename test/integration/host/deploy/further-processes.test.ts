@@ -1,0 +1,171 @@
+// Real workers beside a real main process. Each writes what it does to one file of events.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { writeTree } from '../../../support/core/artifact/trees.ts'
+import { local, newHome, TestHost } from '../../../support/host/test-host.ts'
+import { until } from '../../../support/wait.ts'
+
+const slow = { timeout: 180_000 }
+const id = (version: number): string => 'abc'[version - 1]!.repeat(52)
+const sh = (script: string): string[] => ['sh', '-c', script]
+const note = (text: string): string => `echo "${text}" >>$DIR/events`
+const idle = 'while :; do sleep 0.05; done'
+/** Its job is a child process, and lasts while the file `busy` exists. */
+const worker = sh(
+  `trap 'stop=1' TERM; ${note('$OTA_PROCESS $V starts')}; echo ready
+  until [ $stop ]; do sh -c 'sleep 0.05; while [ -e $DIR/busy ]; do sleep 0.05; done' || ${note('job killed')}; done
+  ${note('$OTA_PROCESS $V ends')}`.replaceAll('\n', ';')
+)
+
+async function open(t: TestContext, releases: readonly object[], selected?: string[]) {
+  const dir = await t.tmp()
+  const laid = new Map()
+  for (const [index, more] of releases.entries()) {
+    const folder = join(dir, `v${index + 1}`)
+    const ota = {
+      ota: 1,
+      name: 'shop',
+      env: { DIR: dir, V: String(index + 1) },
+      start: sh(`${note('web $V starts')}; ${idle}`),
+      listen: [{ name: 'http', default: '127.0.0.1:0' }],
+      health: { probe: { command: sh('[ ! -e $DIR/unwell-$V ]') }, interval: 1 },
+      handover: { class: 'overlap', proxy: 'bytes', warm: 0, observe: 0, linger: 0 },
+      state: { class: 'external' },
+      shadow: { policy: 'off' },
+      network: { policy: 'off' },
+      processes: { worker: { start: worker } },
+      ...more
+    }
+    await writeTree(folder, { 'ota.json': JSON.stringify(ota) })
+    laid.set(id(index + 1), { folder, kind: 'code' })
+  }
+  const options = { laid, local: { ...local, ...(selected && { processes: selected }) } }
+  const host = new TestHost(t, await newHome(t), options)
+  await host.start()
+  const events = () =>
+    existsSync(join(dir, 'events'))
+      ? readFileSync(join(dir, 'events'), 'utf8').trim().split('\n')
+      : []
+  const seen = async (text: string, times = 1) =>
+    await until(() => events().filter((line) => line === text).length >= times)
+  const settle = async (version: number) =>
+    await host.daemon.until(({ op, pointer }) => op === null && pointer?.release === id(version))
+  const install = async (version: number) => {
+    await host.daemon.upgradeTo(id(version))
+    await settle(version)
+  }
+  const touch = (name: string) => writeFileSync(join(dir, name), '')
+  const remove = async (name: string) => await rm(join(dir, name))
+  return { host, events, seen, install, settle, touch, remove }
+}
+
+test(
+  'workers start after the migration and the health check, and old jobs finish',
+  slow,
+  async (t) => {
+    const release = { run: sh(note('migrated $V')) }
+    const { host, events, seen, install, settle, touch, remove } = await open(t, [
+      {},
+      { release },
+      {}
+    ])
+    await install(1)
+    await seen('worker 1 starts')
+    touch('busy')
+    touch('unwell-2')
+    await host.daemon.upgradeTo(id(2))
+    await seen('web 2 starts')
+    await host.daemon.deployer.idle()
+    t.alike(events().slice(2), ['migrated 2', 'web 2 starts'])
+    await remove('unwell-2')
+    await settle(2)
+    await seen('worker 2 starts')
+    await install(3)
+    await host.daemon.deployer.idle()
+    t.absent(events().includes('worker 1 ends'), 'two handovers have not waited for the job')
+    t.ok(existsSync(join(host.home, 'versions', id(1))), 'its files are kept')
+    await remove('busy')
+    await seen('worker 1 ends')
+    host.daemon.dispatch({ tag: 'rollback' })
+    await seen('worker 3 ends')
+    await seen('worker 2 starts', 2)
+    await host.start()
+    await host.stop()
+    const count = (text: string) => events().filter((line) => line === text).length
+    t.alike(['worker 2 starts', 'worker 2 ends', 'job killed'].map(count), [2, 2, 0])
+    t.ok(readFileSync(join(host.home, 'log/app.log'), 'utf8').startsWith('worker.1 | ready\n'))
+  }
+)
+
+test('a crashing worker restarts alone, and its crash loop fails the trial', slow, async (t) => {
+  const broken = {
+    processes: { worker: { start: sh(`${note('crash')}; echo Error: no queue; exit 3`) } },
+    handover: { class: 'overlap', proxy: 'bytes', warm: 0, observe: 600, linger: 0 }
+  }
+  const { host, events, seen, install } = await open(t, [{}, broken])
+  await install(1)
+  await host.daemon.upgradeTo(id(2))
+  await seen('crash', 2)
+  const { apps } = await host.daemon.deployer.traffic.read()
+  const { output, processOutput } = apps.find(({ release }) => release === id(2))!
+  t.ok(output?.errors === 0 && processOutput!.errors > 0, 'its errors are counted apart')
+  const { quarantine } = await host.daemon.until((state) => state.quarantine.length > 0)
+  await seen('worker 1 starts', 2)
+  t.alike(
+    [quarantine[0]?.code, events().filter((line) => line === 'web 2 starts').length],
+    ['crash-loop', 1]
+  )
+  const { message, output: text } = host.daemon.deployer.failures.all[0] ?? {}
+  t.alike([message, text], ['process "worker" exited with code 3', 'Error: no queue\n'])
+})
+
+test(
+  'a process for one server and a scheduled run never overlap their predecessors',
+  slow,
+  async (t) => {
+    const report = sh(
+      `${note('report $V')}; while [ -e $DIR/busy ]; do sleep 0.05; done; ${note('done')}`
+    )
+    const processes = {
+      beat: { start: worker, servers: 'one' },
+      report: { start: report, schedule: '@daily' }
+    }
+    const { host, events, seen, install, touch, remove } = await open(t, [
+      { processes },
+      { processes }
+    ])
+    await install(1)
+    await host.daemon.deployer.idle()
+    const monitor = host.daemon.deployer.furtherProcesses
+    touch('busy')
+    await monitor.elect(['beat'], 600_000)
+    await monitor.run('report', 1)
+    await Promise.all([seen('beat 1 starts'), seen('report 1')])
+    await install(2)
+    await monitor.run('report', 2)
+    t.alike(events().slice(3), ['web 2 starts'])
+    await remove('busy')
+    await Promise.all([seen('done'), seen('beat 2 starts')])
+    t.ok(events().indexOf('beat 1 ends') < events().indexOf('beat 2 starts'))
+    await monitor.elect(['beat'], 1)
+    await seen('beat 2 ends')
+    t.pass('it stops when the daemon falls silent')
+  }
+)
+
+test('a server can run only the workers, each with its own variables', slow, async (t) => {
+  const processes = {
+    worker: {
+      start: sh(`${note('$V $OTA_PROCESS_INSTANCE')}; ${idle}`),
+      count: 2,
+      env: { V: 'own' }
+    },
+    other: { start: worker }
+  }
+  const { host, events, seen, install } = await open(t, [{ processes }], ['worker'])
+  await install(1)
+  await Promise.all([seen('own 1'), seen('own 2')])
+  t.alike([events().length, (await host.daemon.deployer.view()).listens], [2, {}])
+})

@@ -1,0 +1,85 @@
+import test from 'brittle'
+import { fromText } from '../../../../lib/core/base/bytes.ts'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
+import { hookCommands } from '../../../../lib/core/records/ota-json/hook-commands.ts'
+import { nextDueMs } from '../../../../lib/core/records/ota-json/schedule.ts'
+import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
+import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
+
+const start = ['job']
+const decode = (processes: object, more: object = {}) =>
+  decodeOtaJson(
+    fromText(
+      JSON.stringify({ ota: 1, name: 'a', start, state: { class: 'none' }, processes, ...more })
+    )
+  )
+
+test('a schedule runs on one server and in UTC, unless the file says otherwise', (t) => {
+  const ota = decode({
+    worker: { start, count: 2 },
+    report: { start, schedule: '0 3 * * *' },
+    clean: { start, schedule: '@daily', tz: 'Europe/Berlin', servers: 'all' }
+  })
+  const nowMs = Date.UTC(2030, 6, 1, 12)
+  t.alike(
+    ota.processes?.map(({ servers, schedule }) => [
+      servers,
+      schedule && nextDueMs(schedule, nowMs)
+    ]),
+    [
+      ['all', null],
+      ['one', Date.UTC(2030, 6, 2, 3)],
+      ['all', Date.UTC(2030, 6, 1, 22)]
+    ]
+  )
+  t.alike(hookCommands(ota)[0], { name: 'process worker', run: start }, 'signers review it')
+  t.alike(newestField(ota), { version: '0.20.0', feature: 'processes' })
+})
+
+test('a daily run comes once on the days when the clocks change', (t) => {
+  const schedule = { cron: '30 2 * * *', tz: 'Europe/Berlin' }
+  for (const dayMs of [Date.UTC(2030, 2, 30, 22), Date.UTC(2030, 9, 26, 22)]) {
+    const first = nextDueMs(schedule, dayMs) ?? NaN
+    t.ok(first - dayMs < 5 * 3_600_000)
+    t.ok((nextDueMs(schedule, first) ?? NaN) - first > 22 * 3_600_000)
+  }
+})
+
+test('mistakes are refused with their place', async (t) => {
+  const cases: [object, RegExp, object?][] = [
+    [{ web: { start } }, /processes\.web: "web" is the name of the process of "start"/],
+    [{ 'A b': { start } }, /invalid process name/],
+    [{ a: {} }, /processes\.a\.start: is missing/],
+    [{ a: { start: ['job', '${PORT}'] } }, /unknown placeholder/],
+    [{ a: { start, count: 0 } }, /expected 1 to 64/],
+    [{ a: { start, schedule: '0 3 * *' } }, /five fields/],
+    [{ a: { start, schedule: '* * * * * *' } }, /five fields/],
+    [{ a: { start, schedule: '2030-01-01T03:00:00' } }, /five fields/],
+    [{ a: { start, schedule: '61 3 * * *' } }, /not a cron schedule/],
+    [{ a: { start, schedule: '@reboot' } }, /not a cron schedule/],
+    [{ a: { start, schedule: '0 0 30 2 *' } }, /never comes/],
+    [{ a: { start, schedule: '@daily', tz: 'Mars/Base' } }, /not a time zone/],
+    [{ a: { start, schedule: '@daily', count: 2 } }, /cannot be used with "schedule"/],
+    [{ a: { start, tz: 'UTC' } }, /requires "schedule"/],
+    [{ a: { start, user: 'root' } }, /needs "image"/],
+    [{ a: { start, env: { LD_PRELOAD: 'x' } } }, /reserved/],
+    [{ a: { start } }, /"processes" needs a program/, { start: undefined }]
+  ]
+  for (const [processes, message, more] of cases)
+    await t.exception(() => decode(processes, more), message)
+})
+
+test("a process overrides the release's settings, but not the operator's limits", (t) => {
+  const own = { stop: { timeout: 600 }, limits: { memory: 2 ** 31, pids: 50 } }
+  const shared = { stop: { signal: 'SIGINT' }, limits: { memory: 2 ** 28, pids: 10, nofile: 99 } }
+  const ota = decode({ a: { start }, b: { start, ...own } }, shared)
+  const local = { ...noLocalApp, limits: { ...noLocalApp.limits, memory: 2 ** 30 } }
+  const { processes = [] } = mergeRunSpec({ release: 'r', ota }, local)
+  t.alike(
+    processes.map(({ signal, stopTimeoutMs, limits }) => [signal, stopTimeoutMs, limits]),
+    [
+      ['SIGINT', 30_000, { memory: 2 ** 28, pids: 10, nofile: 99, disk: null }],
+      ['SIGINT', 600_000, { memory: 2 ** 30, pids: 50, nofile: 99, disk: null }]
+    ]
+  )
+})
