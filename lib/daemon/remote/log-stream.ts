@@ -27,7 +27,7 @@ export type Reply = Pick<RemoteReply, 'state'> &
 export interface LogStreamDeps {
   readonly clock: Clock
   readonly read: (cursor: LogCursor | null, bytesMax: number) => Promise<LogTail>
-  /** Removes the values of variables. */
+  /** Removes the values of variables from a message. `read` has removed them from the lines. */
   readonly hide: (text: string) => string
   readonly send: (reply: Reply) => void
   /** False once the signer has stopped asking, or may no longer read. */
@@ -68,7 +68,7 @@ async function sendLines(
 ): Promise<void> {
   const batches: LogLine[][] = [[]]
   let size = 0
-  for (const line of lines.flatMap((one) => toLogLines(one, deps.hide))) {
+  for (const line of lines.flatMap(toLogLines)) {
     const bytes = line.text.byteLength + lineOverheadBytes
     if (size + bytes > replyBytes) batches.push([])
     size = (size + bytes > replyBytes ? 0 : size) + bytes
@@ -82,11 +82,8 @@ async function sendLines(
   }
 }
 
-function toLogLines(
-  { atMs, release, text }: TimedLine,
-  hide: LogStreamDeps['hide']
-): readonly LogLine[] {
-  const bytes = fromText(hide(text))
+function toLogLines({ atMs, release, text }: TimedLine): readonly LogLine[] {
+  const bytes = fromText(text)
   return Array.from(
     { length: Math.max(1, Math.ceil(bytes.byteLength / logLineBytesMax)) },
     (_, i) => ({

@@ -34,7 +34,8 @@ file or a pipe.${changeHelp}`,
   {
     name: 'env import',
     synopsis: ['FILE|-'],
-    description: `Sets all variables of a file of NAME=value lines together, and leaves the others as
+    description: `Sets all variables of a file together: NAME=value lines, JSON, or an export of Heroku,
+Dokku, Vercel or Doppler. It leaves the other variables as
 they are.${changeHelp}`,
     flags: changeFlags,
     examples: ['production.env --wait'],
