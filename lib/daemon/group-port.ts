@@ -11,10 +11,11 @@ import type { GroupPort } from './node/stop-guard/group-port.ts'
 export function createGroupPort(
   { disk, random }: Pick<DaemonContext, 'disk' | 'random'>,
   gossip: Pick<GossipNetwork, 'remote' | 'status'>,
-  deployer: Pick<Deployer, 'home' | 'services' | 'hasFailedProbe'>
+  deployer: Pick<Deployer, 'home' | 'services' | 'hasFailedProbe' | 'hooks'>
 ): GroupPort {
   return {
     random,
+    hook: deployer.hooks,
     exchange: gossip.remote.group,
     async limitOf(release) {
       const { handover } = await readOtaJson(disk, deployer.home.tree(release))

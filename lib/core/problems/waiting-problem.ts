@@ -7,7 +7,14 @@ import type { Problem, Remedy } from './types.ts'
 
 export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
   const { waiting } = subject.node.faults ?? {}
-  if (waiting === undefined) return null
+  if (waiting === undefined || waiting.cause === 'busy') return null
+  const figure = { value: Math.round(waiting.forMs / SECOND), unit: 'seconds' } as const
+  const common = { kind: 'waiting', severity: 'warning', release: null, figure } as const
+  if (waiting.cause === 'long-busy') {
+    const text = `has been busy for ${roughly(waiting.forMs)}: its hooks.before does not let the app stop`
+    const remedy = onNode(subject, 'end the work or repair the hook; to find it', 'ota-node config show')
+    return { ...common, text, remedies: [remedy] }
+  }
   const nameOf = (key: string): string => {
     const name = subject.channel.names?.get(key)
     return name && name !== key ? `${name} (${key})` : key
@@ -16,11 +23,8 @@ export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | 
   // A key is part of a command, so a node must not be able to put anything else there.
   const member = waiting.members.find(({ key }) => /^[a-z\d]{8}$/.test(key))
   return {
-    kind: 'waiting',
-    severity: 'warning',
-    release: null,
+    ...common,
     text: `may not stop its app, and has waited ${roughly(waiting.forMs)} for ${awaited}`,
-    figure: { value: Math.round(waiting.forMs / SECOND), unit: 'seconds' },
     remedies:
       member === undefined
         ? [onNode(subject, 'to see why it has no peer', 'ota-node doctor')]

@@ -33,6 +33,7 @@ import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { isPreparingHandover } from '../../core/cutover/edges/pre-install-check.ts'
 import { plannedStop } from '../../core/cutover/guard/app-state.ts'
+import { stopRequest } from '../../core/cutover/guard/stop-request.ts'
 import type { StopController } from './stop-guard/stop-controller.ts'
 
 /** How long an operator's command waits for the stop guard, and how often it asks. */
@@ -56,7 +57,7 @@ export interface CutoverExecutorDeps {
   /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
   /** Null if nothing limits when the app may stop. */
-  readonly stops: Pick<StopController, 'whenPermitted' | 'wait' | 'isBlocked'> | null
+  readonly stops: Pick<StopController, 'whenPermitted' | 'wait' | 'yieldsTurn'> | null
   /** Called after each step, to trigger a new rollout decision. */
   readonly onChange: () => void
 }
@@ -151,14 +152,14 @@ export class CutoverExecutor {
 
   /**
    * Asks again for a handover that the stop guard has refused, or gives up the turn if the wait is
-   * for a repair. Must run on the queue.
+   * for a repair or a busy machine. Must run on the queue.
    */
   async retryHandover(): Promise<void> {
     const { op } = this.#state
     const isRefused = op?.op === this.#refusedOp && isPreparingHandover(op)
     this.#refusedOp = null
     if (!isRefused) return
-    if (this.#deps.stops?.isBlocked === true)
+    if (this.#deps.stops?.yieldsTurn === true)
       await this.step({ tag: 'withhold', release: op.release })
     else this.#confirm(op, { isRepeated: true })
   }
@@ -174,9 +175,10 @@ export class CutoverExecutor {
     }
     const execute = async (): Promise<void> => await this.#execute(next, nowMs)
     const release = plannedStop(this.#state, event, next.state)
-    if (release === null || stops === null) await execute()
+    const request = stopRequest(this.#state, event, next.state)
+    if ((release === null && request === null) || stops === null) await execute()
     else if (
-      !(await stops.whenPermitted({ release, isManual: event.tag === 'rollback' }, execute))
+      !(await stops.whenPermitted({ release, request, isManual: event.tag === 'rollback' }, execute))
     ) {
       this.#postpone(event, nowMs)
       return 'refused'

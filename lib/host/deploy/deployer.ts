@@ -50,6 +50,7 @@ import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
+import { OperatorHooks } from './state/operator-hooks.ts'
 import { SettingsHandover } from './settings-handover.ts'
 import { PreInstallCheck, type PreInstallCommand } from './shadow/pre-install-check.ts'
 import type { Freezer } from './snapshot/take-snapshot.ts'
@@ -77,6 +78,7 @@ export class Deployer extends Resource {
   readonly fileTimes: FileTimes
   readonly services: RunnerServices
   readonly settings: SettingsHandover
+  readonly hooks: OperatorHooks
   readonly furtherProcesses: ProcessMonitor
   readonly #clock: Clock
   readonly #disk: Disk
@@ -118,6 +120,7 @@ export class Deployer extends Resource {
     const own = {
       ...launcher,
       runsProcesses: () => this.#runsProcesses,
+      hooks: () => this.hooks,
       log,
       failures,
       variablesOf
@@ -129,6 +132,7 @@ export class Deployer extends Resource {
       measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
     })
     this.repair = new HomeRepair(parts)
+    this.hooks = new OperatorHooks(parts)
     this.fileTimes = this.own(new FileTimes(parts))
     this.folders = new ReleaseFolders(parts)
     const checkTree = (release: string) =>

@@ -112,7 +112,7 @@ function isBlocked({ rivals = [], outcome }: ObservedRollout): boolean {
 }
 
 /** Conditions of a node that end at no planned time. */
-const openEndedConditions = new Set(['window', 'space', 'era', 'barrier'])
+const openEndedConditions = new Set(['window', 'space', 'era', 'barrier', 'busy'])
 
 const isHeld = ({ state, reason }: NodeRow): boolean =>
   state === 'held' || (state === 'waiting' && openEndedConditions.has(reason?.code ?? ''))
@@ -138,7 +138,10 @@ function reportedState(rollout: ObservedRollout): RolloutState {
   const isStalled = (node: NodeRow): boolean =>
     node.rollout?.release === release && node.rollout.phase === 'stalled'
   // A repaired node continues before its next report shows that.
-  const hasResumed = online.some((node) => isInstalling(node, release) && !isStalled(node))
+  // So does a node that may not stop its app yet, and has only left its turn to others.
+  const hasResumed = online.some(
+    (node) => (isInstalling(node, release) || isWaitingToStop(node, release)) && !isStalled(node)
+  )
   if (hasResumed) return view.phase === 'stalled' || view.phase === 'none' ? 'filling' : view.phase
   // A stall is a timeout, which an observer that joined late has not waited for.
   if (2 * online.filter(isStalled).length > online.length) return 'stalled'
@@ -154,6 +157,10 @@ function isInstalledOutsidePlan(
 ): boolean {
   if (canaries?.count !== 0 || online.length === 0) return false
   return online.every((node) => node.release === release && node.state === 'running')
+}
+
+function isWaitingToStop({ target, faults }: NodeRow, release: string): boolean {
+  return target === release && faults?.waiting !== undefined
 }
 
 function isInstalling({ state, target }: NodeRow, release: string): boolean {

@@ -3,7 +3,7 @@
  * that no healthy member stops beyond the limit. The rule uses none of the guard's code.
  */
 import { toHex } from '../../../lib/core/base/bytes.ts'
-import { SECOND } from '../../../lib/core/base/units.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Command } from '../../../lib/core/cutover/commands.ts'
 import type { GroupAnswer, GroupRequest } from '../../../lib/core/records/frames/group.ts'
 import type { GroupPort } from '../../../lib/daemon/node/stop-guard/group-port.ts'
@@ -22,6 +22,8 @@ interface ClusterWorld extends AppWorld<Server> {
 
 /** An answer permits a stop for five seconds, and timers fire on whole seconds. */
 const unknowableMs = 6 * SECOND
+/** The hook's consent permits a stop for a minute. */
+const consentMs = MINUTE + 2 * SECOND
 const plannedRollbacks = ['halted', 'aborted', 'suspected-regression', 'operator']
 
 export class MemberApp extends App {
@@ -29,6 +31,8 @@ export class MemberApp extends App {
   brokenUpTo = 0
   /** Since when it has been unavailable for a reason of its own; -Infinity if Upswell stopped it. */
   downSinceMs: number | null = null
+  busySinceMs: number | null = null
+  wasBusy = false
   readonly #network: Network
   readonly #onStop: () => void
 
@@ -122,6 +126,7 @@ export class Cluster {
     const groupBy = shards === undefined ? null : 'shard'
     return {
       random: this.#random,
+      ...(this.#terms.hasHooks === true && { hook: this.#hookOf(server) }),
       limitOf: async () => (maxUnavailable === null ? null : { maxUnavailable, groupBy }),
       hasFailedProbe: () => false,
       isOutdated: () => false,
@@ -130,6 +135,19 @@ export class Cluster {
         request: (request, receive) => this.#flood(server, request, receive),
         answer: (answer) => this.#routes.get(toHex(answer.id))?.(answer)
       }
+    }
+  }
+
+  #hookOf(server: Server): NonNullable<GroupPort['hook']> {
+    return {
+      timeoutMs: 10 * MINUTE,
+      ask: async ({ reason }) => {
+        const answer = memberApp(server).busySinceMs === null ? 'agreed' : 'busy'
+        memberApp(server).wasBusy ||= answer === 'busy'
+        this.#world.log(`${server.name} asks its hook about the ${reason}: ${answer}`)
+        return answer
+      },
+      finish: async ({ reason }) => this.#world.log(`${server.name} finishes the ${reason}`)
     }
   }
 
@@ -168,6 +186,9 @@ export class Cluster {
   #checkStop(server: Server): void {
     const { checker, network } = this.#world
     const { maxUnavailable } = this.#terms
+    const isRegression = server.app.state.op?.reason === 'suspected-regression'
+    if ((memberApp(server).busySinceMs ?? Infinity) < network.nowMs - consentMs && !isRegression)
+      checker.fail('busy', `${server.name} stops its app, although it is busy`)
     const group = [...(this.#known.get(server) ?? [])].filter(
       (other) =>
         other !== server &&
@@ -179,7 +200,7 @@ export class Cluster {
       if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs
       return sinceMs === -Infinity && other.process !== null && other.app.state.op !== null
     })
-    const limit = maxUnavailable ?? Math.ceil(this.#servers.length / 2) - 1
+    const limit = maxUnavailable ?? Math.max(1, Math.ceil(this.#servers.length / 2) - 1)
     this.#world.count(counted.length > 0 ? 'a member stops beside another' : 'a member stops')
     this.#world.log(`${server.name} stops its app`)
     if (counted.length < limit) return

@@ -80,6 +80,9 @@ export class Faults {
         app.break(fault.isFixedByRelease === true ? Math.max(...builds) : Infinity)
         return () => void (app.brokenUpTo = 0)
       }
+      case 'busy':
+        memberApp(server).busySinceMs ??= network.nowMs
+        return () => void (memberApp(server).busySinceMs = null)
       case 'set-clock':
         server.setClock(fault.offsetMs)
         this.#world.checker.onUnreachable(server)

@@ -17,6 +17,8 @@ export type Fault = { readonly forMs: number } & (
   | { readonly tag: 'lose-messages'; readonly share: number }
   /** Only in a cluster. The app exits, and no build starts there, or none of those so far. */
   | { readonly tag: 'break-app'; readonly pick: number; readonly isFixedByRelease?: boolean }
+  /** Only in a cluster with hooks. The server's `hooks.before` asks to wait. */
+  | { readonly tag: 'busy'; readonly pick: number }
 )
 
 export type Hardship =
@@ -43,6 +45,8 @@ export interface ClusterTerms {
   readonly maxUnavailable: number | null
   /** The number of values of the label that `groupBy` names. */
   readonly shards?: number
+  /** Whether every server has a `hooks.before`. */
+  readonly hasHooks?: boolean
 }
 
 export interface HardHistory extends Omit<History, 'steps'> {
@@ -59,7 +63,7 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly steps: readonly HardStep[]
 }
 
-type Drawn = Exclude<Hardship['tag'], 'widen-all' | 'break-app'>
+type Drawn = Exclude<Hardship['tag'], 'widen-all' | 'break-app' | 'busy'>
 
 const weights: Readonly<Record<Drawn, number>> = {
   outage: 2,

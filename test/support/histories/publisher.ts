@@ -72,7 +72,9 @@ export class Publisher extends Seeder {
       // Small limits have pruned it, so many releases have replaced it.
       if (release === null) return
       const isEmpty = this.#servers.every(({ app }) => app.pointer === null)
-      statuses = isEmpty ? await this.#askServers() : []
+      // Only its status tells a busy server from one that cannot run the release.
+      const wasBusy = this.#servers.some(({ app }) => 'wasBusy' in app && app.wasBusy === true)
+      statuses = isEmpty || wasBusy ? await this.#askServers() : []
       let verdict = rolloutVerdict(release, statusOf(release), observer.outcomeOf(release))
       const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
       const clash = findClash({ ...fleet, release, outcome: observer.outcomeOf(release) })

@@ -1,3 +1,4 @@
+import { busyText, isBusy } from '../../../core/cutover/guard/wait-text.ts'
 import { DAY } from '../../../core/base/units.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
 import type {
@@ -36,6 +37,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
+  if (isBusy(view.faults?.waiting)) rows.push(['', busyText])
   if (view.undo) rows.push(['', pendingRollbackText(view.undo, nowMs)])
   if (view.next !== null) rows.push(['next', formatRelease(view.next)])
   if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])

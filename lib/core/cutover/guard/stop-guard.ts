@@ -46,6 +46,25 @@ export interface StopWait {
   readonly members: readonly AwaitedMember[]
 }
 
+/** What the operator's `hooks.before` says about a stop. `due`: it has to be asked. */
+export type HookState = 'agreed' | 'due' | 'running' | 'busy'
+
+/**
+ * The guard's next step for a stop. `decideStop` gives the group's verdict. The hook is asked only
+ * once the group would agree, since it may drain the app. A node does not ask the group while it
+ * waits for its hook, so that it holds up no other member. The group has the last word, because its
+ * answers expire within seconds.
+ */
+export function nextGuardStep(
+  { app, hook }: { readonly app: AppState; readonly hook: HookState },
+  groupAgrees: () => boolean
+): 'stop' | 'wait-for-group' | 'ask-hook' | 'wait-for-hook' {
+  const said = app === 'failing' ? 'agreed' : hook
+  if (said === 'running' || said === 'busy') return 'wait-for-hook'
+  if (!groupAgrees()) return 'wait-for-group'
+  return said === 'due' ? 'ask-hook' : 'stop'
+}
+
 /** Null if the app may be stopped now, and otherwise what the node waits for. */
 export function decideStop(facts: StopFacts): StopWait | null {
   const { app, maxUnavailable, others } = facts

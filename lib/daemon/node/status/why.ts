@@ -42,7 +42,10 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const first = conditions.find(({ ok }) => ok === false) ?? null
   const isRunning = state.pointer?.release === release
   const status = isRunning ? 'running' : first === null ? 'ready' : 'waiting'
-  const progress = progressText(snapshot, release)
+  const stopWait = conditions.find((one) => one.id === 'group' && one.ok === false)
+  // After its checks, the upgrade can only be waiting for the stop guard.
+  const isChecked = state.op?.state === 'checked' || state.op?.turn === 'upgrade'
+  const progress = (isChecked ? stopWait?.text : null) ?? progressText(snapshot, release)
   const queued = requested === null ? queuedView(snapshot) : null
   const reason = isRunning ? runningText(label, conditions) : (progress ?? first?.text ?? label)
   return {

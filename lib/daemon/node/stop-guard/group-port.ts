@@ -2,6 +2,7 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Random } from '../../../core/base/ports.ts'
 import type { GroupExchange } from '../../../net/gossip/status/group-exchange.ts'
+import type { HookPort } from './before-hook.ts'
 
 /** A release's `handover.maxUnavailable` and `handover.groupBy`. */
 export interface StopLimit {
@@ -11,6 +12,8 @@ export interface StopLimit {
 
 export interface GroupPort {
   readonly random: Random
+  /** The operator's `hooks.before`. */
+  readonly hook?: HookPort
   readonly exchange: Pick<GroupExchange, 'serve' | 'request' | 'answer'>
   /** Null if the unpacked release sets no limit. Rejects if its `ota.json` cannot be read. */
   limitOf(release: string): Promise<StopLimit | null>

@@ -9,8 +9,9 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { isPreparingHandover } from '../../../core/cutover/edges/pre-install-check.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import { appState, stopsApp, type AppState } from '../../../core/cutover/guard/app-state.ts'
-import { decideStop, type StopWait } from '../../../core/cutover/guard/stop-guard.ts'
-import { describeStopWait } from '../../../core/cutover/guard/wait-text.ts'
+import { decideStop, nextGuardStep, type StopWait } from '../../../core/cutover/guard/stop-guard.ts'
+import { isHandingOver, type StopRequest } from '../../../core/cutover/guard/stop-request.ts'
+import { busyText, describeStopWait } from '../../../core/cutover/guard/wait-text.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
@@ -20,6 +21,7 @@ import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { fromZ32, toShortZ32 } from '../../../core/trust/z32.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
+import { BeforeHook } from './before-hook.ts'
 import { GroupInquirer, nameIn } from './group-inquirer.ts'
 import type { GroupPort, StopLimit } from './group-port.ts'
 import { Roster } from './roster.ts'
@@ -52,6 +54,14 @@ interface StopWaitView extends StopWait {
   readonly text: string
 }
 
+interface Stop {
+  /** The release for which the app stops. Null if the next process overlaps, so that no member cares. */
+  readonly release: string | null
+  readonly isManual: boolean
+  /** Null if the operator's hook has no say. */
+  readonly request: StopRequest | null
+}
+
 interface Want {
   readonly purpose: RequestPurpose
   readonly limit: StopLimit | null
@@ -63,6 +73,7 @@ export class StopController {
   readonly #deps: StopControllerDeps
   readonly #roster: Roster
   readonly #inquirer: GroupInquirer
+  readonly #hook: BeforeHook
   readonly #limits = new Map<string, StopLimit | null>()
   /** The limit of the installed or incoming release, under which the roster is kept. */
   #limit: StopLimit | null = null
@@ -80,6 +91,11 @@ export class StopController {
     const { ports, services, port, options, labels } = deps
     this.#deps = deps
     this.#roster = new Roster(deps)
+    this.#hook = new BeforeHook(port.hook, ports.clock, {
+      onChange: deps.onChange,
+      onBusy: () =>
+        deps.events.publish('stop-waits', { cause: 'busy', text: `the app keeps running; ${busyText}` })
+    })
     this.#inquirer = new GroupInquirer({
       clock: ports.clock,
       pool: services.pool,
@@ -98,6 +114,7 @@ export class StopController {
   }
 
   close(): void {
+    this.#hook.close()
     this.#end()
   }
 
@@ -116,9 +133,19 @@ export class StopController {
     return this.#deps.ports.clock.steadyMs() >= sinceMs + times.lastingMs
   }
 
+  /** Whether the wait may last, so that the node should leave its turn to another. */
+  get yieldsTurn(): boolean {
+    return this.isBlocked || this.#busy?.isLasting === true
+  }
+
+  get #busy(): BeforeHook['busy'] {
+    return appState(this.#deps.state()) === 'failing' ? null : this.#hook.busy
+  }
+
   /** Keeps the roster while a release sets a limit. Must run on the queue. */
   async reconcile(): Promise<void> {
     const { op } = this.#deps.state()
+    if (!isHandingOver(this.#deps.state())) this.#hook.finish()
     this.#roster.noteSync()
     this.#limit = await this.#limitFor(op !== null && op.handover !== null ? op.release : null)
     if (this.#limit === null) return
@@ -127,20 +154,27 @@ export class StopController {
   }
 
   /**
-   * Runs `stop`, which replaces the app with `release`, if the guard allows that now. Otherwise
+   * Runs `stop`, which replaces the app, if the guard allows that now. Otherwise
    * returns false, and must be called again within seconds. Must run on the queue.
    */
   async whenPermitted(
-    { release, isManual }: { readonly release: string; readonly isManual: boolean },
+    { release, isManual, request }: Stop,
     stop: () => Promise<void>
   ): Promise<boolean> {
-    const limit = await this.#limitFor(release)
+    const limit = release === null ? null : await this.#limitFor(release)
     if (limit !== null) await this.#roster.update()
     // The default limits only the stops that Upswell chooses.
-    const isExempt = isManual && limit === null
-    if (!isExempt && this.#request('stop', limit) !== null) return false
+    const isExempt = release === null || (isManual && limit === null)
+    const next = nextGuardStep(
+      { app: appState(this.#deps.state()), hook: this.#hook.stateFor(request) },
+      () => isExempt || this.#request('stop', limit) === null
+    )
+    if (next === 'ask-hook' || next === 'wait-for-hook') this.#end()
+    if (next === 'ask-hook' && request !== null) this.#hook.ask(request)
+    if (next !== 'stop') return false
+    this.#hook.onStop(request)
     // Nothing is awaited between the decision and this, so no answer can go out in between.
-    this.#isStopping = true
+    this.#isStopping = release !== null
     this.#end()
     try {
       await stop()
@@ -152,7 +186,11 @@ export class StopController {
 
   /** A wait for other members' turns is no fault, unless it takes unusually long. */
   get fault(): Pick<NodeFaults, 'waiting'> {
-    const { wait } = this
+    const [wait, busy] = [this.wait, this.#busy]
+    if (busy !== null && wait?.cause !== 'unavailable') {
+      const cause = busy.isStuck ? 'long-busy' : 'busy'
+      return { waiting: { cause, forMs: Math.round(busy.forMs), members: [] } }
+    }
     if (wait === null || (wait.cause === 'turn' && wait.forMs < graceMs)) return {}
     const members = wait.members
       .slice(0, awaitedMembersMax)
@@ -167,6 +205,8 @@ export class StopController {
     const { op } = state
     if (appState(state) === 'failing')
       return { blocksGroup: ports.clock.steadyMs() < this.#awaitedUntilMs }
+    if (op !== null && this.#busy !== null)
+      return { stopWait: { release: fromZ32(op.release), text: busyText, isLasting: this.yieldsTurn } }
     if (op === null || !stopsApp(op)) return {}
     const isStaged = op.state === 'waiting' && op.turn === 'no'
     const text = isStaged ? this.#turnBlock() : isPreparingHandover(op) ? this.wait?.text : null
@@ -180,6 +220,7 @@ export class StopController {
    * its turn has passed to another, so that its status keeps naming them.
    */
   probe({ isTurn }: { readonly isTurn: boolean }): void {
+    if (this.#busy !== null) return this.#hook.askAgain(this.#deps.state().op?.op, { isTurn })
     if (!isTurn && this.#unavailableSinceMs === null) return
     const isStopWanted = this.#want?.purpose === 'stop' && this.#want.unrenewed <= 1
     if (this.#limit !== null && !isStopWanted) this.#request('probe', this.#limit)
@@ -288,7 +329,7 @@ export class StopController {
     const app = this.#isStopping ? 'switching' : appState(state)
     return {
       app: app === 'serving' && this.#deps.port.hasFailedProbe() ? 'failing' : app,
-      isPreparing: op?.turn === 'upgrade' && isPreparingHandover(op) && stopsApp(op)
+      isPreparing: this.#busy === null && op?.turn === 'upgrade' && isPreparingHandover(op) && stopsApp(op)
     }
   }
 

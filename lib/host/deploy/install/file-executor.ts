@@ -27,6 +27,7 @@ import {
   type LocalApp
 } from '../spec/runspec.ts'
 import { runLocalHook } from '../state/local-hook.ts'
+import type { OperatorHooks } from '../state/operator-hooks.ts'
 import { planHandover } from '../state/handover-plan.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
@@ -65,6 +66,8 @@ export interface FileExecutorOptions {
   readonly facts: HostFacts
   /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
+  /** Replaces the plain run of `hooks.before`, which may have agreed already. */
+  readonly hooks?: () => Pick<OperatorHooks, 'beforeFlip'>
   /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
   /** Whether the launcher lacks `anyEnvironment`; false by default. */
@@ -355,7 +358,8 @@ export class FileExecutor {
     const { op, release, gen, prev } = pointer
     const state = this.#home.gens.path(prev?.gen ?? gen)
     const change = { op, release, from: prev?.release ?? '', state }
-    return await runLocalHook(this.#options, when, change)
+    const own = when === 'before' ? this.#options.hooks?.() : undefined
+    return await (own?.beforeFlip(change) ?? runLocalHook(this.#options, when, change))
   }
 
   #expected(release: string): ReleaseFacts {

@@ -3,22 +3,33 @@ import { systemPath } from '../../sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../system/run-bounded.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
+import type { StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import type { Log } from '../../../core/base/ports.ts'
 
-interface LocalHookDeps {
+export interface LocalHookDeps {
   readonly local: () => LocalApp
   readonly log?: Log
   readonly failures?: FailureRecorder
 }
 
-interface VersionChange {
+export interface VersionChange {
   readonly op: number
   readonly release: string
   /** Empty for a first install. */
   readonly from: string
   /** The folder of the state before the change. */
   readonly state: string
+  /** Default: `upgrade`. */
+  readonly reason?: StopRequest['reason']
+  /** The hook will run again for this change. */
+  readonly isCheckOnly?: boolean
+}
+
+type HookResult = HookVerdict & {
+  readonly exitCode: number | null
+  readonly output: string
+  readonly isTimeout: boolean
 }
 
 export interface HookCall extends Pick<LocalHooks, 'dialect' | 'timeoutMs'> {
@@ -32,7 +43,7 @@ export interface HookCall extends Pick<LocalHooks, 'dialect' | 'timeoutMs'> {
 export async function callHook(
   { when, argv, env, dialect, timeoutMs, signal }: HookCall,
   log?: Log
-): Promise<HookVerdict & { readonly exitCode: number | null; readonly output: string }> {
+): Promise<HookResult> {
   const { LANG = 'C.UTF-8' } = process.env
   const { end, output } = await runBounded(argv, {
     cwd: '/',
@@ -44,30 +55,51 @@ export async function callHook(
   const exitCode = end.exit
   if (verdict.tag === 'failed' && signal?.aborted !== true)
     log?.('hook-failed', { when, tag: verdict.tag, text: verdict.text, output, exitCode })
-  return { ...verdict, exitCode, output }
+  return { ...verdict, exitCode, output, isTimeout: end.timedOut }
 }
 
-/** Runs a hook around a version change. Records a failure. Returns true if there was none. */
-export async function runLocalHook(
-  { local, log, failures }: LocalHookDeps,
+/** Runs a hook around a version change. */
+export async function callLocalHook(
+  { local, log }: LocalHookDeps,
   when: 'before' | 'after',
-  { op, release, from, state }: VersionChange
-): Promise<boolean> {
+  { op, release, from, state, reason = 'upgrade', isCheckOnly = false }: VersionChange,
+  signal?: AbortSignal
+): Promise<HookResult> {
   const { hooks } = local()
   const argv = hooks[when]
-  if (argv === null) return true
+  if (argv === null) return { tag: 'absent', exitCode: null, output: '', isTimeout: false }
   const env = {
     OTA_OP: String(op),
+    OTA_REASON: reason,
     OTA_RELEASE: release,
     OTA_FROM_RELEASE: from,
-    OTA_STATE_DIR: state
+    OTA_STATE_DIR: state,
+    ...(isCheckOnly && { OTA_CHECK_ONLY: '1' })
   }
-  const verdict = await callHook({ ...hooks, when, argv, env }, log)
-  if (verdict.tag === 'done' || verdict.tag === 'absent') return true
-  const text = verdict.tag === 'retry' ? 'asked to be retried later' : verdict.text
-  const { tag, exitCode, output } = verdict
+  return await callHook({ ...hooks, when, argv, env, ...(signal && { signal }) }, log)
+}
+
+/** Returns whether there was a failure to record. Once a handover has begun, a retry code is one. */
+export function recordHookFailure(
+  { log, failures }: LocalHookDeps,
+  when: 'before' | 'after',
+  { release }: VersionChange,
+  result: HookResult
+): boolean {
+  if (result.tag === 'done' || result.tag === 'absent') return false
+  const text = result.tag === 'retry' ? 'asked to be retried later' : result.text
+  const { tag, exitCode, output } = result
   if (tag === 'retry') log?.('hook-failed', { when, tag, text, output, exitCode })
   const message = `[hooks] ${when}: ${text}`
   failures?.record({ release, source: 'hook', message, exitCode, output })
-  return false
+  return true
+}
+
+/** Runs a hook during a handover. Returns true if it succeeded or is not configured. */
+export async function runLocalHook(
+  deps: LocalHookDeps,
+  when: 'before' | 'after',
+  change: VersionChange
+): Promise<boolean> {
+  return !recordHookFailure(deps, when, change, await callLocalHook(deps, when, change))
 }

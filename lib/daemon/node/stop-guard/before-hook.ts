@@ -1,0 +1,147 @@
+/** Keeps the latest answer of the operator's `hooks.before`, which is a fact for the stop guard. */
+import { noop } from '../../../core/base/noop.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+import type { HookState } from '../../../core/cutover/guard/stop-guard.ts'
+import type { HookAnswer, StopRequest } from '../../../core/cutover/guard/stop-request.ts'
+
+const times = {
+  /** A busy hook is asked again this long after it was last started. */
+  retryMs: MINUTE,
+  /** The machine may have new work by then. */
+  agreedMs: MINUTE,
+  /** If nobody has asked again by then, the stop is no longer wanted. */
+  forgetMs: 3 * MINUTE
+}
+
+export interface HookPort {
+  /** The hook's time limit, or null if there is no hook. */
+  readonly timeoutMs: number | null
+  ask(request: StopRequest, signal: AbortSignal): Promise<HookAnswer>
+  /** Runs `hooks.after`. */
+  finish(request: StopRequest, signal: AbortSignal): Promise<void>
+}
+
+const noHook: HookPort = {
+  timeoutMs: null,
+  ask: () => Promise.resolve('agreed'),
+  finish: () => Promise.resolve()
+}
+
+interface Listener {
+  /** A stop that is still wanted should be requested again. */
+  readonly onChange: () => void
+  readonly onBusy: () => void
+}
+
+interface BusyView {
+  readonly forMs: number
+  /** The hook has said so twice, so other servers should go first. */
+  readonly isLasting: boolean
+  /** The wait is longer than one run of the hook may take. */
+  readonly isStuck: boolean
+}
+
+interface Answered {
+  readonly request: StopRequest
+  readonly answer: HookAnswer
+  readonly startMs: number
+  readonly endMs: number
+}
+
+export class BeforeHook {
+  readonly #port: HookPort
+  readonly #clock: Clock
+  readonly #listener: Listener
+  readonly #closing = new AbortController()
+  #isRunning = false
+  #last: Answered | null = null
+  #busySinceMs: number | null = null
+  /** A restart or rollback that `hooks.after` has yet to follow. */
+  #unfinished: StopRequest | null = null
+  #cancelTimer = noop
+
+  constructor(port: HookPort | undefined, clock: Clock, listener: Listener) {
+    this.#port = port ?? noHook
+    this.#clock = clock
+    this.#listener = listener
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#cancelTimer()
+  }
+
+  stateFor(request: StopRequest | null): HookState {
+    if (request === null || this.#port.timeoutMs === null) return 'agreed'
+    if (this.#isRunning) return 'running'
+    if (this.#last === null) return 'due'
+    const { answer, request: asked, startMs, endMs } = this.#last
+    const nowMs = this.#clock.steadyMs()
+    if (answer === 'busy') return nowMs < startMs + times.retryMs ? 'busy' : 'due'
+    const isSame = asked.op === request.op && asked.reason === request.reason
+    if (nowMs >= endMs + times.agreedMs || (answer === 'cancelled' && !isSame)) return 'due'
+    // One stop goes first, or two would keep replacing each other's answers.
+    return answer === 'agreed' && isSame ? 'agreed' : 'running'
+  }
+
+  get busy(): BusyView | null {
+    const [last, sinceMs, nowMs] = [this.#last, this.#busySinceMs, this.#clock.steadyMs()]
+    if (last === null || sinceMs === null) return null
+    if (!this.#isRunning && nowMs >= last.endMs + times.forgetMs) return null
+    const forMs = nowMs - sinceMs
+    const isStuck = forMs >= (this.#port.timeoutMs ?? Infinity)
+    return { forMs, isLasting: last.startMs > sinceMs, isStuck }
+  }
+
+  /** For an upgrade that has left its turn to others, and so does not request its stop. */
+  askAgain(op: number | undefined, { isTurn }: { readonly isTurn: boolean }): void {
+    const request = this.#last?.request
+    if (request?.reason !== 'upgrade' || request.op !== op) return
+    if (this.stateFor(request) === 'due') this.ask(request, { isEarly: !isTurn })
+  }
+
+  /** An early answer only tells whether the machine is still busy, and permits nothing. */
+  ask(request: StopRequest, { isEarly = false } = {}): void {
+    const startMs = this.#clock.steadyMs()
+    if (this.busy === null) this.#busySinceMs = null
+    this.#run(async (signal) => {
+      const answer = await this.#port.ask(isEarly ? { ...request, isCheckOnly: true } : request, signal)
+      if (signal.aborted) return
+      const endMs = this.#clock.steadyMs()
+      this.#last = isEarly && answer !== 'busy' ? null : { request, answer, startMs, endMs }
+      if (answer === 'busy' && this.#busySinceMs === null) this.#listener.onBusy()
+      this.#busySinceMs = answer === 'busy' ? (this.#busySinceMs ?? startMs) : null
+      this.#cancelTimer()
+      const dueMs = answer === 'busy' ? startMs + times.retryMs : endMs + times.agreedMs
+      this.#cancelTimer = this.#clock.after(Math.max(1, dueMs - endMs), this.#listener.onChange)
+    })
+  }
+
+  /** Call it when a stop begins, which uses up the answer. */
+  onStop(request: StopRequest | null): void {
+    const hasAgreed = this.#last?.answer === 'agreed' && this.stateFor(request) === 'agreed'
+    if (hasAgreed && request !== null && request.reason !== 'upgrade') this.#unfinished = request
+    this.#last = this.#busySinceMs = null
+  }
+
+  /** Call it while no handover is in progress. An upgrade runs `hooks.after` when its trial ends. */
+  finish(): void {
+    const request = this.#unfinished
+    if (request === null || this.#isRunning) return
+    this.#unfinished = null
+    this.#run(async (signal) => await this.#port.finish(request, signal))
+  }
+
+  #run(task: (signal: AbortSignal) => Promise<void>): void {
+    const { signal } = this.#closing
+    this.#isRunning = true
+    task(signal)
+      .finally(() => {
+        this.#isRunning = false
+        if (!signal.aborted) this.#listener.onChange()
+      })
+      .catch(inBackground)
+  }
+}
