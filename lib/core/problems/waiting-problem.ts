@@ -12,7 +12,11 @@ export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | 
   const common = { kind: 'waiting', severity: 'warning', release: null, figure } as const
   if (waiting.cause === 'long-busy') {
     const text = `has been busy for ${roughly(waiting.forMs)}: its hooks.before does not let the app stop`
-    const remedy = onNode(subject, 'end the work or repair the hook; to find it', 'ota-node config show')
+    const remedy = onNode(
+      subject,
+      'end the work or repair the hook; to find it',
+      'ota-node config show'
+    )
     return { ...common, text, remedies: [remedy] }
   }
   const nameOf = (key: string): string => {

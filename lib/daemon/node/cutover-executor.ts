@@ -178,7 +178,10 @@ export class CutoverExecutor {
     const request = stopRequest(this.#state, event, next.state)
     if ((release === null && request === null) || stops === null) await execute()
     else if (
-      !(await stops.whenPermitted({ release, request, isManual: event.tag === 'rollback' }, execute))
+      !(await stops.whenPermitted(
+        { release, request, isManual: event.tag === 'rollback' },
+        execute
+      ))
     ) {
       this.#postpone(event, nowMs)
       return 'refused'

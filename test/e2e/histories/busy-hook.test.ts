@@ -25,7 +25,10 @@ async function run(servers: number, steps: readonly HardStep[], maxUnavailable: 
 
 test('a hook that agrees is asked once for each upgrade', async (t) => {
   const { violation, times } = await run(3, [{ ...release, afterMs: MINUTE }, end(20 * MINUTE)])
-  t.alike([violation, times(/asks its hook/).length, times(/stops its app/).length], [undefined, 3, 3])
+  t.alike(
+    [violation, times(/asks its hook/).length, times(/stops its app/).length],
+    [undefined, 3, 3]
+  )
 })
 
 test('a single busy server is asked every minute, and upgrades once it is free', async (t) => {

@@ -38,6 +38,8 @@ export interface CensusMember {
   readonly about: string
   /** The node reported that it is held, pinned or waiting for its operator. */
   readonly heldBack: boolean
+  /** It waits for `apply` or `policy.minAge`. Unlike a hold or a pin, that is so for every release. */
+  readonly upgradesLate?: boolean
   /** Bit mask of the eras its release supports. */
   readonly eraBits: number
   readonly signedMs: number
@@ -153,5 +155,6 @@ export function toCensusMember(
 ): CensusMember {
   const { flags, eraBits } = census
   const heldBack = (flags & 19) !== 0
-  return { hex, key, running, about, heldBack, eraBits, signedMs }
+  const upgradesLate = (flags & 16) !== 0
+  return { hex, key, running, about, heldBack, upgradesLate, eraBits, signedMs }
 }

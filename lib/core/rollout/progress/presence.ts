@@ -28,8 +28,8 @@ export function countOnlineNodes(context: RolloutContext, run: Run, stage: numbe
   const online = channelMembers(input, facts.rollout).filter(isOnline)
   if (!isCensusExact(online.length, facts.rollout) && !hasMajority(context, run)) return null
   // If most nodes wait for their operators, the stages wait too, or those nodes would have none.
-  const skipsHeld = 2 * online.filter(({ heldBack }) => heldBack).length < online.length
-  return assigned.filter((member) => isOnline(member) && !(skipsHeld && member.heldBack)).length
+  const skipsLate = 2 * online.filter(({ upgradesLate }) => upgradesLate).length < online.length
+  return assigned.filter((member) => isOnline(member) && !(skipsLate && member.upgradesLate)).length
 }
 
 /** The nodes of the current stage that have not enrolled, or null if they are unknown. */

@@ -107,7 +107,10 @@ export class BeforeHook {
     const startMs = this.#clock.steadyMs()
     if (this.busy === null) this.#busySinceMs = null
     this.#run(async (signal) => {
-      const answer = await this.#port.ask(isEarly ? { ...request, isCheckOnly: true } : request, signal)
+      const answer = await this.#port.ask(
+        isEarly ? { ...request, isCheckOnly: true } : request,
+        signal
+      )
       if (signal.aborted) return
       const endMs = this.#clock.steadyMs()
       this.#last = isEarly && answer !== 'busy' ? null : { request, answer, startMs, endMs }

@@ -94,7 +94,10 @@ export class StopController {
     this.#hook = new BeforeHook(port.hook, ports.clock, {
       onChange: deps.onChange,
       onBusy: () =>
-        deps.events.publish('stop-waits', { cause: 'busy', text: `the app keeps running; ${busyText}` })
+        deps.events.publish('stop-waits', {
+          cause: 'busy',
+          text: `the app keeps running; ${busyText}`
+        })
     })
     this.#inquirer = new GroupInquirer({
       clock: ports.clock,
@@ -206,7 +209,9 @@ export class StopController {
     if (appState(state) === 'failing')
       return { blocksGroup: ports.clock.steadyMs() < this.#awaitedUntilMs }
     if (op !== null && this.#busy !== null)
-      return { stopWait: { release: fromZ32(op.release), text: busyText, isLasting: this.yieldsTurn } }
+      return {
+        stopWait: { release: fromZ32(op.release), text: busyText, isLasting: this.yieldsTurn }
+      }
     if (op === null || !stopsApp(op)) return {}
     const isStaged = op.state === 'waiting' && op.turn === 'no'
     const text = isStaged ? this.#turnBlock() : isPreparingHandover(op) ? this.wait?.text : null
@@ -329,7 +334,8 @@ export class StopController {
     const app = this.#isStopping ? 'switching' : appState(state)
     return {
       app: app === 'serving' && this.#deps.port.hasFailedProbe() ? 'failing' : app,
-      isPreparing: this.#busy === null && op?.turn === 'upgrade' && isPreparingHandover(op) && stopsApp(op)
+      isPreparing:
+        this.#busy === null && op?.turn === 'upgrade' && isPreparingHandover(op) && stopsApp(op)
     }
   }
 

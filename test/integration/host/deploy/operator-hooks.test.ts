@@ -37,7 +37,11 @@ test('each exit has its meaning for an upgrade, a migration and a restart', asyn
     'sleep 60': ['cancelled', 'cancelled', 'busy']
   }
   for (const [script, answers] of Object.entries(expected)) {
-    const { hooks, events } = await setup(t, script, script === 'sleep 60' ? { timeoutMs: 200 } : {})
+    const { hooks, events } = await setup(
+      t,
+      script,
+      script === 'sleep 60' ? { timeoutMs: 200 } : {}
+    )
     const asked = [upgrade, migration, restart].map((request) => hooks.ask(request, signal))
     t.alike(await Promise.all(asked), answers, script)
     const failures = answers.filter((answer) => answer === 'cancelled')
