@@ -2,6 +2,11 @@ import { resolve } from 'node:path'
 import type { ConfigLayer } from '../../host/config/layers.ts'
 import type { Flags } from '../shared/flags.ts'
 
+/** `all` undoes an earlier selection. */
+function selection(names: readonly string[]): readonly string[] {
+  return names.includes('all') ? [] : names
+}
+
 /** The settings that the flags of `run` give. Those of absent flags are undefined. */
 export function flagsToLayer(flags: Flags): ConfigLayer {
   const bootstrap = flags.text('bootstrap')
@@ -20,6 +25,7 @@ export function flagsToLayer(flags: Flags): ConfigLayer {
     channel: flags.text('channel') ?? undefined,
     app: {
       listen: listen.length === 0 ? undefined : listen,
+      processes: flags.has('processes') ? selection(flags.commaList('processes')) : undefined,
       allowActivate: allowed.length === 0 ? undefined : allowed
     },
     mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },

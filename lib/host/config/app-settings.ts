@@ -23,6 +23,7 @@ export function localApp(
     ...(app.literalEnv && { literalEnv: app.literalEnv }),
     ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
     ...(app.allowActivate.length > 0 && { allowActivate: app.allowActivate }),
+    ...(app.processes.length > 0 && { processes: app.processes }),
     ...(app.hostPorts.length > 0 && { hostPorts: app.hostPorts }),
     listen: Object.fromEntries(listen),
     handover: app.handover,

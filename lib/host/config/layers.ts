@@ -135,6 +135,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['app', 'umask', asText],
   ['app', 'envFile', asText],
   ['app', 'listen', asList],
+  ['app', 'processes', asList],
   ['app', 'addresses', asList],
   ['app', 'allowContainer', asList],
   ['app', 'hostPorts', (value) => value.match(/[^,\s]+/g)?.map(asNumber) ?? []],

@@ -1,5 +1,6 @@
 /** The schema and defaults of `ota-node.toml`. */
 import * as v from 'valibot'
+import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
 import { MIB } from '../../core/base/units.ts'
 import { isDestination } from '../../core/records/ota-json/destination.ts'
 import {
@@ -58,6 +59,11 @@ const memory = v.pipe(
   v.minValue(MIB, 'no program runs in less than 1 MiB; a number counts bytes, so write "512MiB"')
 )
 
+const processName = v.pipe(
+  v.string(),
+  v.regex(processNamePattern, 'a process name has lower-case letters, digits, "-" and "_"')
+)
+
 const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
 const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
 
@@ -74,6 +80,8 @@ const app = v.strictObject({
   allowContainer: v.optional(v.array(trimmedString), []),
   // Loopback ports of the host that an isolated container may reach, besides the release's.
   hostPorts: v.optional(v.array(integer(1, 65_535)), []),
+  // The release's processes that this server runs, where `web` is that of `start`. Empty means all.
+  processes: v.optional(v.array(processName), []),
   umask: orNull(umask), // Three octal digits. Unset means 022.
   env: v.optional(environment, {}), // Extra environment variables. Placeholders are filled in.
   envFile: orNull(trimmedString), // A file of NAME=value lines, which are added to `env`.

@@ -12,6 +12,10 @@ const appFlags = {
     'NAME=tcp:ADDR:PORT',
     'address for a listener named under "listen" in ota.json'
   ),
+  processes: repeatable(
+    'NAME,...',
+    `run only these of the release's processes, where "web" is that of "start"; default all`
+  ),
   'allow-activate': repeatable(
     'COMMAND',
     'let releases run this "activate" command with the privileges of the node'
