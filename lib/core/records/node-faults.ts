@@ -39,9 +39,9 @@ export type NodeFaults = {
     readonly health: string
     readonly forMs: number
   }
-  /** The node keeps its app running, because the stop guard waits for other members. */
+  /** The node keeps its app running, because the stop guard waits for other members or its hook. */
   readonly waiting?: {
-    /** `unavailable`, `turn` or `unknown-group`. */
+    /** `unavailable`, `turn`, `unknown-group`, `busy` or `long-busy`. */
     readonly cause: string
     readonly forMs: number
     /** By short key. The state is `down`, `silent`, `restarting` or `next`. */

@@ -6,6 +6,7 @@ import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
+import { busyText, isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
@@ -115,7 +116,10 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
   const target = why.release ?? rollout?.release ?? null
   const labels = input.name === null ? [] : Object.entries(status.labels)
   const { state, reason } =
-    activeState(status) ?? faultState(input, target) ?? idleState(input, target)
+    busyState(status) ??
+    activeState(status) ??
+    faultState(input, target) ??
+    idleState(input, target)
   return {
     name: input.name ?? '',
     labels: labels.map(([name, value]) => ({ name, value })),
@@ -141,6 +145,11 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     }),
     ...(Object.keys(status.faults ?? {}).length > 0 && { faults: status.faults })
   }
+}
+
+function busyState({ faults, undo }: StatusView): ReportedState | null {
+  if (!isBusy(faults?.waiting)) return null
+  return { state: undo ? 'rolling-back' : 'waiting', reason: plainReason('busy', busyText) }
 }
 
 function activeState({ state, undo }: StatusView): ReportedState | null {

@@ -60,7 +60,9 @@ export class ProblemChecker {
     for (const server of network.hosts.filter((host) => host instanceof Server)) {
       const isUnheard =
         server.peers.length < network.hosts.filter(({ process }) => process).length - 1
-      if (!this.#episodes.has(server) && !isUnheard && network.lossEndMs < nowMs) continue
+      const isBusy = server.app instanceof MemberApp && server.app.busySinceMs !== null
+      if (!this.#episodes.has(server) && !isUnheard && !isBusy && network.lossEndMs < nowMs)
+        continue
       this.#hinderedMs.set(server, nowMs)
     }
     // A publisher's home always knows a release.
