@@ -17,6 +17,7 @@ const hasStoppedTag = 133
 const variablesTag = 146
 const processesTag = 153
 const clockTag = 149
+const listenedTag = 156
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
 /** A report names this many members that its node waits for. */
@@ -101,6 +102,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly hasStopped?: boolean
   /** Its system clock at the time of signing. Older nodes and libraries omit it. */
   readonly clockMs?: number
+  /** For how long it has run with other members as peers. Older nodes and libraries omit it. */
+  readonly listenedMs?: number
   /** The node's version of Upswell. Older nodes omit it. */
   readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
@@ -200,6 +203,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     flags.push({ tag: hasStoppedTag, bytes: Uint8Array.of(value.hasStopped ? 1 : 0) })
   if (value.clockMs !== undefined)
     flags.push({ tag: clockTag, bytes: encodeWhole(uint, value.clockMs, 'status') })
+  if (value.listenedMs !== undefined)
+    flags.push({ tag: listenedTag, bytes: encodeWhole(uint, value.listenedMs, 'status') })
   if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
   if (value.variables !== undefined)
     flags.push({ tag: variablesTag, bytes: encodeWhole(variables, value.variables, 'status') })
@@ -231,8 +236,11 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const clockMs = clock && orNull(() => decodeWhole(uint, clock.bytes, options))
   const shared = extensions.find(({ tag }) => tag === processesTag)
   const processes = shared && orNull(() => decodeWhole(sharedProcesses, shared.bytes, options))
+  const listened = extensions.find(({ tag }) => tag === listenedTag)
+  const listenedMs = listened && orNull(() => decodeWhole(uint, listened.bytes, options))
   return {
     ...value,
+    ...(typeof listenedMs === 'number' && { listenedMs }),
     ...(processes && { processes }),
     ...(stopped && { hasStopped: stopped.bytes[0] === 1 }),
     ...(typeof clockMs === 'number' && { clockMs }),

@@ -46,7 +46,12 @@ export function confirmedSilenceMs(
 
 /** How far back the statuses that peers keep are complete. */
 function fleetMemoryMs(statuses: readonly Status[]): number {
-  return Math.min(peerMemoryMs, Math.max(...statuses.map(({ ageMs }) => ageMs)))
+  const stated = statuses.flatMap(({ ageMs, report }) =>
+    ageMs <= awayAfterMs ? (report.listenedMs ?? []) : []
+  )
+  // Older nodes do not say, but some peer has run for as long as it has kept a status.
+  const times = stated.length > 0 ? stated : statuses.map(({ ageMs }) => ageMs)
+  return Math.min(peerMemoryMs, Math.max(...times))
 }
 
 function join(earlier: Span | undefined, later: Span): Span {

@@ -1,6 +1,6 @@
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
-import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { statusSigningInput, type StatusRecord } from '../../../core/records/frames/status.ts'
 import { encodeStatusReport, type StatusReport } from '../../../core/records/status-report.ts'
 import { sign, type KeyPair } from '../../../core/trust/keys.ts'
@@ -14,6 +14,8 @@ const debounceMs = 100
 const transitMs = SECOND
 /** Delay of a second record, which a clone that has only just started cannot take for an old one. */
 const confirmMs = 3 * SECOND
+/** A server that has no member as a peer for longer may have been cut off, and so missed others. */
+const aloneMaxMs = HOUR
 
 export interface StatusSource {
   readonly pair: KeyPair
@@ -32,6 +34,8 @@ export class StatusReporter {
   readonly #publish: Publish
   readonly #timers: TimerGroup
   readonly #startedMs: number
+  #listensSinceMs: number
+  #accompaniedMs: number
   #cloneSeenMs = -Infinity
   #seq = 0
   #body: Bytes | null = null
@@ -47,7 +51,7 @@ export class StatusReporter {
     this.#source = source
     this.#publish = publish
     this.#timers = new TimerGroup(context.clock)
-    this.#startedMs = context.clock.steadyMs()
+    this.#startedMs = this.#listensSinceMs = this.#accompaniedMs = context.clock.steadyMs()
     this.renew()
   }
 
@@ -128,10 +132,21 @@ export class StatusReporter {
     this.close()
   }
 
+  #updateListened({ isAlone }: StatusReport): number {
+    const nowMs = this.#context.clock.steadyMs()
+    if (nowMs - this.#accompaniedMs > aloneMaxMs) this.#listensSinceMs = nowMs
+    if (isAlone !== true) this.#accompaniedMs = nowMs
+    return Math.floor(nowMs - this.#listensSinceMs)
+  }
+
   #sign(report: StatusReport, hasStopped: boolean): StatusRecord {
     const { clock, network } = this.#context
     const { pair, systemMs } = this.#source
-    const server = systemMs && { hasStopped, clockMs: Math.max(0, Math.floor(systemMs())) }
+    const server = systemMs && {
+      hasStopped,
+      clockMs: Math.max(0, Math.floor(systemMs())),
+      listenedMs: this.#updateListened(report)
+    }
     const body = encodeStatusReport({ ...report, ...server })
     this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
     const signed = { key: pair.key, seq: this.#seq, body }
