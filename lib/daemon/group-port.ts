@@ -11,7 +11,7 @@ import type { GroupPort } from './node/stop-guard/group-port.ts'
 export function createGroupPort(
   { disk, random }: Pick<DaemonContext, 'disk' | 'random'>,
   gossip: Pick<GossipNetwork, 'remote' | 'status'>,
-  deployer: Pick<Deployer, 'home' | 'services' | 'hasFailedProbe' | 'hooks'>
+  deployer: Pick<Deployer, 'home' | 'services' | 'settings' | 'hasFailedProbe' | 'hooks'>
 ): GroupPort {
   return {
     random,
@@ -26,6 +26,7 @@ export function createGroupPort(
       const { service }: RunnerStatus = deployer.services.status()
       return deployer.hasFailedProbe || service?.health === 'bad'
     },
+    onBlocked: (reason) => deployer.settings.refuseRestart(reason),
     isOutdated(key) {
       const report = gossip.status.table.reportOf(key)
       if (report === null) return false

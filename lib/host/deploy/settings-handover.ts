@@ -113,6 +113,11 @@ export class SettingsHandover {
     await this.#restart.result
   }
 
+  /** Ends a requested restart that has not begun, so that it does not happen hours later. */
+  refuseRestart(fault: string): void {
+    if (this.#restart?.isDue === true) this.#restart.follow({ state: 'failed', fault })
+  }
+
   close(): void {
     this.#restart?.follow({ state: 'restart', fault: 'the daemon has stopped' })
     this.#isClosed = true

@@ -79,12 +79,13 @@ export class EtcdClients {
 
   /** The acknowledged keys that a linearizable read from this member does not return. */
   async lostOn(port: number): Promise<readonly string[]> {
+    const expected = [...this.acknowledged]
     const range = { key: base64('k'), range_end: base64('l'), keys_only: true }
     const { kvs = [] } = (await (await call(port, 'range', range)).json()) as {
       kvs?: { key: string }[]
     }
     const held = new Set(kvs.map(({ key }) => key))
-    return this.acknowledged.filter((key) => !held.has(base64(key)))
+    return expected.filter((key) => !held.has(base64(key)))
   }
 
   async #write(): Promise<void> {

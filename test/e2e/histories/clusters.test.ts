@@ -10,9 +10,9 @@ const strict = { maxUnavailable: 1 }
 /** Marks the end of the steps that matter, before the world repairs everything. */
 const end = (afterMs: number): HardStep => ({ tag: 'heal', afterMs })
 
-async function run(servers: number, cluster: ClusterTerms, steps: readonly HardStep[], seed = 1) {
-  const fleet = { seed, servers, cluster, hasSeeder: true, traffic: 10, isStaged: false }
-  const { violation, trace, reached } = await play({ ...fleet, steps })
+async function run(servers: number, cluster: ClusterTerms, steps: readonly HardStep[], terms = {}) {
+  const fleet = { seed: 1, servers, cluster, hasSeeder: true, traffic: 10, isStaged: false }
+  const { violation, trace, reached } = await play({ ...fleet, ...terms, steps })
   const before = trace.slice(
     0,
     trace.findIndex((line) => line.includes('faults stop'))
@@ -62,7 +62,7 @@ test('a failing member gets its fix first, and then the others upgrade', async (
       { ...release, afterMs: MINUTE },
       end(25 * MINUTE)
     ]
-    const { violation, stops } = await run(3, strict, steps, seed)
+    const { violation, stops } = await run(3, strict, steps, { seed })
     t.alike([violation, stops], [undefined, 2])
   }
 })
@@ -85,4 +85,16 @@ test('a member that is down holds up only its own shard', async (t) => {
     end(10 * MINUTE)
   ])
   t.alike([violation, stops], [undefined, 6 + 3])
+})
+
+test('a stage that waits for a member is not skipped', async (t) => {
+  const steps: readonly HardStep[] = [
+    { tag: 'vanish', ...first, afterMs: 2 * MINUTE },
+    { ...release, afterMs: MINUTE },
+    end(18 * MINUTE)
+  ]
+  const { violation, stops, text } = await run(6, strict, steps, { seed: 3, isStaged: true })
+  t.alike([violation, stops], [undefined, 0])
+  t.ok(text.includes('rollout 2 filling 1'))
+  t.absent(text.includes('rollout 2 filling 2'))
 })

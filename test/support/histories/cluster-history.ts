@@ -4,6 +4,13 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { HardHistory, Hardship, HardStep } from './hardships.ts'
 import type { Action } from './history.ts'
 
+/** Chance alone rarely aborts a release that every member runs, just after one of them has failed. */
+const lateAbortEvery = 3
+const lateAbort: readonly HardStep[] = [
+  { tag: 'break-app', pick: 0, forMs: 10 * MINUTE, afterMs: 15 * MINUTE },
+  { tag: 'abort', afterMs: 10 * SECOND }
+]
+
 export function drawClusterHistory(seed: number): HardHistory {
   const random = new SeededRandom(seed + 2 ** 28)
   const oneOf = <T>(list: readonly T[]): T => list[Math.floor(random.next() * list.length)]!
@@ -55,6 +62,7 @@ export function drawClusterHistory(seed: number): HardHistory {
     isStaged: servers >= 5 && random.next() < 0.2,
     steps: [
       { ...release(), afterMs: 2 * MINUTE },
+      ...(seed % lateAbortEvery === 0 ? lateAbort : []),
       ...Array.from({ length: 3 + Math.floor(random.next() * 5) }, step)
     ]
   }

@@ -129,6 +129,7 @@ export class Cluster {
       ...(this.#terms.hasHooks === true && { hook: this.#hookOf(server) }),
       limitOf: async () => (maxUnavailable === null ? null : { maxUnavailable, groupBy }),
       hasFailedProbe: () => false,
+      onBlocked: () => undefined,
       isOutdated: () => false,
       exchange: {
         serve: (handle) => void this.#handlers.set(process, handle),

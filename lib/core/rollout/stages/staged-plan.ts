@@ -177,6 +177,9 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   if (isFilled) return startBake(run, nowMs, canaries)
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
+  // A stage that waits for a repair gets its time again, instead of being skipped or stalling.
+  if (input.node.isGroupBlocked === true && isFillOverdue(context, run))
+    return { ...run, startMs: nowMs }
   if (canaries === 0 && maySkip(context, run, planned)) {
     // A single node of the next stage replaces canaries that departed.
     const solo = run.staged.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
@@ -196,6 +199,12 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   // A stored stall would keep repaired nodes from filling the stage.
   const awaitsRepair = aggregate.failed === 0 && withdrawnNodes(context, run).length > 0
   return awaitsRepair ? run : { ...run, phase: 'stalled' }
+}
+
+function isFillOverdue(context: RolloutContext, run: Run): boolean {
+  const { facts, wakeup } = context
+  if (wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) return true
+  return isFirstNodeExpected(context, run) && wakeup.reached(run.startMs + downloadWaitMs)
 }
 
 /** Whether this is the last stage, and the release has succeeded in an earlier one. */

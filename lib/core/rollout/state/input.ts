@@ -126,6 +126,8 @@ export interface NodeFacts {
   }
   /** The app is failing, and other members cannot stop theirs until it works again. */
   readonly blocksGroup?: boolean
+  /** This or another member of the channel has long been waiting for members that are down. */
+  readonly isGroupBlocked?: boolean
   /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: MetricMeasurements | null
   /** The latest canary analysis on this node. */

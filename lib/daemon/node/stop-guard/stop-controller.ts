@@ -202,12 +202,16 @@ export class StopController {
   }
 
   /** The facts for a rollout decision. */
-  get facts(): Pick<NodeFacts, 'stopWait' | 'blocksGroup'> {
-    const { ports } = this.#deps
-    const state = this.#deps.state()
-    const { op } = state
-    if (appState(state) === 'failing')
-      return { blocksGroup: ports.clock.steadyMs() < this.#awaitedUntilMs }
+  get facts(): Pick<NodeFacts, 'stopWait' | 'blocksGroup' | 'isGroupBlocked'> {
+    const isAwaited = this.#deps.ports.clock.steadyMs() < this.#awaitedUntilMs
+    const isGroupBlocked = isAwaited || this.isBlocked
+    if (appState(this.#deps.state()) === 'failing')
+      return { isGroupBlocked, blocksGroup: isAwaited }
+    return { isGroupBlocked, ...this.#stopWait() }
+  }
+
+  #stopWait(): Pick<NodeFacts, 'stopWait'> {
+    const { op } = this.#deps.state()
     if (op !== null && this.#busy !== null)
       return {
         stopWait: { release: fromZ32(op.release), text: busyText, isLasting: this.yieldsTurn }
@@ -311,7 +315,10 @@ export class StopController {
     const { wait } = this
     const isLost = wait?.cause === 'unavailable' || wait?.cause === 'unknown-group'
     this.#unavailableSinceMs = isLost ? (this.#unavailableSinceMs ?? ports.clock.steadyMs()) : null
-    if (wait === null || wait.text === this.#logged) return
+    if (wait === null) return
+    if (this.isBlocked && this.#want?.purpose === 'stop')
+      this.#deps.port.onBlocked(`handover.maxUnavailable makes it wait for ${wait.text}`)
+    if (wait.text === this.#logged) return
     this.#logged = wait.text
     events.publish('stop-waits', {
       cause: wait.cause,
