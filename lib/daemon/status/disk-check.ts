@@ -67,12 +67,12 @@ export async function findWriteFault(
   for (const folder of names.map((name) => join(home, name))) {
     const path = join(folder, 'write-check')
     const error = await attempt(async () => {
-      if ((await disk.stat(folder)) === null) return
       await disk.remove(path)
       await disk.create(path, alloc(1), 0o600)
     })
     await orNull(() => disk.remove(path))
-    if (!isOtaError(error)) continue
+    // A missing folder is created by the next start.
+    if (!isOtaError(error) || error.facts['errno'] === 'ENOENT') continue
     const { code, message } = error
     const freeBytes = code === 'NO_SPACE' ? await orNull(() => disk.freeBytes(folder)) : null
     return { code, message, freeBytes }

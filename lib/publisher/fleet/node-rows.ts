@@ -1,10 +1,11 @@
 /** Joins status reports, memberships and the census into one row per node. */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import { HOUR, MINUTE } from '../../core/base/units.ts'
+import { HOUR } from '../../core/base/units.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
+import { graceMs } from '../../core/problems/facts.ts'
 import { describeDisk, describeErrors } from '../../core/problems/fault-text.ts'
 import { nameNodes } from '../../core/problems/name-nodes.ts'
 import { describeProcessFault } from '../../core/problems/process-problems.ts'
@@ -31,8 +32,6 @@ export interface NodeRowInput {
 type Releases = ReadonlyMap<string, KnownRelease>
 
 const inviteDetail = 'still has its invite file'
-/** A node's last status spreads more slowly than its presence record. */
-const statusSpreadMs = 3 * MINUTE
 
 const collator = new Intl.Collator('en', { numeric: true })
 const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
@@ -129,7 +128,8 @@ function departureOf(
   const presence = pool.presence?.get(toHex(key))
   // A daemon leaves the rollouts also when it fails, so only older ones are taken at that word.
   if (presence?.state === 'left' && report.hasStopped === undefined) return 'stopped'
-  if (presence?.state === 'left' && nowMs - presence.heardMs < statusSpreadMs) return null
+  // A node's last status spreads more slowly than its presence record.
+  if (presence?.state === 'left' && nowMs - presence.heardMs < graceMs) return null
   const givesNotice = report.hasStopped === false || presence !== undefined
   const { knowsMembers } = networkRules(pool)
   return givesNotice && (!knowsMembers || pool.memberOf(key) !== null) ? 'lost' : null

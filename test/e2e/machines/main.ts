@@ -21,6 +21,7 @@ import {
   run,
   shopModules
 } from './debian.ts'
+import { monitorScenario } from './monitor-scenario.ts'
 import { productionScenario } from './production-scenario.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
 import { seederScenario } from './seeder-scenario.ts'
@@ -33,6 +34,7 @@ const scenarios = {
   arm64: arm64Scenario,
   activate: activateScenario,
   seeder: seederScenario,
+  monitor: monitorScenario,
   daily: dailyScenario,
   production: productionScenario
 }
@@ -59,7 +61,7 @@ const packages = {
 function prepare(): void {
   prepareContainers()
   // These cases run the working tree.
-  if (names.every((name) => name === 'activate' || name === 'seeder')) return
+  if (names.every((name) => ['activate', 'seeder', 'monitor'].includes(name))) return
   installPrograms()
   if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
   if (names.includes('production')) for (const fetch of [productionDownloads, shopModules]) fetch()

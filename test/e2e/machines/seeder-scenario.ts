@@ -94,6 +94,17 @@ async function checkHiddenPaths(machine: Container, { log }: CaseContext): Promi
 }
 
 export async function seederScenario(context: CaseContext): Promise<void> {
+  await withWorkingTree(context, async (machine) => {
+    await checkMigration(machine, context)
+    await checkHiddenPaths(machine, context)
+  })
+}
+
+/** Boots a machine that runs the working tree, and has a network and the folder of an app. */
+export async function withWorkingTree(
+  context: CaseContext,
+  scenario: (machine: Container) => Promise<void>
+): Promise<void> {
   const machine = new Container(context, mounts)
   await writeTree(join(context.folder, 'app'), {
     'ota.json': JSON.stringify({
@@ -111,7 +122,6 @@ export async function seederScenario(context: CaseContext): Promise<void> {
   })
   await machine.use(async () => {
     await machine.sh(`${prepareMachine}; ln -s /usr/lib/upswell/runtime/bin/node /usr/bin`)
-    await checkMigration(machine, context)
-    await checkHiddenPaths(machine, context)
+    await scenario(machine)
   })
 }

@@ -163,6 +163,16 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     suits: (history) => isStrict(history) && inOrder(['abort'])(history),
     needsCluster: true
   },
+  'lost-unlisted': {
+    description: 'the list of problems omits a server that has vanished',
+    edits: [['publisher/fleet/snapshot.js', 'lostServers(nodeRows)', '[]']],
+    suits: (history) => history.servers > 1 && inOrder(['vanish'])(history)
+  },
+  'stopped-listed': {
+    description: 'a server that was shut down is listed as lost',
+    edits: [['core/problems/silence.js', "departure === 'lost'", 'departure !== undefined']],
+    suits: (history) => history.servers > 1 && inOrder(['leave'])(history)
+  },
   presence: {
     description: 'a rollout waits for nodes that are gone',
     edits: [[`${state}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],

@@ -63,7 +63,7 @@ test('a silent server is lost, unless it stopped, does not count or cannot give 
   const cases: readonly (readonly [string, Situation, boolean])[] = [
     ['power failure', { hasStopped: false }, true],
     ['in an open network', { hasStopped: false, isMember: false, isOpen: true }, true],
-    ['a daemon that failed', { hasStopped: false, presence: ['left', 4 * MINUTE] }, true],
+    ['a daemon that failed', { hasStopped: false, presence: ['left', 90 * SECOND] }, true],
     ['an older node', { presence: ['idle', HOUR] }, true],
     ['a restart', { hasStopped: false, ageMs: MINUTE }, false],
     ['shut down', { hasStopped: true }, false],
