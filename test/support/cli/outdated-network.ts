@@ -8,6 +8,7 @@ import { listKeys } from '../../../lib/publisher/keys/key-store.ts'
 import { saveLastNetwork } from '../../../lib/publisher/home/last-network.ts'
 import { markSynced, recoverRestoredHome } from '../../../lib/publisher/home/restored-home.ts'
 import { withSession } from '../../../lib/publisher/network/peer-session.ts'
+import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
 import { openContext } from '../../../lib/publisher/open-context.ts'
 import { startSeeding } from '../../../lib/publisher/operations/seed.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
@@ -21,6 +22,25 @@ export const words = (text: string): string[] => text.split(' ').filter((word) =
 
 export async function stateOf(home: string): Promise<TrustState> {
   return (await requireAuthority(openContext(home, {}))).trustState
+}
+
+/** Runs `work` while a home seeds, and reports a status as a server would. */
+export async function withSeeder<T>(
+  home: string,
+  work: (address: string, peer: PublisherPeer) => Promise<T>
+): Promise<T> {
+  const publisher = openContext(home, {})
+  const out = { progress: noop, detail: noop, warn: noop, note: noop, id: () => '' }
+  const operation = { out, signal: new AbortController().signal, timeoutMs: null, dryRun: false }
+  const place = { peers: [], bootstrap: 'none', host: '127.0.0.1', port: null } as const
+  const network = { ...place, identity: null }
+  const options = { publisher, authority: await requireAuthority(publisher), network }
+  return await withSession(operation, options, async (session) => {
+    await startSeeding(operation, session)
+    const gossip = session.peer.gossip!
+    gossip.names.report({ pair: nodePair(0), read: () => makeReport() })
+    return await work(gossip.address()!, session.peer)
+  })
 }
 
 export class OutdatedNetwork {
@@ -122,20 +142,9 @@ export class OutdatedNetwork {
     return new InProcessCli(copy, passphrase)
   }
 
-  /** Runs `work` beside a peer of its own, which has CI's statements and files and reports a status. */
+  /** Runs `work` beside a peer of its own, which has CI's statements and files. */
   async withPeer<T>(work: (address: string) => Promise<T>): Promise<T> {
-    const publisher = openContext(this.#copy(this.team.person('ci').home), {})
-    const out = { progress: noop, detail: noop, warn: noop, note: noop, id: () => '' }
-    const operation = { out, signal: new AbortController().signal, timeoutMs: null, dryRun: false }
-    const place = { peers: [], bootstrap: 'none', host: '127.0.0.1', port: null } as const
-    const network = { ...place, identity: null }
-    const options = { publisher, authority: await requireAuthority(publisher), network }
-    return await withSession(operation, options, async (session) => {
-      await startSeeding(operation, session)
-      const gossip = session.peer.gossip!
-      gossip.names.report({ pair: nodePair(0), read: () => makeReport() })
-      return await work(gossip.address()!)
-    })
+    return await withSeeder(this.#copy(this.team.person('ci').home), work)
   }
 
   #copy(home: string): string {

@@ -30,7 +30,10 @@ const SEQ_MAX = 0xffff_ffff
 /** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const { publisher, authority } = await openSyncedHome(context, { subject: 'releases' })
+  const { publisher, authority } = await openSyncedHome(context, {
+    subject: 'releases',
+    needsFleet: true
+  })
   const { trustState } = authority
   const { draft, release, nodes, overrides } = await draftRelease(context, publisher, trustState, {
     ...(await readReleaseSettings(context, publisher)),

@@ -20,7 +20,7 @@ import { resolveAllInHome } from '../../../publisher/home/release-argument.ts'
 import { readDraft } from '../../../publisher/drafts/read-draft.ts'
 import { openAuthority } from '../../../publisher/trust-store.ts'
 import type { SyncResult } from '../../../publisher/home/sync-need.ts'
-import { syncOpenHome } from '../home.ts'
+import { syncOpenHome, type ViewRequest } from '../home.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
@@ -30,16 +30,19 @@ import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { isPrivate, listedReaderKey } from '../../../core/records/authority/privacy.ts'
 import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 
+/** A review compares a release with the one in service, which only the nodes' reports tell. */
+const forReview = { needsFleet: true }
+
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
-  const reviewed = await showReview(context, await loadDraft(context))
+  const reviewed = await showReview(context, await loadDraft(context, forReview))
   return { data: reviewed.data }
 }
 
 /** `sign`: shows the review, asks for confirmation and writes one answer file per key. */
 export async function sign(context: CommandContext) {
   const { flags } = context
-  const loaded = await loadDraft(context)
+  const loaded = await loadDraft(context, forReview)
   const { publisher, draft, trust } = loaded
   const reviewed = await showReview(context, loaded)
   await compareOwnValues(context, loaded)
@@ -195,11 +198,11 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
 /** A home that has joined no network has nothing to sync. */
 async function loadDraft(
   context: CommandContext,
-  isOnline = false
+  options: Omit<ViewRequest, 'subject'> = {}
 ): Promise<LoadedDraft & { readonly sync: SyncResult }> {
   const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
-  const request = { subject: 'statements', isOnline } as const
+  const request = { subject: 'statements', ...options } as const
   const home = authority && (await syncOpenHome(context, { publisher, authority }, request))
   const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
@@ -215,7 +218,7 @@ async function loadForCommit(
   // A statement that is named by its id gets its signatures from peers.
   const isId = /^[a-z0-9]+$/.test(arg) && (await publisher.disk.stat(arg)) === null
   if (isId || context.flags.has('drop') || context.dryRun)
-    return await loadDraft(context, !context.dryRun)
+    return await loadDraft(context, { isOnline: !context.dryRun })
   const authority = await openAuthority(publisher)
   const draft = await readDraft(publisher, arg, authority?.trustState ?? null)
   const { isAheadOfHome } = await import('../../../publisher/operations/commit.ts')

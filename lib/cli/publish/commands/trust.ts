@@ -78,7 +78,9 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
 
 /** `trust rotate`: replaces a signer in every role. */
 export async function trustRotate(context: CommandContext): Promise<CommandResult> {
-  const home = await openSyncedHome(context, syncBeforeDecision(context, 'trust'))
+  // Only the nodes tell of the invites that other homes have issued.
+  const fleet = { needsFleet: true, syncsDeparted: true }
+  const home = await openSyncedHome(context, { ...syncBeforeDecision(context, 'trust'), ...fleet })
   const { publisher, authority } = home
   const { body } = currentTrust(authority.trustState)
   const label = context.flags.required('drop')
