@@ -1,7 +1,7 @@
 /** Histories in which `hooks.before` asks to wait. Every one also checks that no busy app stops. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
+import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import type { HardStep } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
 
@@ -89,13 +89,6 @@ test('a failing app is replaced without asking', async (t) => {
 
 test('among other faults, no busy app stops and every rollout still ends', async (t) => {
   const count = Number(process.env['TEST_HISTORIES'] ?? 2)
-  for (let seed = 1; seed <= count; seed++) {
-    const drawn = drawClusterHistory(seed)
-    const steps = drawn.steps.flatMap((step, index) => [
-      busy(((seed + index) * 0.37) % 1, (1 + ((seed * index) % 4) ** 2) * 2 * MINUTE),
-      step
-    ])
-    const cluster = { ...drawn.cluster!, hasHooks: true }
-    t.is((await play({ ...drawn, cluster, steps })).violation?.message, undefined, `seed ${seed}`)
-  }
+  for (let seed = 1; seed <= count; seed++)
+    t.is((await play(drawBusyHistory(seed))).violation?.message, undefined, `seed ${seed}`)
 })
