@@ -173,6 +173,11 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     edits: [['core/problems/silence.js', "departure === 'lost'", 'departure !== undefined']],
     suits: (history) => history.servers > 1 && inOrder(['leave'])(history)
   },
+  'busy-ignored': {
+    description: 'the app is stopped although hooks.before has asked to wait',
+    edits: [[`${guard}/stop-guard.js`, " || said === 'busy'", '']],
+    search: 'busy'
+  },
   presence: {
     description: 'a rollout waits for nodes that are gone',
     edits: [[`${state}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
