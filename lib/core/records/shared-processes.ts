@@ -5,7 +5,7 @@ import { inOrder } from './codec/collections.ts'
 import { bool, oneOf, u32, u8, uint } from './codec/primitives.ts'
 import { crc32 } from './crc.ts'
 
-export const roles = ['standby', 'claiming', 'holding'] as const
+const roles = ['standby', 'claiming', 'holding'] as const
 export type Role = (typeof roles)[number]
 
 /** `skipped`: its predecessor was still running; `lost`: its server stopped before it had ended. */

@@ -1,4 +1,5 @@
 /** Reads the commands of a Procfile. */
+import { escapeText } from '../../core/base/format-text.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
 import { processesMax } from '../../core/records/ota-json/process-section.ts'
@@ -18,12 +19,18 @@ const schedulerCommand = /\bcelery\b.* (?:beat|-B|--beat)(?: |$)|\b(?:clockwork|
 
 /** Null if the file names no process. */
 export function guessFromProcfile(text: string): Guess | null {
-  const processes = new Map(
-    [...text.matchAll(/^[ \t]*([\w-]+)[ \t]*:[ \t]*(\S.*)$/gm)].map(([, name = '', line = '']) => [
-      name,
-      line.replaceAll('\t', ' ').trim()
-    ])
-  )
+  // A line copied from a web page can have other kinds of spaces.
+  const lines = text.split(/[\r\n]+/).map((line) => line.replaceAll(/\s/g, ' ').trim())
+  const processes = new Map<string, string>()
+  const unread: string[] = []
+  for (const entry of lines.filter((line) => /^[^#]/.test(line))) {
+    const [, key, value] = /^([\w-]+) *: *(\S.*)$/.exec(entry) ?? []
+    if (key !== undefined && value !== undefined) processes.set(key, value)
+    else
+      unread.push(
+        `The Procfile's line "${escapeText(entry)}" is not NAME: COMMAND, and is left out.`
+      )
+  }
   const name = processes.has('web') ? 'web' : [...processes.keys()].find((key) => key !== 'release')
   if (name === undefined) return null
   const line = processes.get(name) ?? ''
@@ -31,8 +38,9 @@ export function guessFromProcfile(text: string): Guess | null {
   const others = [...processes].filter(([key]) => key !== name && key !== 'release')
   const { start, env } = splitCommand(withPython3(command), 'START_COMMAND')
   const release = releaseCommand(processes.get('release'))
-  const known = { port, ...furtherProcesses(others), ...release, env: { ...env, ...release.env } }
-  return guessOf(start, known)
+  const further = furtherProcesses(others)
+  const notes = [...unread, ...further.notes]
+  return guessOf(start, { port, ...further, notes, ...release, env: { ...env, ...release.env } })
 }
 
 function furtherProcesses(

@@ -58,6 +58,15 @@ test('the page searches and updates 1,000 nodes, and reconnects', options, async
   await rows.first().filter({ hasText: 'web-500' }).waitFor()
   t.ok(/revoked/.test(await rows.filter({ hasText: 'retired' }).innerText()))
   await screenshot(page, 'problems')
+  data = {
+    ...data,
+    nodes: [...nodes, makeRow('mail-1', { channel: 'staging' })],
+    problems: [{ ...makeProblem('mail-1'), channel: 'staging', severity: 'warning' }]
+  }
+  await page.getByText('1 node on staging').waitFor()
+  t.is(await rows.count(), 1, 'it shows the channel with a problem, and only its nodes')
+  await page.getByRole('button', { name: /^stable/ }).click()
+  await page.getByText('1,000 nodes on stable').waitFor()
   data = makeFleet('baking', nodes)
 
   await page.getByRole('searchbox').pressSequentially('RACK=r7 ')

@@ -155,6 +155,22 @@ test(
   }
 )
 
+test(
+  'without a daemon, the launcher rolls the workers back with the web process',
+  slow,
+  async (t) => {
+    const handover = { class: 'overlap', proxy: 'bytes', warm: 600, linger: 0 }
+    const { host, seen, install } = await open(t, [{}, { handover }])
+    await install(1)
+    await host.daemon.upgradeTo(id(2))
+    await seen('worker 2 starts')
+    const { slots, routed } = await host.daemon.deployer.view()
+    await host.daemon.close()
+    process.kill(slots[routed!]!.pid!, 'SIGKILL')
+    await t.execution(Promise.all([seen('worker 2 ends'), seen('worker 1 starts', 2)]))
+  }
+)
+
 test('a server can run only the workers, each with its own variables', slow, async (t) => {
   const processes = {
     worker: {

@@ -63,7 +63,8 @@ test("a Procfile's other lines become processes", async (t) => {
     'web: w',
     'Mail_Worker: QUEUE=mail python work.py',
     'jobs: bull ${N:-2}',
-    'next: next build',
+    'next:\u00a0next build',
+    'no colon',
     'scheduled: celery -A shop beat',
     'console: rails console',
     'admin: a --port $PORT'
@@ -82,7 +83,7 @@ test("a Procfile's other lines become processes", async (t) => {
       'scheduled celery|-A|shop|beat  one'
     ]
   )
-  t.ok(/"console" is left out.*"admin" is left out/.test(notes.join(' ')))
+  t.ok(/"no colon" is not.*"console" is left out.*"admin" is left out/.test(notes.join(' ')))
 })
 
 test("a Procfile's release line becomes the release command", async (t) => {
