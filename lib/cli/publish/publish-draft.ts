@@ -9,7 +9,7 @@ import { draftFromStatement, draftName, type Draft } from '../../publisher/draft
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
 import { refuseNews } from '../../publisher/drafts/outdated-draft.ts'
-import { isShared, type SyncNeed, type SyncResult } from '../../publisher/home/sync-need.ts'
+import { isShared, type SyncNeed, type SyncResult } from '../../publisher/network/sync-need.ts'
 import {
   isUrgent,
   syncNeedOf,

@@ -1,7 +1,7 @@
 /** Tells from the flags and the terminal whether a command publishes, or only writes a request. */
-import type { SyncNeed } from '../../publisher/home/sync-need.ts'
+import type { SyncNeed } from '../../publisher/network/sync-need.ts'
 import type { CommandContext } from '../shared/program.ts'
-import type { SyncRequest } from './home.ts'
+import type { SyncRequest } from './sync-request.ts'
 
 /** Scripts that only draft a request pass none of these. */
 const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']

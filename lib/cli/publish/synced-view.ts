@@ -3,11 +3,11 @@ import { errorMessage } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { withObserver, type Observation } from '../../publisher/fleet/with-observer.ts'
 import { readLastNetwork } from '../../publisher/home/last-network.ts'
-import type { SyncResult } from '../../publisher/home/sync-need.ts'
+import type { SyncResult } from '../../publisher/network/sync-need.ts'
 import type { PublisherNetworkOptions } from '../../publisher/network/publisher-peer.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { chooseReach, warnOffline, type ViewRequest } from './home.ts'
+import { chooseReach, warnOffline, type ViewRequest } from './sync-request.ts'
 import { readNetworkOptions } from './network-options.ts'
 
 /** How long a command that also works offline looks for a peer. */

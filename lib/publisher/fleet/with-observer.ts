@@ -6,7 +6,7 @@ import { tryHomeLock } from '../home/home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { RolloutObserver } from './rollout-observer.ts'
 import { withPeer, type PeerSession } from '../network/peer-session.ts'
-import type { SyncNeed, SyncResult } from '../home/sync-need.ts'
+import type { SyncNeed, SyncResult } from '../network/sync-need.ts'
 import { syncHome } from '../network/sync-home.ts'
 import type { PublisherHome } from '../trust-store.ts'
 

@@ -12,7 +12,7 @@ import {
   isOnlySource,
   type SyncNeed,
   type SyncResult
-} from '../home/sync-need.ts'
+} from './sync-need.ts'
 import type { PublisherHome } from '../trust-store.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
 import { copiesWaitMs } from './seeding.ts'

@@ -20,7 +20,7 @@ import {
   describeMissed,
   hasOtherSigners,
   type SyncResult
-} from '../../../publisher/home/sync-need.ts'
+} from '../../../publisher/network/sync-need.ts'
 import { type PublisherHome } from '../../../publisher/trust-store.ts'
 import { draftChange, type Assignment } from '../../../publisher/variables/draft-change.ts'
 import { changeToUndo, previousValues } from '../../../publisher/variables/undo.ts'

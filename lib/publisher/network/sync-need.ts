@@ -2,8 +2,8 @@
 import { equal } from '../../core/base/bytes.ts'
 import { listKeys } from '../keys/key-store.ts'
 import type { PublisherHome } from '../trust-store.ts'
-import { hasMetPeers } from './last-network.ts'
-import { isUnsynced } from './restored-home.ts'
+import { hasMetPeers } from '../home/last-network.ts'
+import { isUnsynced } from '../home/restored-home.ts'
 
 /** What a home that has not synced may lack, by the subject of the command. */
 const missed = {
