@@ -216,7 +216,10 @@ export async function productionScenario(
 ): Promise<void> {
   const { folder, log } = context
   copyFileSync(deb, join(folder, 'upswell_test.deb'))
-  cpSync(shopModules(), join(folder, 'app/node_modules'), { recursive: true })
+  cpSync(shopModules(), join(folder, 'app/node_modules'), {
+    recursive: true,
+    verbatimSymlinks: true
+  })
   const testnet = await createTestnet(6)
   const guide = new Guide(
     context,
