@@ -1,4 +1,5 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
+import { isOutputFinding } from '../rollout/analysis/view.ts'
 import { formatShare } from '../base/quantities.ts'
 import { MINUTE, PPM, SECOND } from '../base/units.ts'
 import { analysisCodes, describeReason, isHostFaultReason } from '../records/status-report.ts'
@@ -13,6 +14,7 @@ import {
 import { clockFault, partsFault } from './machine-problems.ts'
 import {
   abort,
+  acceptOutput,
   acceptResources,
   labelOf,
   onNode,
@@ -227,6 +229,7 @@ function failure(subject: Subject): Finding | null {
     remedies: [
       showFailure(subject),
       ...(mayAbort ? [abort(subject, release)] : isRunning ? replaceVersion(subject) : []),
+      ...(mayAbort && isOutputFinding(reason?.text ?? '') ? [acceptOutput(release)] : []),
       ...(outcome === 'halted' ? [resume(release)] : [])
     ]
   }

@@ -40,6 +40,10 @@ export function acceptResources(release: string): Remedy {
   return { purpose: 'to accept that', command: `ota-publish widen ${shortId(release)} --all` }
 }
 
+export function acceptOutput(release: string): Remedy {
+  return { purpose: 'if that output is harmless', command: `ota-publish widen ${shortId(release)}` }
+}
+
 /** For a node whose running version fails: the command that replaces that version, if one does. */
 export function replaceVersion(subject: Subject): readonly Remedy[] {
   const { node, channel, failsOnlyOldVersion } = subject

@@ -6,7 +6,7 @@ import type { TrialReport } from '../evidence/change-trials.ts'
  * Servers that have yet to try a change can overturn its verdict for this long, unless a signer has
  * stated it. A later return to the old values would bring back a password that has been rotated.
  */
-export const votingMs = 10 * MINUTE
+const votingMs = 10 * MINUTE
 
 export type Verdict = 'passed' | 'failed'
 export type Report = Pick<TrialReport, 'result' | 'cause' | 'signedMs'>

@@ -23,7 +23,7 @@ import type { PublisherContext } from '../context.ts'
 import type { CheckedImage } from './check-image-tree.ts'
 import { isImageTree } from './image-tree-paths.ts'
 import { newestField, secondBuildFeature } from './older-nodes.ts'
-import { packWithCache, type PackOperation } from './pack-work.ts'
+import type { PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import * as json from '../../core/records/json-format.ts'
 import { decodeLossy } from '../../core/base/user-text.ts'
@@ -67,6 +67,8 @@ export async function packFolder(
   // Packing reports a missing folder or file better.
   const declared = await orNull(() => readOtaJson(publisher, folder))
   if (declared?.params.size) await refuseOversized(publisher, `${folder}/${paramsFile}`)
+  // Commands that only read a pack do not load the packer.
+  const { packWithCache } = await import('./pack-work.ts')
   const pack = await packWithCache(publisher, { folder, platform }, operation)
   const otaJson = await readOtaJson(publisher, folder)
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
@@ -229,6 +231,8 @@ export async function matchBuild(
   artifact: Omit<Artifact, 'tree'> & { readonly tree: CoreRef | null },
   operation: PackOperation
 ): Promise<Pack> {
+  // Commands that only read a pack do not load the packer.
+  const { packWithCache } = await import('./pack-work.ts')
   const pack = await packWithCache(publisher, { folder, platform: artifact.platform }, operation)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     const have = toShortZ32(pack.treeDigest)

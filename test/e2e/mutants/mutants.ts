@@ -4,6 +4,7 @@ import type { HardStep } from '../../support/histories/hardships.ts'
 import { analysisMutants } from './analysis-mutants.ts'
 import type { Mutant, Selector } from './mutant.ts'
 import { updaterMutants } from './updater-mutants.ts'
+import { variableMutants } from './variable-mutants.ts'
 
 type Tags = readonly HardStep['tag'][]
 
@@ -27,6 +28,7 @@ const state = 'core/rollout/state'
 export const mutants: Readonly<Record<string, Mutant>> = {
   ...analysisMutants,
   ...updaterMutants,
+  ...variableMutants,
   gate: {
     description: 'the statistical gate never holds or halts',
     edits: [
