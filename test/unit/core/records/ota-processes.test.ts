@@ -4,6 +4,9 @@ import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { hookCommands } from '../../../../lib/core/records/ota-json/hook-commands.ts'
 import { nextDueMs } from '../../../../lib/core/records/ota-json/schedule.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
+import { checkWithoutProcesses } from '../../../../lib/host/deploy/spec/check-start.ts'
+import { decodeAppFile, encodeAppFile } from '../../../../lib/host/launcher/app-file.ts'
+import { parseSpawnOrder } from '../../../../lib/host/launcher/requests.ts'
 import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 const start = ['job']
@@ -82,4 +85,24 @@ test("a process overrides the release's settings, but not the operator's limits"
       ['SIGINT', 600_000, { memory: 2 ** 30, pids: 50, nofile: 99, disk: null }]
     ]
   )
+})
+
+const check = (processes: string[]) => () => {
+  const ota = decode({ worker: { start } })
+  const spec = mergeRunSpec({ release: 'r', ota }, { ...noLocalApp, processes })
+  checkWithoutProcesses({ spec } as never)
+}
+
+test('an older launcher is not given a release whose workers it would leave out', async (t) => {
+  await t.exception(check([]), /too old for "processes".*restart ota-node/)
+  await t.execution(check(['web']))
+})
+
+test('the launcher stores the processes for a start without a daemon', (t) => {
+  const run = { release: 'r', gen: '0-0', cwd: '/', argv: start }
+  const worker = { name: 'a', count: 2, runs: 'always', overlaps: true, graceMs: 5, run }
+  const order = parseSpawnOrder({ ...run, processes: [worker] })
+  const text = encodeAppFile({ order, listens: [], ending: { drain: null, graceMs: 1 } })
+  t.is(order.processes?.length, 1)
+  t.alike(decodeAppFile(text).order, order)
 })
