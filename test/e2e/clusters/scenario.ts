@@ -186,10 +186,16 @@ export class EtcdScenario {
     const version = await this.#release()
     const namesAll = async (): Promise<boolean> => {
       const waits = (await this.#problems()).filter(({ kind }) => kind === 'waiting')
+      for (const { text } of waits.slice(0, 1)) this.#log(`status: ${text}`)
       return waits.some(({ text }) => off.every(({ name }) => text.includes(name)))
     }
     const options = { timeoutMs: stepTimeoutMs, everyMs: 10 * SECOND, signal: this.#shell.signal }
     await waitFor('status to name the members that are off', namesAll, options)
+    const hasPrevious = Boolean((await readStatus(others[0]!.home))?.previous)
+    for (const command of hasPrevious ? ['restart', 'rollback'] : ['restart']) {
+      const run = this.#shell.run('ota-node', command, '--home', others[0]!.home)
+      await assert.rejects(run, /maxUnavailable.*which does not answer/)
+    }
     await sleep(this.#options.isQuick ? 10 * SECOND : 5 * MINUTE)
     assert.equal(await this.#countStarts(others), before, 'a further member was stopped')
     for (const member of off) await this.#start(member)
