@@ -41,8 +41,8 @@ function complete(text: string, line: string, env = {}, forOthers: string[] = []
 test('hints carry the home, the network and npx, unless they are for someone else', (t) => {
   const online = '--home log release site --bootstrap none --peers a --peers=b'
   t.is(
-    complete('see: ota-publish nodes; or: ota-publish log', online),
-    'see: ota-publish nodes --home log --peers a --peers b --bootstrap none; or: ota-publish log --home log'
+    complete('see: ota-publish nodes; or: ota-publish keys list', online),
+    'see: ota-publish nodes --home log --peers a --peers b --bootstrap none; or: ota-publish keys list --home log'
   )
   const next = 'next: ota-publish release DIR'
   t.is(complete(next, 'init --bootstrap none'), next, 'init saves its addresses')
