@@ -52,18 +52,26 @@ export const release710d1f8: Release = {
   fixtures: '710d1f8/'
 }
 
+export const release2bd17c2: Release = {
+  ...releaseB684761,
+  name: '2bd17c2',
+  commit: '2bd17c2a22c0778bf54830bad143bb49d0f3d2a6',
+  fixtures: '2bd17c2/'
+}
+
 export const releases: readonly Release[] = [
   release253e776,
   releaseB684761,
   releaseC0fb483,
-  release710d1f8
+  release710d1f8,
+  release2bd17c2
 ]
 
 /** The releases that have everything in `features.ts`. */
-export const featureReleases: readonly Release[] = [releaseB684761, releaseC0fb483, release710d1f8]
+export const featureReleases: readonly Release[] = releases.slice(releases.indexOf(releaseB684761))
 
 /** The releases that have everything in `servers.ts`. */
-export const serverReleases: readonly Release[] = [releaseC0fb483, release710d1f8]
+export const serverReleases: readonly Release[] = releases.slice(releases.indexOf(releaseC0fb483))
 
 export const repository = process.cwd()
 

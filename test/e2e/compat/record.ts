@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs'
+import { agedArchive, readAged, runAged } from './aged.ts'
 import { released, releases, type Build } from './builds.ts'
 import { fixturePath, type Contract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
@@ -18,8 +19,8 @@ if (release === undefined)
   throw new Error(`name one of: ${releases.map(({ name }) => name).join()}`)
 if (parts.includes('servers') && !enterOwnNetwork(['gcc', 'runc', 'slirp4netns']))
   throw new Error('the part "servers" needs root, gcc, runc and slirp4netns')
-if (parts.includes('fleet') && !enterOwnNetwork(['ip']))
-  throw new Error('the part "fleet" needs root and iproute2')
+if (parts.some((part) => ['fleet', 'aged'].includes(part)) && !enterOwnNetwork(['ip']))
+  throw new Error('the parts "fleet" and "aged" need root and iproute2')
 const build = await released(release)
 
 /** Output that a correct build may or may not produce, depending on timing or on the machine. */
@@ -89,7 +90,8 @@ const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
   features: () =>
     recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive(release)),
   servers: () => recordRun({ run: runServers, read: readServers }, null, serverArchive(release)),
-  fleet: () => recordRun({ run: runFleet, read: readFleet }, null, fleetArchive(release))
+  fleet: () => recordRun({ run: runFleet, read: readFleet }, null, fleetArchive(release)),
+  aged: () => recordRun({ run: runAged, read: readAged }, null, agedArchive(release))
 }
 
 interface Steps {

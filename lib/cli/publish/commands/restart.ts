@@ -62,9 +62,9 @@ export async function restart(context: CommandContext): Promise<CommandResult> {
           facts: { restarted: restarted.join(' ') }
         })
       }
-      const data = { node: key, name: escapeText(server), channel }
-      restarted.push(data.name)
-      out.result('restart', data, `${name}: ${escapeText(message) || 'a fresh process is serving'}`)
+      restarted.push(escapeText(server))
+      const text = `${name}: ${escapeText(message) || 'a fresh process is serving'}`
+      out.result('restart', { node: key, name: escapeText(server), channel }, text)
     }
     return { data: { restarted } }
   })
