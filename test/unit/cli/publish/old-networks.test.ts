@@ -161,6 +161,11 @@ test('many revocations become one statement, which another enroller can adopt', 
   }))
   const remember = (some: typeof nodes): void =>
     writeFileSync(signers.file('home-a/nodes.json'), JSON.stringify({ v: 1, nodes: some }))
+  // A home that knows nodes looks for them before it signs.
+  writeFileSync(
+    signers.file('home-a/swarm.toml'),
+    '[swarm]\nbootstrap = "none"\nhost = "127.0.0.1"\n'
+  )
   remember(nodes.slice(0, -1))
   t.ok(
     errorOf(await signers.run('a', 'revoke', '--departed', '30d', ...now)).startsWith('no node has')
