@@ -59,7 +59,6 @@ import { connectCoordinator, createCoordinator } from './processes/open-coordina
 import type { ProcessCoordinator } from './processes/process-coordinator.ts'
 import { describeRestart } from './processes/process-status.ts'
 import { serveSigners } from './remote/serve-signers.ts'
-import { announceShutdown } from './shutdown.ts'
 import { handoverStateOf } from './node/variables-controller.ts'
 
 export interface OpenNodeOptions {
@@ -165,7 +164,7 @@ async function joinNetwork(
   await node.attach()
   own({ close: () => node.leave() })
   own(noticeReleases(context, () => node.runs()))
-  own({ close: () => options.isShutdown?.() === true && announceShutdown(context, gossip) })
+  own({ close: () => options.isShutdown?.() === true && gossip.status.leave() })
   connectCoordinator(processes, context, gossip)
   own(publishStatus({ ...context, processes }, node, gossip, deployer))
   if (!options.isSelfUpdate) own(serveSigners(context, gossip, deployer))

@@ -1,14 +1,11 @@
-/** Tells an orderly stop of the node from the end of one daemon, and announces it to the fleet. */
+/** Tells an orderly stop of the node from the end of one daemon. */
 import { join } from 'node:path'
 import { sleep } from '../core/base/sleep.ts'
 import { isLauncherListening } from '../host/launcher/launcher-client.ts'
-import type { GossipNetwork } from '../net/gossip/gossip-network.ts'
 import type { DaemonContext } from './context.ts'
 
 /** A launcher that stops closes its socket, and sends the signal a moment later. */
 const signalWaitMs = 1_000
-/** Time for the last record to leave the socket. */
-const flushMs = 100
 
 /** A reload sends the signal too, but keeps the socket. A launcher that dies sends no signal. */
 export async function detectShutdown(
@@ -18,12 +15,4 @@ export async function detectShutdown(
   if (await isLauncherListening(join(home, 'run'))) return false
   await sleep(clock, signalWaitMs, signal)
   return signal.aborted
-}
-
-export async function announceShutdown(
-  { clock }: Pick<DaemonContext, 'clock'>,
-  gossip: GossipNetwork
-): Promise<void> {
-  gossip.status.leave()
-  if (gossip.peers().length > 0) await sleep(clock, flushMs)
 }

@@ -14,7 +14,7 @@ import { readPointer } from '../host/launcher/self-update/home-files.ts'
 import { trackAuthority } from '../net/replica/replication.ts'
 import { plainReason } from '../net/replica/wait-reason.ts'
 import { createNodeNetwork, withResources, type DaemonContext } from './context.ts'
-import { announceShutdown, detectShutdown } from './shutdown.ts'
+import { detectShutdown } from './shutdown.ts'
 import { findWriteFault, type WriteFault } from './status/disk-check.ts'
 import { publicName } from './status/publish-status.ts'
 
@@ -47,8 +47,7 @@ export async function waitForDisk(context: DaemonContext, signal: AbortSignal): 
       !signal.aborted && clock.steadyMs() < untilMs && process.ppid === launcher
     do await sleep(clock, pollMs, signal)
     while (isWaiting() && (await findWriteFault(context)) !== null)
-    if (signal.aborted && (await detectShutdown(context, signal)))
-      await announceShutdown(context, gossip)
+    if (signal.aborted && (await detectShutdown(context, signal))) await gossip.status.leave()
   })
   return true
 }

@@ -1,5 +1,6 @@
-import { alloc, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { alloc, equal, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
+import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { FRAME, type FrameNumber } from '../../../core/records/frames/frame-numbers.ts'
 import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
@@ -76,6 +77,8 @@ export class StatusGossip {
   #lastPoll: { readonly id: Bytes; readonly untilMs: number } | null = null
   #reporter: StatusReporter | null = null
   #ownId: string | null = null
+  /** This node's last record, and the peers that have not sent it back. */
+  #final: { readonly record: StatusRecord; readonly unconfirmed: Set<Peer> } | null = null
 
   constructor(context: GossipContext, routing = publicRouting) {
     const { clock, network, pool } = context
@@ -117,10 +120,23 @@ export class StatusGossip {
     return isChanged
   }
 
-  /** Says that this server stops in good order, so that nobody takes it for lost. */
-  leave(): void {
+  /**
+   * Says that this server stops in good order, so that nobody takes it for lost. A busy peer drops
+   * what it has not read when the connection closes, so each is asked to send the record back.
+   */
+  async leave(): Promise<void> {
     this.#reporter?.leave()
+    const own = this.#ownId === null ? null : this.table.get(this.#ownId)
+    if (this.#ownId === null || own === null) return
     this.#sendOwnToAll()
+    const { clock } = this.#context
+    const unconfirmed = new Set(this.#links.keys())
+    this.#final = { record: own, unconfirmed }
+    const want = statusWantFrame.encode([fromHex(this.#ownId)])
+    for (const peer of unconfirmed) peer.send(this.#routing.frames.want, want)
+    const untilMs = clock.steadyMs() + requestTimeoutMs
+    while ([...unconfirmed].some((peer) => this.#links.has(peer)) && clock.steadyMs() < untilMs)
+      await sleep(clock, flushDelayMs / 5)
   }
 
   /** Most of its peers may be about to exit too, so a sample could miss the one that stays. */
@@ -163,6 +179,9 @@ export class StatusGossip {
   /** Throws `BAD_SIGNATURE`, because relays verify what they send. */
   handleRecords(peer: Peer, records: readonly StatusRecord[]): void {
     if (this.#links.get(peer)?.records.take(records.length) !== true) return
+    const final = this.#final
+    if (final && records.some(({ signature }) => equal(signature, final.record.signature)))
+      final.unconfirmed.delete(peer)
     const sizeBefore = this.table.size
     for (const record of records) {
       const id = this.table.idOf(record.key)
