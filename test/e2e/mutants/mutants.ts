@@ -60,7 +60,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'catch-up': {
     description: 'a returning node catches up oldest first',
-    edits: [[`${decide}/choose-action.js`, 'completed.findLast(', 'completed.find(']],
+    edits: [[`${decide}/choose-action.js`, 'candidates.findLast(', 'candidates.find(']],
     suits: (history) =>
       history.servers > 1 && inOrder(['hold', 'restart'], releases, releases)(history)
   },
