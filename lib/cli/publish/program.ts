@@ -90,7 +90,7 @@ Single steps and progress
   why NODE                 show a node's last failures with their output
 
 Servers
-  env set NAME             set a variable; also env import, unset, ls
+  env set NAME             set a variable; also env import, unset, undo, ls
   logs [NODE]              show the app's output
   restart [NODE]           hand over to a fresh process, one server at a time
 

@@ -2,12 +2,13 @@
  * Histories in which variables change while servers come and go, releases are rolled back, and keys
  * are removed. Once `--wait` has told a verdict, only a later change may alter it.
  */
-import { toText } from '../../../lib/core/base/bytes.ts'
+import { compare, toText } from '../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
 import type { Keyring } from '../../../lib/core/trust/private/keyring.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { idOfStatement } from '../core/statements.ts'
 import type { Build } from './app.ts'
 import { Network } from './network.ts'
 import { Seeder } from './publisher.ts'
@@ -231,7 +232,10 @@ class VariablesWorld implements ServerWorld, VariablesResult {
 
   /** A request that was drafted at the same time is published after `--wait` has ended. */
   async #lateRival(name: string): Promise<void> {
-    const rival = this.#team.draft({ [name]: this.#value('good') })
+    // The highest id of several, since a tie goes to the higher id.
+    const rival = Array.from({ length: 8 }, () => this.#team.draft({ [name]: this.#value('good') }))
+      .toSorted((a, b) => compare(idOfStatement(a), idOfStatement(b)))
+      .at(-1)!
     const next = await this.#confirm({ [name]: this.#value('good') })
     if (this.#isJudged(name)) await this.#team.publish(rival)
     await this.#settle(next)

@@ -267,6 +267,9 @@ class World implements ServerWorld, Playable<Server> {
       )
       if (hasFailedHere) return true
       if (release === undefined || release.seq < current.seq) return false
+      // Aborting a rollback asks for the release that it had replaced.
+      const next = checker.releases[checker.releases.indexOf(release) + 1]
+      if (next?.isRollback === true && next.isAborted) return true
       // Small limits may have pruned every earlier release before a new server heard of it.
       const hasNoOther = this.#history.hasSmallLimits === true && !server.app.pointer?.prev
       return release.isStopped ? hasNoOther && release.isImmediate : release.looksGood

@@ -17,9 +17,10 @@ export function warnOfOtherChannels(
     const names = currentNames(judgedChanges(fleet, other))
     const shared = other === channel ? [] : changed.filter((name) => names.has(name))
     if (shared.length === 0) return false
-    const command = shared.length === 1 ? `set ${shared.join('')}` : 'import FILE'
+    const command =
+      shared.length === 1 ? `ota-publish env set ${shared.join('')}` : 'ota-publish env import FILE'
     out.warn(
-      `channel ${other} keeps its own ${listFirst(shared, shownMax)}; to change it there too, run: ota-publish env ${command} --channel ${other}`
+      `channel ${other} keeps its own ${listFirst(shared, shownMax)}; to change it there too, run: ${command} --channel ${other}`
     )
     return true
   })
