@@ -23,7 +23,10 @@ async function checkSettings(machine: Container, { log }: CaseContext): Promise<
     systemd-run --setenv=HOME=/root ota-publish seed`)
   const taken = `--tcp ${hookPort}`
   assert.match(await refusal(machine, `ota-node setup demo.invite ${taken}`), /nothing was changed/)
-  await machine.sh('test ! -e /var/lib/upswell/demo; ota-node setup demo.invite --name web-1')
+  // The monitor draws its slot from the upper half.
+  await machine.sh(
+    'test ! -e /var/lib/upswell/demo; ota-node setup demo.invite --name web-1 --slot 0'
+  )
   const state = 'cd /var/lib/upswell/demo; cat ota-node.toml run/pids/[ab]'
   const before = await machine.sh(state)
   const settings = [
