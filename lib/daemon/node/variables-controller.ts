@@ -26,6 +26,7 @@ import type { AppFacts } from '../../core/variables/trial.ts'
 import type { AnalysisController } from './analysis/analysis-controller.ts'
 import type { CutoverExecutor } from './cutover-executor.ts'
 import type { NodeDeps, NodeOptions, NodePorts, VariablesPort } from './dependencies.ts'
+import { isBusy } from '../../core/cutover/guard/wait-text.ts'
 import type { StopController } from './stop-guard/stop-controller.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
@@ -49,7 +50,7 @@ interface VariablesControllerDeps {
   readonly options: NodeOptions
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
-  readonly stops: Pick<StopController, 'facts'> | null
+  readonly stops: Pick<StopController, 'facts' | 'fault'> | null
   readonly analysis: Pick<AnalysisController, 'isJudging' | 'followTrial'>
 }
 
@@ -136,7 +137,9 @@ export class VariablesController {
       running: running.variables,
       others: state.approved.variables
     })
-    for (const one of votes) this.#publish(one, changes)
+    // A busy server stops saying that it tries a change, so that another one takes over.
+    const isWaiting = isBusy(this.#deps.stops?.fault.waiting)
+    for (const one of votes) if (!isWaiting || one.result !== 'trying') this.#publish(one, changes)
     if (decision.endsStandby === true && app.hasStandby) await executor.step({ tag: 'keep' })
   }
 
