@@ -82,7 +82,7 @@ function noRelease(subject: Subject): Finding | null {
   const { app } = node.faults ?? {}
   const isAwaited = channel.inService !== null && channel.inService.forMs >= graceMs
   const isInstalling = isUpgrading(node) || node.reason?.code === 'release-command'
-  const limitMs = isInstalling ? installGraceMs : graceMs
+  const limitMs = isInstalling && node.reason?.code !== 'retry' ? installGraceMs : graceMs
   const isOverdue = app ? app.forMs >= limitMs : isAwaited && !isInstalling
   const isExcluded = node.kind === 'library' || node.reason?.code === 'selector'
   if (node.state !== 'failed' && (isExcluded || !isOverdue)) return null

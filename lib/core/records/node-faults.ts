@@ -38,6 +38,8 @@ export type NodeFaults = {
     /** `none` before the first install, and else `starting`, `unwell`, `failing` or `down`. */
     readonly health: string
     readonly forMs: number
+    /** A first install has failed before. Not sent: the report's reason says so. */
+    readonly isRetry?: true
   }
   /** The node keeps its app running, because the stop guard waits for other members or its hook. */
   readonly waiting?: {

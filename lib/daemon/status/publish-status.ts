@@ -129,7 +129,7 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),
     state,
-    reason: reason ?? analysisNote(status, state),
+    reason: reason ?? analysisNote(status, state) ?? retryNote(status),
     rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
     // A queued release is the target, while the rollout before it is still being measured.
     rates:
@@ -206,6 +206,11 @@ function analysisState(
   const reason = plainReason('HEALTH_FAILED', analysis.finding ?? 'regression in traffic')
   if (analysis.state === 'regressed') return { state: 'unhealthy', reason }
   return analysis.state === 'failed' ? { state: 'failed', reason } : null
+}
+
+/** Keeps a first install that is tried again from looking like a server that is just joining. */
+function retryNote({ faults }: StatusView): StatusReason | null {
+  return faults?.app?.isRetry ? plainReason('retry', 'it failed, and is being tried again') : null
 }
 
 /** Keeps a node that serves without a clean measurement from looking like one that has passed. */

@@ -189,7 +189,7 @@ test('a solo canary waits for the shadows only while a node can still run one', 
   const options: SimulatedFleetOptions = { nodes: 20, shadows: () => 'unable' }
   for (const hasSlowNode of [false, true]) {
     const fleet = new Fleet(options, 'staged', { shadow: { policy: 'prefer', wait: '20m' } })
-    if (hasSlowNode) fleet.inStage(1)[0]!.self = { level: 'notify' }
+    if (hasSlowNode) fleet.inStage(1)[0]!.self = { hold: true }
     t.is(fleet.after(MINUTE).phase, hasSlowNode ? 'shadow' : 'filling')
     t.not(fleet.after(20 * MINUTE).phase, 'shadow')
   }
@@ -198,7 +198,7 @@ test('a solo canary waits for the shadows only while a node can still run one', 
 test('a failed shadow run gives way to the fix at once', (t) => {
   const options: SimulatedFleetOptions = { nodes: 20, shadows: () => 'fail' }
   const fleet = new Fleet(options, 'staged', { shadow: { policy: 'prefer' } })
-  for (const node of fleet.inStage(1).slice(1)) node.self = { level: 'notify' }
+  for (const node of fleet.inStage(1).slice(1)) node.self = { hold: true }
   t.is(fleet.after(2 * MINUTE).phase, 'shadow')
   for (const node of fleet.nodes) node.self = {}
   const next = fleet.release(3, quickPlan(20))

@@ -72,8 +72,8 @@ and its nodes keep running their app. A new release opens the channel again.${de
     name: 'widen',
     synopsis: ['RELEASE [--to STAGE | --all]'],
     description: `Advances a rollout to a later stage of its plan. Also continues a rollout that
-is held because the release uses more resources. With --all, every node upgrades now. Requires a
-quorum. Never overrides a halt, a brake or a pause.${decisionHelp}`,
+is held because the release uses more resources, or halted because a worker prints more errors. With
+--all, every node upgrades now. Requires a quorum. Never overrides another halt, a brake or a pause.${decisionHelp}`,
     flags: {
       to: option(
         'STAGE',

@@ -1,6 +1,7 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
+import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
@@ -61,8 +62,10 @@ export class FaultMonitor {
     const isJoining = state.pointer === null && this.#since(this.#startedMs) < graceMs
     const isUnserved = this.#unservedMs !== null || health === 'failing' || isJoining
     const behindMs = state.pointer && this.#behindSinceMs(state.pointer.release)
+    const forMs = this.#since(this.#unservedMs ?? Infinity)
+    const retry = firstInstallFailure(state) && ({ isRetry: true } as const)
     return {
-      ...(isUnserved && { app: { health, forMs: this.#since(this.#unservedMs ?? Infinity) } }),
+      ...(isUnserved && { app: { health, forMs, ...retry } }),
       ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })
     }
   }

@@ -1,4 +1,4 @@
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type {
   AppMeasurement,
@@ -16,6 +16,7 @@ import { type LauncherClient, unlessRefused } from '../../launcher/launcher-clie
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
+import { readLogEnd } from '../diagnostics/log-end.ts'
 import type { ExternalApp } from '../runner/runner.ts'
 import type { MetricScraper } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
@@ -101,9 +102,14 @@ export class AppMeasurements implements TrafficPort {
     return reply?.['applied'] === true
   }
 
+  /** If a further process has printed errors, this is the end of the log that all processes share. */
   async lastOutput(release: string): Promise<string> {
-    const slots = Object.values((await this.#view())?.slots ?? {})
-    return slots.find((slot) => slot?.release === release)?.output ?? ''
+    const view = await this.#view()
+    const slot = (['a', 'b'] as const).find((name) => view?.slots[name]?.release === release)
+    if (view === null || slot === undefined) return ''
+    const hasErrors = (view.requests?.[slot].processOutput?.errors ?? 0) > 0
+    const shared = hasErrors ? await orNull(() => readLogEnd(this.#deps)) : null
+    return shared ?? view.slots[slot]?.output ?? ''
   }
 
   /** Starts to scrape each running process whose release declares a Prometheus endpoint. */

@@ -1,5 +1,3 @@
-import { join } from 'node:path'
-import { toText } from '../../../core/base/bytes.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
@@ -7,9 +5,8 @@ import type { HealthChange } from '../health/health-monitor.ts'
 import type { AppProcess } from './app-process.ts'
 import type { LauncherEvent } from '../../launcher/types.ts'
 import type { FailureInput, FailureRecorder } from '../diagnostics/failure-store.ts'
+import { readLogEnd } from '../diagnostics/log-end.ts'
 import type { Site } from '../spec/installation.ts'
-
-const tailBytes = 2_048
 
 interface AppFailureDeps extends Site {
   readonly client: Pick<LauncherClient, 'view'>
@@ -71,9 +68,7 @@ export class AppFailures {
       const output = slot === null ? undefined : (await client.view()).slots[slot]?.output
       if (output !== undefined) return output
       // An older launcher has only the log that both versions share.
-      const path = join(home.path, 'log', 'app.log')
-      const size = (await disk.stat(path))?.size ?? 0
-      return toText(await disk.readAt(path, Math.max(0, size - tailBytes), tailBytes))
+      return await readLogEnd({ disk, home })
     } catch (error) {
       if (error instanceof LauncherRefusal || isOtaError(error)) return ''
       throw error

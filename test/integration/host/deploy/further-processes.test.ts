@@ -111,6 +111,8 @@ test('a crashing worker restarts alone, and its crash loop fails the trial', slo
   const { apps } = await host.daemon.deployer.traffic.read()
   const { output, processOutput } = apps.find(({ release }) => release === id(2))!
   t.ok(output?.errors === 0 && processOutput!.errors > 0, 'its errors are counted apart')
+  const last = await host.daemon.deployer.traffic.lastOutput(id(2))
+  t.ok(last.includes('worker.1 | Error: no queue'), 'a regression would be reported with them')
   const { quarantine } = await host.daemon.until((state) => state.quarantine.length > 0)
   await seen('worker 1 starts', 2)
   t.alike(
