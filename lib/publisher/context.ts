@@ -59,6 +59,8 @@ export interface OperationOptions {
     detail(message: string): void
     /** `forOthers` names the commands in the message that someone else must run. */
     warn(message: string, forOthers?: readonly string[]): void
+    /** A warning that stays out of a command's JSON output. */
+    warnOnStderr?(message: string): void
   }
 }
 

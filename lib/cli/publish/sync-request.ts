@@ -50,5 +50,5 @@ export async function warnOffline(
 ): Promise<void> {
   if (await isOnlySource(home)) return
   const hint = flags.isGiven('alone') || ignoresFlags ? '' : '; to sync, add --peers or --bootstrap'
-  out.warn(describeMissed('offline', need) + hint)
+  out.warnOnStderr(describeMissed('offline', need) + hint)
 }

@@ -86,6 +86,12 @@ export class Output {
   warn(text: string, forOthers?: readonly string[]): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag: 'warning', data: { text } })}\n`)
+    this.warnOnStderr(text, forOthers)
+  }
+
+  /** For a warning that would come before a result which scripts read from the first JSON line. */
+  warnOnStderr(text: string, forOthers?: readonly string[]): void {
+    this.clear()
     this.#err.write(`${this.options.program}: warning: ${this.completeHints(text, forOthers)}\n`)
   }
 

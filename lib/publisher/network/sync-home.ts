@@ -33,7 +33,7 @@ export async function syncHome(
 ): Promise<SyncResult> {
   const { publisher, peer } = home
   if (peer.gossip === null) {
-    if (!(await isOnlySource(home))) operation.out.warn(describeMissed('offline', need))
+    if (!(await isOnlySource(home))) warn(operation, describeMissed('offline', need))
     return 'offline'
   }
   const isNew = await isUnsynced(publisher, 'statements')
@@ -53,8 +53,13 @@ export async function syncHome(
     })
   }
   const isReported = need.reportsNoPeers === true && (peer.gossip?.peers().length ?? 0) === 0
-  if (!isUnused && !isReported) operation.out.warn(describeMissed('unanswered', need))
+  if (!isUnused && !isReported) warn(operation, describeMissed('unanswered', need))
   return 'unanswered'
+}
+
+function warn({ out }: OperationOptions, text: string): void {
+  if (out.warnOnStderr === undefined) out.warn(text)
+  else out.warnOnStderr(text)
 }
 
 async function isUnusedNetwork(home: ConnectedHome): Promise<boolean> {

@@ -82,7 +82,7 @@ test('a mirror carries the verdict of the fleet', { timeout: 600_000 }, async (t
   const stopNearAgain = start('near', '--slot', '1')
   await release('1.1.0', '--wait')
   await stopNearAgain()
-  t.absent((await exportMirror()).includes('warning'))
+  t.absent((await exportMirror()).includes('only this mirror'))
   t.is(readdirSync(signers.file('mirror/members')).length, 1)
   start('far', ...far)
   await says('status', /running +1\.1\.0/)

@@ -19,7 +19,7 @@ export function warnOfOtherChannels(
     if (shared.length === 0) return false
     const command =
       shared.length === 1 ? `ota-publish env set ${shared.join('')}` : 'ota-publish env import FILE'
-    out.warn(
+    out.warnOnStderr(
       `channel ${other} keeps its own ${listFirst(shared, shownMax)}; to change it there too, run: ${command} --channel ${other}`
     )
     return true
