@@ -59,8 +59,9 @@ test('events received during startup are handled in order', async (t) => {
   const launcher = createServer((socket) => {
     daemon = socket
     let hasExited = false
-    onLines(socket, ({ id }) => {
-      sendLine(socket, { id, ok: true, ...viewOf('r', port) })
+    onLines(socket, ({ id, do: command }) => {
+      // Like a launcher that cannot run further processes.
+      sendLine(socket, { id, ok: command !== 'processes', ...viewOf('r', port) })
       if (hasExited) return
       hasExited = true
       const exit = { code: 1, signal: null, restarting: true, oom: null }
