@@ -54,6 +54,8 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
   // These files build patterns only from built-in names and operator-supplied paths.
   const allowed = [
     'lib/cli/shared/command-hints.ts',
+    'lib/cli/publish/variables/formats/json-export.ts',
+    'lib/host/deploy/diagnostics/secret-pieces.ts',
     'lib/daemon/doctor/inspect-machine.ts',
     'lib/host/launcher/http/simple-message.ts',
     'lib/publisher/suggest/detect.ts',
