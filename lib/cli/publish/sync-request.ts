@@ -1,5 +1,5 @@
 /** Decides whether a command asks peers before it does its work. */
-import { hasMetPeers } from '../../publisher/home/last-network.ts'
+import { hasMetPeers, readLastNetwork } from '../../publisher/home/last-network.ts'
 import { isUnsynced, recoverRestoredHome } from '../../publisher/home/restored-home.ts'
 import { describeMissed, isOnlySource, type SyncNeed } from '../../publisher/network/sync-need.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
@@ -40,7 +40,9 @@ export async function chooseReach(
   if (isOnline || (isNamed && !ignoresFlags)) return 'asked'
   const hasSettings = (await publisher.disk.stat(`${publisher.paths.home}/swarm.toml`)) !== null
   if (hasSettings && (await isUnsynced(publisher, 'statements'))) return 'asked'
-  return (await hasMetPeers(publisher)) ? 'known' : 'none'
+  // A home from before 0.19.0 may have used only flags, and must not fall back on the public DHT.
+  const knowsNetwork = hasSettings || (await readLastNetwork(publisher)) !== null
+  return knowsNetwork && (await hasMetPeers(publisher)) ? 'known' : 'none'
 }
 
 export async function warnOffline(

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import type { Subscription } from '../../../lib/index.ts'
 import type { Build } from './builds.ts'
 import { observeStoredFiles, observeTraffic } from './observe.ts'
@@ -30,6 +30,8 @@ export async function runScenario(w: Workspace, build: Build): Promise<void> {
     await subscription.close()
     await following
   }
+  // 4.0.0 must arrive while 3.0.0 waits for its retry, so the publisher must not look for peers.
+  rmSync(w.path('publisher/last-network.json'), { force: true })
   await failRelease(w, build)
   await overrideRelease(w, build)
   await queryNode(w, build)
