@@ -9,8 +9,11 @@ export type Contract = Readonly<Record<string, readonly string[]>>
 const PROSE = /(?:^|\.)(?:message|hint|text|sentence|waits|lines|error)(?:\[\])?$/
 /** Fields whose value depends on the machine, on timing or on the random rollout order. */
 const VARIABLE = /(?:^|\.)(?:platform|arm|by|saidWord)$/
-/** Entries of a map that lists a signal only while there is evidence against it. */
-const OPTIONAL = /\banalysis\.evidence\./
+/**
+ * Entries of a map that lists a signal only while there is evidence against it, and a statement that
+ * arrives by a feed, which happens only if gossip is slower.
+ */
+const OPTIONAL = /\banalysis\.evidence\.|^from=feed$/
 const ID = /^[a-z0-9]{52}$|^[0-9a-f]{64}$/
 const KEYWORD = /^(?:[a-z][a-z.-]{0,30}|[A-Z][A-Z_]+)$/
 
