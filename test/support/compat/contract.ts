@@ -10,10 +10,10 @@ const PROSE = /(?:^|\.)(?:message|hint|text|sentence|waits|lines|error)(?:\[\])?
 /** Fields whose value depends on the machine, on timing or on the random rollout order. */
 const VARIABLE = /(?:^|\.)(?:platform|arm|by|saidWord)$/
 /**
- * Entries of a map that lists a signal only while there is evidence against it, and a statement that
- * arrives by a feed, which happens only if gossip is slower.
+ * Entries that depend on timing: a signal, listed only while there is evidence against it; a statement
+ * that a feed delivers before gossip; and a cache that is written only while a step is under way.
  */
-const OPTIONAL = /\banalysis\.evidence\.|^from=feed$/
+const OPTIONAL = /\banalysis\.evidence\.|^from=feed$|^publisher\/steps$/
 const ID = /^[a-z0-9]{52}$|^[0-9a-f]{64}$/
 const KEYWORD = /^(?:[a-z][a-z.-]{0,30}|[A-Z][A-Z_]+)$/
 
