@@ -11,7 +11,7 @@ export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | 
   const figure = { value: Math.round(waiting.forMs / SECOND), unit: 'seconds' } as const
   const common = { kind: 'waiting', severity: 'warning', release: null, figure } as const
   if (waiting.cause === 'long-busy') {
-    const text = `has been busy for ${roughly(waiting.forMs)}: its hooks.before does not let the app stop`
+    const text = `has been busy for ${roughly(waiting.forMs)}: its hooks.idle or hooks.before does not let the app stop`
     const remedy = onNode(
       subject,
       'end the work or repair the hook; to find it',

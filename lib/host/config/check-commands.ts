@@ -29,6 +29,7 @@ export function commandProblems({ app, hooks }: NodeConfig): readonly Problem[] 
     ['app.command', app.command?.map(withLongPaths)],
     ...probes.map((argv) => ['app.health', argv.map(withLongPaths)] as const),
     ['hooks.available', hooks.available],
+    ['hooks.idle', hooks.idle],
     ['hooks.before', hooks.before],
     ['hooks.after', hooks.after]
   ] as const

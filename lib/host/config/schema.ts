@@ -189,9 +189,13 @@ const hooks = v.strictObject({
   dialect: v.optional(v.picklist(['upswell', 'mender', 'cosmovisor']), 'upswell'),
   // Runs once for each new release, with `OTA_RELEASE`, `OTA_LABEL` and `OTA_NOTES`.
   available: orNull(argv),
-  // Runs before a handover and can cancel it. If the schema changes, the state has no writer.
+  // Asked before every planned stop, while the app runs. Any exit but 0 means busy, and it is asked
+  // again every minute.
+  idle: orNull(argv),
+  // Runs before an upgrade's handover and can cancel or delay it. If the schema changes, the state has
+  // no writer.
   before: orNull(argv),
-  after: orNull(argv), // Runs after a successful trial.
+  after: orNull(argv), // Runs after an upgrade's successful trial.
   timeout: v.optional(duration, '10m') // Time limit for each hook.
 })
 

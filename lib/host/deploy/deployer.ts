@@ -17,13 +17,10 @@ import type { Event } from '../../core/cutover/events.ts'
 import type { Reason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
-import { SerialQueue } from '../../core/base/queue.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import type { VerifiedTree } from '../workers/tree-messages.ts'
 import { startedAt } from '../launcher/pid-files.ts'
-import { findJail, type JailLookup } from '../sandbox/jail/jail.ts'
-import { canMonitorEgress } from '../sandbox/egress/probe.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { OutputMask } from './diagnostics/output-mask.ts'
 import { hasHadVariables, valuesInUse } from './diagnostics/values-in-use.ts'
@@ -40,11 +37,12 @@ import { FileExecutor } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
 import { ProcessMonitor } from './supervisor/process-monitor.ts'
+import { BackgroundJobs, type BackgroundCommand } from './background-jobs.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { FileTimes } from './home/file-times.ts'
 import { HomeRepair } from './repair/home-repair.ts'
 import { ReleaseFolders } from './install/release-folders.ts'
-import { isLoaded, type AppControl } from './supervisor/control.ts'
+import { isLoaded } from './supervisor/control.ts'
 import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
@@ -52,12 +50,6 @@ import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { OperatorHooks } from './state/operator-hooks.ts'
 import { SettingsHandover } from './settings-handover.ts'
-import { PreInstallCheck, type PreInstallCommand } from './shadow/pre-install-check.ts'
-import type { Freezer } from './snapshot/take-snapshot.ts'
-import { Migrator, type StateCommand } from './state/migrator.ts'
-import type { RunnerSet } from './runner/runner-set.ts'
-import type { PreInstallOptions } from './shadow/options.ts'
-import type { HomeContext } from './spec/installation.ts'
 import type { AssignedVariables } from './spec/channel-variables.ts'
 import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
 import { isRestartOp } from '../../core/cutover/edges/operation.ts'
@@ -333,7 +325,12 @@ export class Deployer extends Resource {
     this.#processes = this.own(processes)
     const { furtherProcesses } = this
     this.#jobs = this.own(
-      new BackgroundJobs({ ...this.#parts(), control: processes.control, furtherProcesses })
+      new BackgroundJobs({
+        ...this.#parts(),
+        hooks: this.hooks,
+        control: processes.control,
+        furtherProcesses
+      })
     )
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
@@ -485,116 +482,5 @@ export class Deployer extends Resource {
   #requireJournal(): JournalFile {
     if (this.#journal === null) throw new Error('the deployer is not open')
     return this.#journal
-  }
-}
-
-interface JobParts extends HomeContext, Pick<DeployerOptions, 'capabilities' | 'local'> {
-  readonly runners: RunnerSet
-  readonly files: FileExecutor
-  readonly failures: FailureStore
-  readonly control: AppControl
-  readonly furtherProcesses: ProcessMonitor
-  readonly verify: (release: string) => Promise<Reason | null>
-  readonly state: () => CutoverState
-  readonly emit: (event: Event) => void
-}
-
-/** Pauses the writes of the live process; null if none runs. */
-function freezerOf({ state, control }: JobParts): Freezer | null {
-  const { live, slots } = state()
-  const status = slots[live]?.status
-  if (status === undefined || status === 'down') return null
-  return {
-    freeze: async () => await control.freeze(live),
-    thaw: async () => await control.thaw(live)
-  }
-}
-
-/**
- * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is
- * retried, because its cause may have been fixed.
- */
-export function shadowCapabilities(path?: string): Pick<PreInstallOptions, 'jail' | 'watches'> {
-  let jail: Promise<JailLookup> | null = null
-  let mode: ReturnType<PreInstallOptions['watches']> | null = null
-  return {
-    async jail() {
-      jail ??= findJail({ kinds: ['unshare'], ...(path === undefined ? {} : { path }) })
-      const found = await jail
-      if (found.tag === 'none') jail = null
-      return found
-    },
-    async watches(found) {
-      mode ??= canMonitorEgress(found, 'full').then(async (isFull) => {
-        if (isFull) return 'full'
-        return (await canMonitorEgress(found, 'count')) ? 'count' : null
-      })
-      return await mode
-    }
-  }
-}
-
-type BackgroundCommand = PreInstallCommand | StateCommand | Extract<Command, { tag: 'discard' }>
-
-/**
- * Runs pre-install checks and migrations, which can take minutes and must not delay a start or a rollback.
- * Migrations and discards share one queue.
- */
-class BackgroundJobs {
-  readonly #parts: JobParts
-  readonly #migrator: Migrator
-  readonly #preInstallCheck: PreInstallCheck
-  /** Incremented when a pre-install check ends, so that late results are dropped. */
-  #round = 0
-  readonly #queue = new SerialQueue()
-
-  constructor(parts: JobParts) {
-    const { runners, emit } = parts
-    const common = { ...parts, ...(parts.capabilities ?? shadowCapabilities()) }
-    this.#parts = parts
-    this.#migrator = new Migrator({ ...common, sandboxOf: (spec) => runners.programOf(spec) })
-    this.#preInstallCheck = new PreInstallCheck({
-      ...common,
-      state: this.#migrator,
-      sandboxOf: (spec) => runners.find(spec)?.program,
-      app: () => freezerOf(parts),
-      onEvent: emit
-    })
-  }
-
-  /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
-  async perform(command: BackgroundCommand): Promise<void> {
-    const { files, furtherProcesses, emit } = this.#parts
-    switch (command.tag) {
-      case 'migrate':
-      case 'down':
-        await this.#queue.run(async () => {
-          await furtherProcesses.stopReplaced()
-          emit(await this.#migrator.perform(command))
-        })
-        break
-      case 'discard':
-        await this.#queue.run(async () => await files.perform(command))
-        break
-      case 'end-shadow':
-        this.#round++
-        await this.#preInstallCheck.perform(command)
-        break
-      case 'snapshot':
-      case 'rehearse':
-      case 'shadow': {
-        const round = this.#round
-        const answer = await this.#preInstallCheck.perform(command)
-        if (answer !== null && round === this.#round) emit(answer)
-        break
-      }
-      default:
-        unreachable(command)
-    }
-  }
-
-  async close(): Promise<void> {
-    this.#round++
-    await this.#preInstallCheck.end(null)
   }
 }

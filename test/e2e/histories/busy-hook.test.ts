@@ -1,4 +1,4 @@
-/** Histories in which `hooks.before` asks to wait. Every one also checks that no busy app stops. */
+/** Histories in which a hook asks to wait. Every one also checks that no busy app stops. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
@@ -65,7 +65,7 @@ test('a rollout whose servers are all busy waits, and goes on once they are free
   t.alike(times(/--wait.*stalled/), [])
 })
 
-test('the rollback after an abort waits for the hook, and `hooks.after` follows it', async (t) => {
+test('the rollback after an abort waits for the hook', async (t) => {
   const { violation, times } = await run(1, [
     { ...release, afterMs: 0 },
     busy(0, 5 * MINUTE, 20 * MINUTE),
@@ -74,7 +74,6 @@ test('the rollback after an abort waits for the hook, and `hooks.after` follows 
   ])
   t.is(violation, undefined)
   t.ok(times(/stops its app/)[1]! >= times(/ends: busy/)[0]!)
-  t.is(times(/finishes the rollback/).length, 1)
 })
 
 test('a failing app is replaced without asking', async (t) => {

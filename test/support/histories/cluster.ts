@@ -147,8 +147,7 @@ export class Cluster {
         memberApp(server).wasBusy ||= answer === 'busy'
         this.#world.log(`${server.name} asks its hook about the ${reason}: ${answer}`)
         return answer
-      },
-      finish: async ({ reason }) => this.#world.log(`${server.name} finishes the ${reason}`)
+      }
     }
   }
 

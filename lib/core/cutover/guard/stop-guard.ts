@@ -46,7 +46,7 @@ export interface StopWait {
   readonly members: readonly AwaitedMember[]
 }
 
-/** What the operator's `hooks.before` says about a stop. `due`: it has to be asked. */
+/** What the operator's hooks say about a stop. `due`: they have to be asked. */
 export type HookState = 'agreed' | 'due' | 'running' | 'busy'
 
 /**

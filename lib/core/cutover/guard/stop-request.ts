@@ -11,7 +11,7 @@ export interface StopRequest {
   readonly release: string
   /** The running release and its state. */
   readonly from: Pair
-  /** The hook will run again for this stop, as it does once a migration's state has no writer. */
+  /** It is too early for `hooks.before`: a migration's state has a writer, or the turn has not come. */
   readonly isCheckOnly: boolean
 }
 
@@ -43,6 +43,6 @@ export function stopRequest(
     : { ...request, reason: 'upgrade', release: op.release, isCheckOnly: op.transition }
 }
 
-export function isHandingOver({ op }: CutoverState): boolean {
+function isHandingOver({ op }: CutoverState): boolean {
   return op?.state === 'cutover' || op?.state === 'back'
 }

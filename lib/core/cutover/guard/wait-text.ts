@@ -14,9 +14,9 @@ const stateTexts = new Map([
   ['next', 'which goes first']
 ])
 
-export const busyText = 'busy: hooks.before has asked to wait'
+export const busyText = 'busy: a hook has asked to wait'
 
-/** Whether a node waits for its own `hooks.before`. The cause is `long-busy` after `hooks.timeout`. */
+/** Whether a node waits for its own hooks. The cause is `long-busy` after `hooks.timeout`. */
 export function isBusy(wait: Pick<Wait, 'cause'> | undefined): boolean {
   return wait?.cause === 'busy' || wait?.cause === 'long-busy'
 }

@@ -1,4 +1,4 @@
-/** Keeps the latest answer of the operator's `hooks.before`, which is a fact for the stop guard. */
+/** Keeps the latest answer of the operator's hooks, which is a fact for the stop guard. */
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -18,16 +18,12 @@ const times = {
 export interface HookPort {
   /** The hook's time limit, or null if there is no hook. */
   readonly timeoutMs: number | null
+  /** The release for which `hooks.before` has last asked to wait. */
+  readonly deferredRelease?: string | null
   ask(request: StopRequest, signal: AbortSignal): Promise<HookAnswer>
-  /** Runs `hooks.after`. */
-  finish(request: StopRequest, signal: AbortSignal): Promise<void>
 }
 
-const noHook: HookPort = {
-  timeoutMs: null,
-  ask: () => Promise.resolve('agreed'),
-  finish: () => Promise.resolve()
-}
+const noHook: HookPort = { timeoutMs: null, ask: () => Promise.resolve('agreed') }
 
 interface Listener {
   /** A stop that is still wanted should be requested again. */
@@ -37,7 +33,7 @@ interface Listener {
 
 interface BusyView {
   readonly forMs: number
-  /** The hook has said so twice, so other servers should go first. */
+  /** The hook has said so twice, or has hung, so other servers should go first. */
   readonly isLasting: boolean
   /** The wait is longer than one run of the hook may take. */
   readonly isStuck: boolean
@@ -58,8 +54,6 @@ export class BeforeHook {
   #isRunning = false
   #last: Answered | null = null
   #busySinceMs: number | null = null
-  /** A restart or rollback that `hooks.after` has yet to follow. */
-  #unfinished: StopRequest | null = null
   #cancelTimer = noop
 
   constructor(port: HookPort | undefined, clock: Clock, listener: Listener) {
@@ -79,6 +73,9 @@ export class BeforeHook {
     if (this.#last === null) return 'due'
     const { answer, request: asked, startMs, endMs } = this.#last
     const nowMs = this.#clock.steadyMs()
+    // `hooks.before` is asked only about upgrades, but its answer holds for any stop.
+    const isAskedAgain = asked.reason === 'upgrade' && request.reason !== 'upgrade'
+    if (answer === 'busy' && isAskedAgain && this.busy !== null) return 'busy'
     if (answer === 'busy') return nowMs < startMs + times.retryMs ? 'busy' : 'due'
     const isSame = asked.op === request.op && asked.reason === request.reason
     if (nowMs >= endMs + times.agreedMs || (answer === 'cancelled' && !isSame)) return 'due'
@@ -92,7 +89,7 @@ export class BeforeHook {
     if (!this.#isRunning && nowMs >= last.endMs + times.forgetMs) return null
     const forMs = nowMs - sinceMs
     const isStuck = forMs >= (this.#port.timeoutMs ?? Infinity)
-    return { forMs, isLasting: last.startMs > sinceMs, isStuck }
+    return { forMs, isLasting: last.startMs > sinceMs || isStuck, isStuck }
   }
 
   /** For an upgrade that has left its turn to others, and so does not request its stop. */
@@ -123,18 +120,8 @@ export class BeforeHook {
   }
 
   /** Call it when a stop begins, which uses up the answer. */
-  onStop(request: StopRequest | null): void {
-    const hasAgreed = this.#last?.answer === 'agreed' && this.stateFor(request) === 'agreed'
-    if (hasAgreed && request !== null && request.reason !== 'upgrade') this.#unfinished = request
+  onStop(): void {
     this.#last = this.#busySinceMs = null
-  }
-
-  /** Call it while no handover is in progress. An upgrade runs `hooks.after` when its trial ends. */
-  finish(): void {
-    const request = this.#unfinished
-    if (request === null || this.#isRunning) return
-    this.#unfinished = null
-    this.#run(async (signal) => await this.#port.finish(request, signal))
   }
 
   #run(task: (signal: AbortSignal) => Promise<void>): void {

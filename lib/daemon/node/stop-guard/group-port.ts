@@ -12,7 +12,7 @@ export interface StopLimit {
 
 export interface GroupPort {
   readonly random: Random
-  /** The operator's `hooks.before`. */
+  /** The operator's `hooks.idle` and `hooks.before`. */
   readonly hook?: HookPort
   readonly exchange: Pick<GroupExchange, 'serve' | 'request' | 'answer'>
   /** Null if the unpacked release sets no limit. Rejects if its `ota.json` cannot be read. */

@@ -10,7 +10,7 @@ import { isPreparingHandover } from '../../../core/cutover/edges/pre-install-che
 import type { Event } from '../../../core/cutover/events.ts'
 import { appState, stopsApp, type AppState } from '../../../core/cutover/guard/app-state.ts'
 import { decideStop, nextGuardStep, type StopWait } from '../../../core/cutover/guard/stop-guard.ts'
-import { isHandingOver, type StopRequest } from '../../../core/cutover/guard/stop-request.ts'
+import type { StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 import { busyText, describeStopWait } from '../../../core/cutover/guard/wait-text.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
@@ -148,7 +148,6 @@ export class StopController {
   /** Keeps the roster while a release sets a limit. Must run on the queue. */
   async reconcile(): Promise<void> {
     const { op } = this.#deps.state()
-    if (!isHandingOver(this.#deps.state())) this.#hook.finish()
     this.#roster.noteSync()
     this.#limit = await this.#limitFor(op !== null && op.handover !== null ? op.release : null)
     if (this.#limit === null) return
@@ -175,7 +174,7 @@ export class StopController {
     if (next === 'ask-hook' || next === 'wait-for-hook') this.#end()
     if (next === 'ask-hook' && request !== null) this.#hook.ask(request)
     if (next !== 'stop') return false
-    this.#hook.onStop(request)
+    this.#hook.onStop()
     // Nothing is awaited between the decision and this, so no answer can go out in between.
     this.#isStopping = release !== null
     this.#end()
@@ -235,12 +234,22 @@ export class StopController {
     if (this.#limit !== null && !isStopWanted) this.#request('probe', this.#limit)
   }
 
-  /** Retries the releases that could not start only because the app was failing anyway. */
+  /**
+   * Retries the releases that could not start only because the app was failing anyway, and a migration
+   * that `hooks.before` has put off. That hook is from now on asked while the app runs. It may refuse
+   * only once the app has stopped, so further retries keep their usual delays.
+   */
   retryEvents(): readonly Event[] {
     const state = this.#deps.state()
-    if (this.#limit === null || appState(state) !== 'serving') return []
+    if (appState(state) !== 'serving') return []
+    const deferred = this.#deps.port.hook?.deferredRelease
     return state.quarantine
-      .filter(({ active, code, nextMs }) => active && code === 'baseline-bad' && nextMs !== null)
+      .filter(({ active, nextMs }) => active && nextMs !== null)
+      .filter(({ code, release, tries }) =>
+        code === 'hook'
+          ? release === deferred && tries === 1
+          : code === 'baseline-bad' && this.#limit !== null
+      )
       .map(({ release }) => ({ tag: 'retry', release, isRepaired: true }))
   }
 

@@ -20,6 +20,7 @@ import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limi
 export interface LocalHooks {
   /** How their exit codes are read. */
   readonly dialect: 'upswell' | 'mender' | 'cosmovisor'
+  readonly idle: Argv | null
   readonly before: Argv | null
   readonly after: Argv | null
   readonly timeoutMs: number
@@ -78,7 +79,7 @@ export const noLocalApp: LocalApp = {
   phoneHome: null,
   strike: [],
   migrations: 'run',
-  hooks: { dialect: 'upswell', before: null, after: null, timeoutMs: 600_000 }
+  hooks: { dialect: 'upswell', idle: null, before: null, after: null, timeoutMs: 600_000 }
 }
 
 /** The host properties that a release's requirements are checked against. */

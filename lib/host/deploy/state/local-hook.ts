@@ -20,7 +20,7 @@ export interface VersionChange {
   readonly from: string
   /** The folder of the state before the change. */
   readonly state: string
-  /** Default: `upgrade`. */
+  /** Only `hooks.idle` is asked about anything but an upgrade. */
   readonly reason?: StopRequest['reason']
   /** The hook will run again for this change. */
   readonly isCheckOnly?: boolean
@@ -33,7 +33,7 @@ type HookResult = HookVerdict & {
 }
 
 export interface HookCall extends Pick<LocalHooks, 'dialect' | 'timeoutMs'> {
-  readonly when: 'available' | 'before' | 'after'
+  readonly when: 'available' | 'idle' | 'before' | 'after'
   readonly argv: Argv
   readonly env: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
@@ -53,7 +53,9 @@ export async function callHook(
   })
   const verdict = interpretHookExit(end, dialect)
   const exitCode = end.exit
-  if (verdict.tag === 'failed' && signal?.aborted !== true)
+  // That is how a program such as `test` says no.
+  const isAnswer = when === 'idle' && exitCode === 1
+  if (verdict.tag === 'failed' && !isAnswer && signal?.aborted !== true)
     log?.('hook-failed', { when, tag: verdict.tag, text: verdict.text, output, exitCode })
   return { ...verdict, exitCode, output, isTimeout: end.timedOut }
 }
@@ -61,7 +63,7 @@ export async function callHook(
 /** Runs a hook around a version change. */
 export async function callLocalHook(
   { local, log }: LocalHookDeps,
-  when: 'before' | 'after',
+  when: 'idle' | 'before' | 'after',
   { op, release, from, state, reason = 'upgrade', isCheckOnly = false }: VersionChange,
   signal?: AbortSignal
 ): Promise<HookResult> {
@@ -70,13 +72,14 @@ export async function callLocalHook(
   if (argv === null) return { tag: 'absent', exitCode: null, output: '', isTimeout: false }
   const env = {
     OTA_OP: String(op),
-    OTA_REASON: reason,
     OTA_RELEASE: release,
     OTA_FROM_RELEASE: from,
     OTA_STATE_DIR: state,
+    ...(when === 'idle' && { OTA_REASON: reason }),
     ...(isCheckOnly && { OTA_CHECK_ONLY: '1' })
   }
-  return await callHook({ ...hooks, when, argv, env, ...(signal && { signal }) }, log)
+  const dialect = when === 'idle' ? 'upswell' : hooks.dialect
+  return await callHook({ ...hooks, dialect, when, argv, env, ...(signal && { signal }) }, log)
 }
 
 /** Returns whether there was a failure to record. Once a handover has begun, a retry code is one. */

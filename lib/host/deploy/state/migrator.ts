@@ -11,6 +11,7 @@ import { onDisk } from '../../system/system-errors.ts'
 import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
 import type { HookOutcome } from './jailed-hook.ts'
 import { runLocalHook } from './local-hook.ts'
+import type { OperatorHooks } from './operator-hooks.ts'
 import {
   runTransition,
   type InstalledVersion,
@@ -27,6 +28,8 @@ export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 export interface MigratorDeps extends HomeContext, Pick<TransitionDeps, 'sandboxOf'> {
   readonly failures?: FailureRecorder
   readonly local: () => LocalApp
+  /** Replaces the plain run of `hooks.before`, and remembers a retry code. */
+  readonly hooks?: Pick<OperatorHooks, 'beforeMigration'>
   /** Called for each job, since a jail may become available later. */
   readonly jail: () => Promise<JailLookup>
   /** Hashes an installed tree again. Returns the failure reason, or null. */
@@ -143,7 +146,9 @@ export class Migrator {
     const damage = await verify(release)
     if (damage !== null) return failed(damage)
     const change = { op, release, from: from.release, state: home.gens.path(from.gen) }
-    if (!(await runLocalHook(this.#deps, 'before', change))) return failed('hook')
+    const hook =
+      this.#deps.hooks?.beforeMigration(change) ?? runLocalHook(this.#deps, 'before', change)
+    if (!(await hook)) return failed('hook')
     return await this.#createGeneration(jail, {
       op,
       release,

@@ -1,4 +1,8 @@
-/** Runs `hooks.before` while the app still serves, so that a busy machine can finish its work. */
+/**
+ * Asks the operator's hooks whether the app may be stopped. `hooks.idle` only answers, and is asked
+ * about every planned stop. `hooks.before` may take a backup or drain the server, so it runs once for
+ * an upgrade, and again only after it has itself asked to wait.
+ */
 import type { Event } from '../../../core/cutover/events.ts'
 import type { HookAnswer, StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
@@ -18,31 +22,37 @@ interface OperatorHooksDeps extends LocalHookDeps {
 
 export class OperatorHooks {
   readonly #deps: OperatorHooksDeps
-  /** The upgrade that the hook has agreed to. After a crash, it runs again before the flip. */
+  /** The upgrade that `hooks.before` has agreed to. After a crash, it runs again before the flip. */
   #agreedOp: number | null = null
+  #deferredRelease: string | null = null
 
   constructor(deps: OperatorHooksDeps) {
     this.#deps = deps
   }
 
-  /** The hook's time limit, or null if there is no hook. */
+  /** A hook's time limit, or null if there is none to ask. */
   get timeoutMs(): number | null {
-    const { before, timeoutMs } = this.#deps.local().hooks
-    return before === null ? null : timeoutMs
+    const { idle, before, timeoutMs } = this.#deps.local().hooks
+    return idle === null && before === null ? null : timeoutMs
   }
 
-  /**
-   * Only an upgrade can be cancelled. If it migrates the state, the hook runs again once the state
-   * has no writer, and it may depend on that, so here only a retry code or a time-out counts.
-   */
+  /** The release for which `hooks.before` has last exited with a retry code. */
+  get deferredRelease(): string | null {
+    return this.#deferredRelease
+  }
+
+  /** Runs while the app serves. Only `hooks.before` can cancel, and only an upgrade. */
   async ask(request: StopRequest, signal: AbortSignal): Promise<HookAnswer> {
-    const { op, reason, isCheckOnly } = request
-    const change = { ...this.#changeOf(request), isCheckOnly }
-    const verdict = await callLocalHook(this.#deps, 'before', change, signal)
+    const { op, reason, release, isCheckOnly } = request
+    const change = this.#changeOf(request)
+    const idle = await callLocalHook(this.#deps, 'idle', change, signal)
+    if (idle.tag === 'retry' || idle.tag === 'failed' || signal.aborted) return 'busy'
+    if (reason !== 'upgrade' || (isCheckOnly && this.#deferredRelease !== release)) return 'agreed'
+    const verdict = await callLocalHook(this.#deps, 'before', { ...change, isCheckOnly }, signal)
+    if (verdict.tag === 'retry') this.#deferredRelease = release
     if (verdict.tag === 'retry' || signal.aborted) return 'busy'
-    const hasFailed = verdict.tag === 'failed'
-    if (reason !== 'upgrade') return hasFailed && verdict.isTimeout ? 'busy' : 'agreed'
-    if (hasFailed && (!isCheckOnly || verdict.isTimeout)) {
+    // A check may fail only because the state still has a writer.
+    if (verdict.tag === 'failed' && (!isCheckOnly || verdict.isTimeout)) {
       recordHookFailure(this.#deps, 'before', change, verdict)
       this.#deps.emit({ tag: 'failed', op, reason: 'hook' })
       return 'cancelled'
@@ -51,17 +61,19 @@ export class OperatorHooks {
     return 'agreed'
   }
 
-  /** Lets `hooks.after` undo what `hooks.before` did for a restart or rollback. */
-  async finish(request: StopRequest, signal: AbortSignal): Promise<void> {
-    await callLocalHook(this.#deps, 'after', this.#changeOf(request), signal)
-  }
-
   /** Whether an upgrade may go on. A failing app is not asked ahead, and cannot be busy. */
   async beforeFlip(change: VersionChange): Promise<boolean> {
     if (this.#agreedOp === change.op) return true
     const verdict = await callLocalHook(this.#deps, 'before', change)
     const wasFailing = this.#deps.state().op?.reason === 'baseline-bad'
     if (verdict.tag === 'retry' && wasFailing) return true
+    return !recordHookFailure(this.#deps, 'before', change, verdict)
+  }
+
+  /** Whether a migration may go on. The state has no writer. */
+  async beforeMigration(change: VersionChange): Promise<boolean> {
+    const verdict = await callLocalHook(this.#deps, 'before', change)
+    if (verdict.tag === 'retry') this.#deferredRelease = change.release
     return !recordHookFailure(this.#deps, 'before', change, verdict)
   }
 

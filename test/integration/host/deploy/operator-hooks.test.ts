@@ -1,5 +1,5 @@
-/** What the answers of a real `hooks.before` mean while the app still runs. */
-import { readFileSync } from 'node:fs'
+/** What the answers of real hooks mean while the app still runs. */
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
@@ -14,11 +14,23 @@ const migration = { ...upgrade, isCheckOnly: true }
 const restart: StopRequest = { ...upgrade, reason: 'restart', release: 'old' }
 const change = { op: 7, release: 'new', from: 'old', state: '/state' }
 
-async function setup(t: TestContext, script: string, { timeoutMs = 20_000, reason = '' } = {}) {
+const rollback: StopRequest = { ...restart, reason: 'rollback' }
+
+async function setup(
+  t: TestContext,
+  script: string,
+  { timeoutMs = 20_000, reason = '', idle = '' } = {}
+) {
   const log = join(await t.tmp(), 'log')
-  const record = `echo "$0 $OTA_REASON \${OTA_CHECK_ONLY:-0} $OTA_STATE_DIR" >>${log}`
-  const argv = (name: string) => ['/bin/sh', '-c', `${record}; ${script}`, name]
-  const local = { ...noLocalApp.hooks, before: argv('before'), after: argv('after'), timeoutMs }
+  writeFileSync(log, '')
+  const record = `echo "$0 \${OTA_REASON:--} \${OTA_CHECK_ONLY:-0} $OTA_STATE_DIR" >>${log}`
+  const argv = (name: string, text: string) => ['/bin/sh', '-c', `${record}; ${text}`, name]
+  const local = {
+    ...noLocalApp.hooks,
+    idle: idle === '' ? null : argv('idle', idle),
+    before: argv('before', script),
+    timeoutMs
+  }
   const events: Event[] = []
   const hooks = new OperatorHooks({
     local: () => ({ ...noLocalApp, hooks: local }),
@@ -26,51 +38,66 @@ async function setup(t: TestContext, script: string, { timeoutMs = 20_000, reaso
     state: () => ({ op: { reason } }) as never,
     emit: (event) => events.push(event)
   })
-  return { hooks, events, runs: () => readFileSync(log, 'utf8').trim().split('\n') }
+  return { hooks, events, runs: () => readFileSync(log, 'utf8').split('\n').slice(0, -1) }
 }
 
-test('each exit has its meaning for an upgrade, a migration and a restart', async (t) => {
+const limitFor = (script: string) => (script === 'sleep 60' ? { timeoutMs: 200 } : {})
+
+test('each exit of `hooks.before` has its meaning for an upgrade', async (t) => {
   const expected = {
-    'exit 0': ['agreed', 'agreed', 'agreed'],
-    'exit 75': ['busy', 'busy', 'busy'],
-    'exit 1': ['cancelled', 'agreed', 'agreed'],
-    'sleep 60': ['cancelled', 'cancelled', 'busy']
+    'exit 0': 'agreed',
+    'exit 75': 'busy',
+    'exit 1': 'cancelled',
+    'sleep 60': 'cancelled'
   }
-  for (const [script, answers] of Object.entries(expected)) {
-    const { hooks, events } = await setup(
-      t,
-      script,
-      script === 'sleep 60' ? { timeoutMs: 200 } : {}
-    )
-    const asked = [upgrade, migration, restart].map((request) => hooks.ask(request, signal))
-    t.alike(await Promise.all(asked), answers, script)
-    const failures = answers.filter((answer) => answer === 'cancelled')
-    t.alike(
-      events,
-      failures.map(() => ({ tag: 'failed', op: 7, reason: 'hook' }))
-    )
+  for (const [script, answer] of Object.entries(expected)) {
+    const { hooks, events } = await setup(t, script, limitFor(script))
+    t.is(await hooks.ask(upgrade, signal), answer, script)
+    t.alike(events, answer === 'cancelled' ? [{ tag: 'failed', op: 7, reason: 'hook' }] : [])
   }
+})
+
+test('any exit of `hooks.idle` but 0 delays every stop, and `hooks.before` does not run', async (t) => {
+  for (const idle of ['exit 1', 'exit 75', 'no-such-program', 'sleep 60']) {
+    const { hooks, events, runs } = await setup(t, 'exit 0', { idle, ...limitFor(idle) })
+    for (const request of [upgrade, migration, restart, rollback])
+      t.is(await hooks.ask(request, signal), 'busy', idle)
+    t.alike([events, runs().filter((line) => line.startsWith('before'))], [[], []])
+  }
+  const { hooks, runs } = await setup(t, 'exit 0', { idle: 'exit 0' })
+  for (const request of [restart, upgrade]) t.is(await hooks.ask(request, signal), 'agreed')
+  t.alike(runs(), [
+    'idle restart 0 /state/1-1',
+    'idle upgrade 0 /state/1-1',
+    'before - 0 /state/1-1'
+  ])
 })
 
 test('a hook that has agreed to an upgrade does not run again for it', async (t) => {
   const { hooks, runs } = await setup(t, 'exit 0')
   await hooks.ask(upgrade, signal)
   t.ok(await hooks.beforeFlip(change))
-  t.alike(runs(), ['before upgrade 0 /state/1-1'])
+  t.alike(runs(), ['before - 0 /state/1-1'])
   t.ok(await hooks.beforeFlip({ ...change, op: 8 }))
   t.is(runs().length, 2, 'but it does for another')
 })
 
-test('the first run for a migration is only a check, and a restart is followed up', async (t) => {
+test('`hooks.before` runs once for a migration, and not for a restart or rollback', async (t) => {
   const { hooks, runs } = await setup(t, 'exit 0')
-  await hooks.ask(migration, signal)
-  await hooks.beforeFlip(change)
-  await hooks.finish(restart, signal)
-  t.alike(runs(), [
-    'before upgrade 1 /state/1-1',
-    'before upgrade 0 /state',
-    'after restart 0 /state/1-1'
-  ])
+  for (const request of [restart, rollback, migration])
+    t.is(await hooks.ask(request, signal), 'agreed')
+  t.alike(runs(), [])
+  t.ok(await hooks.beforeMigration(change))
+  t.alike(runs(), ['before - 0 /state'])
+})
+
+test('once it has put off a migration, it is asked about that release while the app runs', async (t) => {
+  const { hooks, runs } = await setup(t, 'exit 75')
+  t.absent(await hooks.beforeMigration(change))
+  t.is(hooks.deferredRelease, 'new')
+  t.is(await hooks.ask(migration, signal), 'busy')
+  t.is(await hooks.ask({ ...migration, release: 'newer' }, signal), 'agreed')
+  t.alike(runs(), ['before - 0 /state', 'before - 1 /state/1-1'])
 })
 
 test('a retry code does not keep a failing app from being replaced', async (t) => {
