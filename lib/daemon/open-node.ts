@@ -280,6 +280,7 @@ function deployerDeps(deployer: Deployer) {
   return {
     deployer,
     traffic: deployer.traffic,
+    verifyCommand: deployer.folders.verifyCommand,
     responsibility: () => deployer.responsibility,
     isMemoryLow: async () => await deployer.isMemoryLow(),
     needsReleaseCommand: async (op, release) =>

@@ -12,6 +12,7 @@ import type { SourceBuilder } from '../../host/builder/source-builder.ts'
 import type { Window } from '../../core/records/authority/policy.ts'
 import type { Pointer } from '../../core/records/current-pointer.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
+import type { VerifyPort } from '../../core/rollout/analysis/verification.ts'
 import type { TrafficPort } from '../../core/records/measurement.ts'
 import type { ZoneOffset } from '../../core/rollout/state/maintenance-windows.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
@@ -88,6 +89,8 @@ export interface NodeDeps {
   readonly readings?: MetricHistory
   /** Request and resource counters of the running versions, and the split between them. */
   readonly traffic?: TrafficPort
+  /** Runs a release's `verify` command. Without it, the node ignores that command. */
+  readonly verifyCommand?: VerifyPort
   /** Whether the installed release has a down migration to the previous one. Default: false. */
   readonly canMigrateDown?: (pointer: Pointer) => Promise<boolean>
   /** Describes the requirements of a release that this host does not meet. */

@@ -59,11 +59,11 @@ export async function runInContainer(
 export async function execInContainer(
   container: ContainerName,
   argv: readonly string[],
-  { timeMs }: Pick<RunBounds, 'timeMs'>
+  limits: Pick<RunBounds, 'timeMs' | 'outputBytesMax' | 'signal' | 'onSpawn'>
 ): Promise<CommandResult> {
   const pidFile = join(bundleFolder(container), `exec-${randomUUID()}`)
   const args = [`--pid-file=${pidFile}`, containerId(container), ...argv]
-  const bounds = { cwd: '/', env: helperEnv, timeMs }
+  const bounds = { ...limits, cwd: '/', env: helperEnv }
   const result = await runBounded(runtimeArgv(container, 'exec', args), bounds)
   if (result.end.exit === null) {
     // The command has its own session, so it has survived the runtime. Under crun it is not the leader.

@@ -1,8 +1,9 @@
 /** Validates a release proposal and turns it into a draft. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
-import { withReleaseCommand } from '../../core/records/authority/pace-extension.ts'
+import { withReleaseCommand, withVerify } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release, Source } from '../../core/records/authority/release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
@@ -175,11 +176,23 @@ function refuseStopLimit(all: readonly OtaJson[]): void {
   })
 }
 
-/** A rollback runs no release command: migration tools may refuse a database that is ahead. */
+/**
+ * A rollback runs no release command: migration tools may refuse a database that is ahead. An
+ * immediate one runs no `verify` command either, since an outage would then undo the rollback.
+ */
 function planOf({ policy, packs, rollsBack }: Proposal): Policy {
   const hasCommand =
     rollsBack === undefined && packs.some(({ otaJson }) => otaJson.release !== undefined)
-  return hasCommand ? { ...policy, ext: withReleaseCommand(policy.ext) } : policy
+  const ext = hasCommand ? withReleaseCommand(policy.ext) : policy.ext
+  const verified = packs.filter(({ otaJson }) => otaJson.verify !== undefined)
+  if (verified.length > 0 && verified.length < packs.length) {
+    throw new OtaError('USAGE', 'only some of the packs have a verify command', {
+      hint: 'set "verify" in every ota.json, or in none'
+    })
+  }
+  const isVerified =
+    verified.length > 0 && !(rollsBack !== undefined && !planRules(policy).awaitsAnalysis)
+  return { ...policy, ext: isVerified ? withVerify(ext) : ext }
 }
 
 /** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
@@ -224,9 +237,9 @@ function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['
       time.migrateMs,
       ({ migrate, release }) => (migrate?.timeoutMs ?? 0) + (release?.timeoutMs ?? 0)
     ),
-    startMs: longest(time.startMs, ({ startTimeoutMs, validate, activate }) =>
+    startMs: longest(time.startMs, ({ startTimeoutMs, validate, activate, verify }) =>
       activate === undefined
-        ? startTimeoutMs
+        ? startTimeoutMs + (verify?.timeoutMs ?? 0)
         : (validate?.timeoutMs ?? 0) + activate.timeoutMs + startTimeoutMs
     ),
     shadowMs: longest(time.shadowMs, ({ shadow }) =>

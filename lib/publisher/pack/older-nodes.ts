@@ -16,6 +16,7 @@ import { isolationSince } from '../../core/records/image/isolation.ts'
 import { isPlainEnv, needsNewerLauncher } from '../../core/records/ota-json/commands.ts'
 import { processesSince } from '../../core/records/ota-json/process-section.ts'
 import { probeKinds } from '../../core/records/ota-json/probes.ts'
+import { verifySince } from '../../core/records/ota-json/verify-section.ts'
 
 interface Tree {
   readonly folder: string
@@ -37,6 +38,7 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  { version: verifySince, feature: 'verify', isUsed: ({ verify }) => verify !== undefined },
   {
     version: groupSince,
     feature: 'handover.maxUnavailable',

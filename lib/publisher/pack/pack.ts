@@ -77,6 +77,7 @@ export async function packFolder(
   for (const { name, start } of image === null ? (otaJson.processes ?? []) : []) {
     await checkProgram(`processes.${name}.start`, start[0] ?? '', tree)
   }
+  if (image === null) await checkProgram('verify.run', otaJson.verify?.run[0] ?? '', tree)
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.

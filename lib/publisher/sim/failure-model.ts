@@ -12,6 +12,7 @@ import {
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
 import { SimulatedAnalysis } from './simulated-analysis.ts'
+import { hasVerify } from '../../core/records/authority/pace-extension.ts'
 import { TrafficModel } from './traffic-model.ts'
 import {
   scaledWorkload,
@@ -124,12 +125,13 @@ export class FailureModel {
       effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
 
-  /** A node's canary analysis; null without traffic or if the plan turns it off. */
+  /** A node's canary analysis; null if it has neither traffic to compare nor a `verify` command. */
   createAnalysis(node: number): AgentAnalysis | null {
     const { requestRate = 0, precedent } = this.#options
-    if (requestRate === 0 || this.#settings.policy === 'off') return null
+    const verifies = hasVerify(this.#rollout.policy)
+    if (!verifies && (requestRate === 0 || this.#settings.policy === 'off')) return null
     const traffic = new TrafficModel(this.#seed, node, requestRate)
-    const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings)
+    const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings, verifies)
     return new AgentAnalysis(model, precedent)
   }
 

@@ -7,6 +7,7 @@ import {
   nextWindowMs,
   observedRelease,
   observeTraffic,
+  observeVerification,
   type Attempt,
   type Canary
 } from '../../core/rollout/analysis/driver.ts'
@@ -14,6 +15,7 @@ import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisState } from '../../core/rollout/analysis/types.ts'
+import { isVerificationDue } from '../../core/rollout/analysis/verification.ts'
 import type { TrafficModel } from './traffic-model.ts'
 import type { Workload } from './workloads.ts'
 
@@ -26,12 +28,15 @@ export interface AnalysisEvent {
 /** Ends an attempt that requires data and never gets enough. */
 const windowsMax = 10_000
 const [release, previous] = ['new', 'old']
+/** What a `verify` command would find cannot be modelled, so it passes within a window. */
+const verifyPass = { failure: null, hasOwnCommand: true }
 
 /** Runs one node's production analysis on modelled traffic. */
 export class SimulatedAnalysis {
   readonly #traffic: Pick<TrafficModel, 'sample'>
   readonly #workload: Workload
   readonly #settings: AnalysisSettings
+  readonly #verifies: boolean
   #attempt: Attempt | null = null
   #hasBaseline: boolean | undefined
   #upgradedMs = Infinity
@@ -39,8 +44,10 @@ export class SimulatedAnalysis {
   constructor(
     traffic: Pick<TrafficModel, 'sample'>,
     workload: Workload,
-    settings: AnalysisSettings
+    settings: AnalysisSettings,
+    verifies = false
   ) {
+    this.#verifies = verifies
     this.#traffic = traffic
     this.#workload = workload
     this.#settings = settings
@@ -49,7 +56,8 @@ export class SimulatedAnalysis {
   hasBaseline(nowMs: number): boolean {
     this.#hasBaseline ??= isMeasurable(
       baselineOf(this.#canary(nowMs).history, previous),
-      this.#settings
+      this.#settings,
+      this.#verifies
     )
     return this.#hasBaseline
   }
@@ -61,7 +69,12 @@ export class SimulatedAnalysis {
   attempt(startMs: number, precedent: Precedent): readonly AnalysisEvent[] {
     const settings = this.#settings
     const upgrade = { release, previous, id: (this.#attempt?.id ?? 0) + 1, settings }
-    const installation = { running: release, upgrade, precedent: () => precedent }
+    const installation = {
+      running: release,
+      upgrade,
+      verifies: this.#verifies,
+      precedent: () => precedent
+    }
     let attempt = followInstallation(this.#canary(startMs), installation)
     this.#upgradedMs = Math.min(this.#upgradedMs, startMs)
     const events: AnalysisEvent[] = []
@@ -78,6 +91,8 @@ export class SimulatedAnalysis {
       } else {
         const samples = this.#samples(attempt, nowMs, durationMs, nowMs - switchedMs)
         attempt = observeTraffic(attempt, { durationMs, samples }, settings)
+        if (isVerificationDue(attempt.analysis))
+          attempt = observeVerification(attempt, verifyPass, settings)
       }
       nowMs += durationMs
     }

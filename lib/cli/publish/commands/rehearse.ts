@@ -1,6 +1,7 @@
 import { fromText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { PPM } from '../../../core/base/units.ts'
+import { withVerify } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { metricsOf, withGateExtensions } from '../../../core/rollout/plan/gate-extensions.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
@@ -56,10 +57,13 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const publisher = createPublisherContext(context)
   const signed = (await readPlan(publisher, flags.text('plan'), requestedNodes, anyRelease)).policy
   const { policy: simulated, given } = toSimulatedPolicy(signed)
-  const requestRate = readRequestRate(context, signed)
+  const verifies = flags.text('traffic') === 'verify'
+  const requestRate = verifies ? 0 : readRequestRate(context, signed)
+  const isAnalysed = verifies || requestRate > 0
   // Modelled traffic has its own background failures.
-  const basePpm = flags.share('base') ?? (requestRate > 0 && effect.tag !== 'crash' ? 0 : PPM / 100)
-  const policy = requestRate > 0 ? simulated : withLatencyMetric(simulated, faults)
+  const basePpm = flags.share('base') ?? (isAnalysed && effect.tag !== 'crash' ? 0 : PPM / 100)
+  const measured = requestRate > 0 ? simulated : withLatencyMetric(simulated, faults)
+  const policy = verifies ? { ...measured, ext: withVerify(measured.ext) } : measured
   // With a selector, simulate only the selected nodes.
   const nodes = signed.targeting.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? 'auto'
@@ -69,7 +73,8 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     cut: partition && { ...partition },
     lies: lie && { ...lie },
     shadows: shadows && { ...shadows },
-    ...(requestRate > 0 && { requestRate })
+    ...(requestRate > 0 && { requestRate }),
+    ...(verifies && { verify: true })
   }
   const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
   const stages = planRules(policy).hasStages
@@ -80,6 +85,7 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     `plan ${plan} (${stages})`,
     `base ${formatShare(basePpm)}`,
     ...(requestRate > 0 ? [`traffic ${requestRate}/s`] : []),
+    ...(verifies ? ['no traffic, verify passes'] : []),
     ...describeFaults(faults),
     ...(given.length === 0 ? [] : [`assuming ${given.join(', ')}`])
   ]
@@ -101,15 +107,20 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     ]
     out.result('summary', { ...summary }, lines)
   }
-  const page = flags.text('html')
-  if (page !== null) {
-    const argv = withoutFlags(context.terminal.argv, ['--html'])
-    const command = shellJoin(['ota-publish', ...argv])
-    const bytes = fromText(rehearsalPage({ facts: headings, command, results, summary }))
-    await writeOutputFile(context, publisher, { path: page, bytes })
-    out.result('page', { path: page }, `${wroteMessage(context, page)}: open it in a browser`)
-  }
+  await writePage(context, { facts: headings, results, summary })
   return { data: { ...summary } }
+}
+
+async function writePage(
+  context: CommandContext,
+  content: Omit<Parameters<typeof rehearsalPage>[0], 'command'>
+): Promise<void> {
+  const path = context.flags.text('html')
+  if (path === null) return
+  const command = shellJoin(['ota-publish', ...withoutFlags(context.terminal.argv, ['--html'])])
+  const bytes = fromText(rehearsalPage({ ...content, command }))
+  await writeOutputFile(context, createPublisherContext(context), { path, bytes })
+  context.out.result('page', { path }, `${wroteMessage(context, path)}: open it in a browser`)
 }
 
 async function simulate(

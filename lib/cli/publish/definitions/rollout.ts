@@ -129,7 +129,8 @@ or sent; the same seed gives the same result.`,
       traffic: option(
         'N',
         `requests per second and node, 0 to 1000, with 1% errors and four outages a day; default 10
-        if the effect or plan needs it, else 0`
+        if the effect or plan needs it, else 0. \`verify\` stands for no traffic and a verify command
+        that passes`
       ),
       effect: option(
         'none|crash=5x|errors=5x|latency=3x|latency=+20%|restart=+1%|NAME',

@@ -49,6 +49,15 @@ export function withLastingHold(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.lastingHold)
 }
 
+/** Whether each node runs the `verify` command of `ota.json` against the release. */
+export function hasVerify({ ext }: Pick<Policy, 'ext'>): boolean {
+  return ext.some(({ tag }) => tag === policyTags.verify)
+}
+
+export function withVerify(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.verify)
+}
+
 function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {
   const others = ext.filter((item) => item.tag !== tag)
   return [...others, { tag, bytes: new Uint8Array(0) }].toSorted((a, b) => a.tag - b.tag)

@@ -80,7 +80,8 @@ export const policyTags = {
   releaseCommand: 134,
   immediate: 135,
   intermittent: 136,
-  lastingHold: 137
+  lastingHold: 137,
+  verify: 138
 } as const
 
 /** The policy extensions that this version does not support. */

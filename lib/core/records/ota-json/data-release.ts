@@ -17,6 +17,7 @@ const programKeys = [
   'persist',
   'assets',
   'release',
+  'verify',
   'migrate',
   'check',
   'shadow',

@@ -20,6 +20,7 @@ import { readCheck, readMigrate, readPersist, readRelease, readState } from './s
 import type { OtaJson, Responsibility, AssetFolder, Listen } from './types.ts'
 import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
 import { destinationPattern } from './destination.ts'
+import { readVerify } from './verify-section.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
 const DAY_S = 86_400
@@ -45,6 +46,7 @@ const keys = [
   'persist',
   'assets',
   'release',
+  'verify',
   'migrate',
   'check',
   'shadow',
@@ -95,6 +97,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     ...get('persist').or({}, (field) => ({ persist: readPersist(field) })),
     ...get('assets').or({}, (field) => ({ assets: readAssets(field, listen, isImage) })),
     ...get('release').or({}, (field) => ({ release: readRelease(field, isImage) })),
+    ...get('verify').or({}, (field) => ({ verify: readVerify(field, scope) })),
     migrate: get('migrate').or(null, (field) => readMigrate(field, isImage)),
     check: get('check').or(null, (field) => readCheck(field, isImage)),
     shadow: readShadow(get('shadow'), scope),

@@ -14,6 +14,7 @@ export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
     ['validate', validate?.run ?? null],
     ['activate', otaJson.activate?.run ?? null],
     ['release', otaJson.release?.run ?? null],
+    ['verify', otaJson.verify?.run ?? null],
     ['migrate', migrate?.run ?? null],
     ['migrate down', migrate?.down ?? null],
     ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],

@@ -215,6 +215,8 @@ export interface OtaJson {
   readonly assets?: readonly AssetFolder[]
   /** Runs like the app, before each handover. */
   readonly release?: Hook
+  /** Tests the new version on each node, once that version is healthy. */
+  readonly verify?: Hook
   readonly migrate: (Hook & { readonly down: Argv | null }) | null
   readonly check: Hook | null
   readonly shadow: {

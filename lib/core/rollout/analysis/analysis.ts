@@ -14,6 +14,23 @@ export interface Precedent {
 
 export const noPrecedent: Precedent = { isFirstStage: true, isFirstNode: true }
 
+/** What is known of the release's `verify` command. */
+export interface Verification {
+  /** Of the new version in this attempt. */
+  readonly result: 'pending' | 'passed' | 'failed'
+  /** How the command failed, such as `exited with code 22`. */
+  readonly failure: string | null
+  /** False while a regression in traffic is being confirmed, which only traffic can do. */
+  readonly replacesTraffic: boolean
+  /**
+   * The old version has failed too, but has no command of its own. It may never have been able to
+   * pass the new one, so its failure does not prove an outage.
+   */
+  readonly isAmbiguous: boolean
+  /** After a failure: the time until the command runs again. */
+  readonly waitMs: number
+}
+
 export interface Analysis extends Precedent {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
@@ -45,6 +62,8 @@ export interface Analysis extends Precedent {
   readonly resources: ResourceCheck | null
   /** The same for the error output that can cause a regression. */
   readonly output: OutputCheck | null
+  /** Null if the release has no `verify` command, or this node runs none. */
+  readonly verification: Verification | null
 }
 
 /** What each version did in about `windowMs`. */

@@ -9,6 +9,7 @@ import {
   enter,
   type Analysis,
   type Precedent,
+  type Verification,
   type AnalysisWindow
 } from './analysis.ts'
 import { baselineOf, recordSample, samplesOf, type History } from './baseline.ts'
@@ -28,9 +29,19 @@ import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Observation } from './sequential-test.ts'
 import { minRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
+import {
+  awaitsVerification,
+  beginVerification,
+  isVerificationDue,
+  verifyIntervalMs,
+  verifyOutageMs,
+  verifySignal,
+  type VerifyResult
+} from './verification.ts'
 
 export interface Upgrade {
   readonly release: string
+  /** Empty for a first install, which is only verified. */
   readonly previous: string
   /** Differs between two upgrades to the same release. */
   readonly id: number
@@ -53,6 +64,8 @@ export interface Installation {
   readonly running: string | null
   /** The upgrade that installed the running version, if there was one and its plan is known. */
   readonly upgrade: (Upgrade & { readonly settings: AnalysisSettings }) | null
+  /** Whether the running release has a `verify` command, and the caller will run it. */
+  readonly verifies?: boolean
   /** Asked when an attempt begins. */
   readonly precedent: (release: string) => Precedent
 }
@@ -84,15 +97,18 @@ export function recordWindow(canary: Canary, window: TrafficWindow, nowMs: numbe
 /** The attempt after an upgrade or a rollback; the same one if nothing has changed. */
 export function followInstallation(canary: Canary, installation: Installation): Attempt | null {
   const { attempt } = canary
-  const { running, upgrade } = installation
+  const { running, upgrade, verifies = false } = installation
   const last = attempt?.release === upgrade?.release ? attempt : null
-  if (upgrade !== null && upgrade.id !== last?.id && upgrade.settings.policy !== 'off') {
+  const isCompared = upgrade?.settings.policy !== 'off'
+  if (upgrade !== null && upgrade.id !== last?.id && (isCompared || verifies)) {
     const { settings, ...identity } = upgrade
-    const baseline = baselineOf(canary.history, upgrade.previous)
-    const resources = beginResourceCheck(canary.usage, upgrade.previous, settings)
+    const past = isCompared ? canary : emptyCanary
+    const baseline = baselineOf(past.history, upgrade.previous)
+    const resources = beginResourceCheck(past.usage, upgrade.previous, settings)
     const isUnmeasured = userOutcomes(baseline).good < minRequests
     const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings, {
       ...installation.precedent(upgrade.release),
+      verifies,
       resources,
       output: resources && beginOutputCheck(samplesOf(canary.usage, upgrade.previous), isUnmeasured)
     })
@@ -153,12 +169,78 @@ export function observeTraffic(
     const analysis = { ...attempt.analysis, elapsedMs: attempt.analysis.elapsedMs + durationMs }
     return { ...attempt, analysis: attributeOutput(analysis, usage, isAllowed, settings) }
   }
-  const counted = usage && isAllowed ? { ...usage, errorLines: null } : usage
+  if (attempt.analysis.signal === verifySignal)
+    return { ...attempt, analysis: awaitNextRun(attempt.analysis, durationMs) }
+  const counted = usage && {
+    ...usage,
+    ...(isAllowed && { errorLines: null }),
+    // The command's requests bypass the proxy, so nothing would explain their CPU time.
+    ...(awaitsVerification(attempt.analysis) && { cpuMs: 0 })
+  }
   const checked = checkResources(attempt.analysis, counted, settings)
   const judged =
     onOutputRise === 'roll-back' ? checkOutput(checked, usage, settings) : withoutRise(checked)
   if (judged.signal === outputSignal) return { ...attempt, analysis: judged }
   return { ...attempt, analysis: observeWindow(judged, { old, new: sample, durationMs }, settings) }
+}
+
+/** After a failure of the `verify` command only its next run decides anything. */
+function awaitNextRun(analysis: Analysis, durationMs: number): Analysis {
+  const { verification: before, elapsedMs } = analysis
+  const verification = before && { ...before, waitMs: Math.max(0, before.waitMs - durationMs) }
+  return { ...analysis, verification, elapsedMs: elapsedMs + durationMs }
+}
+
+/** Takes the result of the run that `isVerificationDue` asked for, against `observedRelease`. */
+export function observeVerification(
+  attempt: Attempt,
+  result: VerifyResult,
+  settings: AnalysisSettings
+): Attempt {
+  const { verification } = attempt.analysis
+  if (verification === null || !isVerificationDue(attempt.analysis)) return attempt
+  const judge = observedRelease(attempt) === attempt.release ? verifyNewVersion : verifyOldVersion
+  const waitMs = verifyIntervalMs(attempt.analysis, settings)
+  return { ...attempt, analysis: judge(attempt, { ...verification, waitMs }, result, settings) }
+}
+
+function verifyNewVersion(
+  { analysis: before, previous }: Attempt,
+  last: Verification,
+  { failure }: VerifyResult,
+  settings: AnalysisSettings
+): Analysis {
+  const verification = { ...last, failure, result: failure === null ? 'passed' : 'failed' } as const
+  const analysis = { ...before, verification }
+  const isFirstInstall = previous === ''
+  if (failure === null) {
+    if (isFirstInstall) return { ...enter(analysis, 'passed'), signal: null }
+    return before.state === 'measuring' ? analysis : compareWithBaseline(analysis, settings)
+  }
+  if (before.state === 'measuring') {
+    const regressed = { ...enter(analysis, 'regressed'), signal: verifySignal, route: null }
+    return { ...regressed, method: 'baseline', resources: null, output: null }
+  }
+  // The node cannot roll back. A first install fails no rollout, so it waits for a pass.
+  return isFirstInstall || before.elapsedMs < settings.periodMs
+    ? analysis
+    : enter(analysis, 'failed')
+}
+
+function verifyOldVersion(
+  { analysis: before }: Attempt,
+  last: Verification,
+  { failure, hasOwnCommand }: VerifyResult,
+  settings: AnalysisSettings
+): Analysis {
+  const verification = { ...last, isAmbiguous: failure !== null && !hasOwnCommand }
+  const analysis = { ...before, verification }
+  if (failure === null) return attribute(analysis, 'recovered', settings)
+  if (before.state === 'verifying') return attribute(analysis, 'affected', settings)
+  if (before.elapsedMs < verifyOutageMs(verification, settings)) return analysis
+  // Nothing speaks for an outage, so a release that has never passed must not be tried for ever.
+  const isHopeless = verification.isAmbiguous && before.attempt >= attemptsMax
+  return isHopeless ? enter(analysis, 'failed') : retry(analysis)
 }
 
 /** Error output is compared for as long as resources are. */
@@ -244,7 +326,7 @@ export function beginAnalysis(
   previous: Analysis | null,
   baseline: Sample,
   settings: AnalysisSettings,
-  start: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources' | 'output'>> = {}
+  start: Partial<Precedent & Pick<Analysis, 'resources' | 'output'> & { verifies: boolean }> = {}
 ): Analysis {
   const { isFirstStage = true, isFirstNode = true, resources = null, output = null } = start
   const retried = previous?.state === 'retrying' ? previous : null
@@ -270,9 +352,11 @@ export function beginAnalysis(
     route: null,
     resources,
     // The old version's history now includes what may have been an outage.
-    output: retried?.output ? restarted(retried.output) : output
+    output: retried?.output ? restarted(retried.output) : output,
+    verification: start.verifies === true ? beginVerification(retried) : null
   }
-  return settings.splitPpm > 0 ? analysis : compareWithBaseline(analysis, settings)
+  const isSplit = settings.splitPpm > 0 && settings.policy !== 'off'
+  return isSplit ? analysis : compareWithBaseline(analysis, settings)
 }
 
 export function observeWindow(
@@ -291,7 +375,9 @@ export function observeWindow(
 /** Call when the old version serves again after state `regressed`. */
 export function afterRollback(analysis: Analysis): Analysis {
   // A split has already shown that the old version was unaffected.
-  return analysis.method === 'split' ? confirm(analysis) : enter(analysis, 'verifying')
+  if (analysis.method === 'split') return confirm(analysis)
+  const verification = analysis.verification && { ...analysis.verification, waitMs: 0 }
+  return { ...enter(analysis, 'verifying'), verification }
 }
 
 /** The signal that raised the alarm. */

@@ -1,7 +1,7 @@
 /** The stored form of a canary analysis and of the measurement history. */
 import * as json from '../../records/json-format.ts'
 import { latencyBuckets, type MetricTotals, type RouteCounts } from '../../records/measurement.ts'
-import type { Analysis } from './analysis.ts'
+import type { Analysis, Verification } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
 import type { Attempt, Canary } from './driver.ts'
 import type { OutputCheck } from './error-output.ts'
@@ -88,6 +88,14 @@ const output = json.object<OutputCheck>({
   risenRate: ['risenRate', json.number]
 })
 
+const verification = json.object<Verification>({
+  result: ['result', json.oneOf('pending', 'passed', 'failed')],
+  failure: ['failure', json.nullable(json.string)],
+  replacesTraffic: ['replacesTraffic', json.boolean],
+  isAmbiguous: ['isAmbiguous', json.boolean],
+  waitMs: ['waitMs', json.number]
+})
+
 function history<T>(format: json.Format<T>): json.Format<History<T>> {
   return json.array(
     json.object<HistoryBlock<T>>({
@@ -117,7 +125,8 @@ export const analysisFormat = json.object<Analysis>({
   signal: ['signal', json.nullable(json.string)],
   route: ['route', json.withDefault(json.nullable(json.string), null)],
   resources: ['resources', json.withDefault(json.nullable(resources), null)],
-  output: ['output', json.withDefault(json.nullable(output), null)]
+  output: ['output', json.withDefault(json.nullable(output), null)],
+  verification: ['verification', json.withDefault(json.nullable(verification), null)]
 })
 
 /** The daemon and the updater store the attempt and its id under different names. */

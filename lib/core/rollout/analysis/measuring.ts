@@ -13,6 +13,7 @@ import {
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { minRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
+import { awaitsVerification, isVerified } from './verification.ts'
 
 /** With fewer windows, the test could not have raised an alarm. */
 const minWindows = 8
@@ -46,26 +47,34 @@ export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettin
     route: null
   }
   const canJudge =
+    analysis.verification !== null ||
     isMeasurable(baseline, settings) ||
     (settings.policy !== 'require' && signalsFor(baseline, settings).length > 0)
   return canJudge ? cleared : enter(cleared, 'not-measured')
 }
 
-/** Whether a baseline is large enough. A plan that requires data needs all of its named metrics. */
-export function isMeasurable(baseline: Sample, settings: AnalysisSettings): boolean {
+/**
+ * Whether a baseline is large enough. A `verify` command needs none, but a plan that requires data
+ * needs all of its named metrics.
+ */
+export function isMeasurable(
+  baseline: Sample,
+  settings: AnalysisSettings,
+  verifies = false
+): boolean {
   const overall = signalsFor(baseline, settings).filter(({ route }) => route === null)
-  return isSufficient(overall, wasBroken(baseline), settings)
+  return isSufficient(overall, verifies || wasBroken(baseline), settings)
 }
 
 function isSufficient(
   signals: readonly Signal[],
-  hasRepaired: boolean,
+  hasOtherEvidence: boolean,
   { policy, metrics }: AnalysisSettings
 ): boolean {
   const required = policy === 'require' ? metrics : []
   const names = signals.map(({ name }) => name)
   const hasRequired = required.every(({ name }) => names.includes(`metric ${name}`))
-  return (hasRepaired || names.length > 0) && hasRequired
+  return (hasOtherEvidence || names.length > 0) && hasRequired
 }
 
 /** The old version that the attempt is compared with. */
@@ -184,6 +193,7 @@ function conclude(
   settings: AnalysisSettings
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
+  if (awaitsVerification(analysis)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary)))
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
@@ -191,6 +201,10 @@ function conclude(
   if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
     return accept(analysis, 'passed', settings)
   }
+  // If the traffic cannot confirm its own regression within the period, the pass counts after all.
+  const mayUsePass = isVerified(analysis) || elapsedMs >= settings.periodMs
+  if (analysis.verification !== null && mayUsePass && isSufficient(measured, true, settings))
+    return accept(analysis, 'passed', settings)
   const isOver = elapsedMs >= settings.periodMs
   if (analysis.method === 'split')
     return isOver ? compareWithBaseline(analysis, settings) : analysis
@@ -217,7 +231,7 @@ function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
   return (isFollower(analysis, settings) ? settings.laterResults : settings.firstResults).some(
     ({ afterMs, requests, warmWindows }) =>
       elapsedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&
-      userOutcomes(canary).good >= requests
+      (isVerified(analysis) || userOutcomes(canary).good >= requests)
   )
 }
 

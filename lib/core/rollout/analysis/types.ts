@@ -46,7 +46,7 @@ export interface AnalysisView {
   readonly attempt: number
   /**
    * What regressed: `errors`, `4xx or empty responses`, `unanswered requests`, `p50 latency`,
-   * `p95 latency`, `p99 latency` or `metric NAME`; otherwise null.
+   * `p95 latency`, `p99 latency`, `metric NAME`, `error output` or `verify`; otherwise null.
    */
   readonly signal: string | null
   /** The route on which it regressed, if only one is known to be affected. */
@@ -57,6 +57,8 @@ export interface AnalysisView {
   readonly watching?: boolean
   /** The regression and its figure in words, without the name of a route; otherwise null. */
   readonly finding?: string | null
+  /** The new version's result in the release's `verify` command; absent without one. */
+  readonly verify?: 'pending' | 'passed' | 'failed'
   /** Why the state is `not-measured`; otherwise null. */
   readonly unmeasured?: string | null
   readonly old: VersionRates

@@ -1,6 +1,6 @@
 /** Describes a canary analysis for `status` and `why`. */
 import type { RouteCounts } from '../../records/measurement.ts'
-import type { Analysis } from './analysis.ts'
+import type { Analysis, Verification } from './analysis.ts'
 import { describeOutput, outputSignal } from './error-output.ts'
 import { quantileMs } from './histogram.ts'
 import { referenceOf } from './measuring.ts'
@@ -9,6 +9,7 @@ import { isUserRoute, sumRoutes, userOutcomes, wasBroken } from './routes.ts'
 import { emptyRoute, requestsOf, type Sample } from './sample.ts'
 import { minRequests } from './signal.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
+import { describeVerification, verifySignal } from './verification.ts'
 
 /** `unmeasured` explains why requests cannot be counted, if that is known. */
 export function analysisView(
@@ -16,7 +17,8 @@ export function analysisView(
   analysis: Analysis,
   unmeasured: string | null = null
 ): AnalysisView {
-  const { state, method, attempt, signal, route } = analysis
+  const { state, method, attempt, signal, route, verification } = analysis
+  const failed = signal === verifySignal ? verification : null
   const hold = analysis.resources?.hold ?? null
   const before = ratesOf(referenceOf(analysis))
   const after = ratesOf(analysis.canary)
@@ -25,12 +27,21 @@ export function analysisView(
     `regression in ${signal ?? 'traffic'}${route === null ? '' : ` on ${where}`}${figures}`
   const cause = state === 'not-measured' ? (unmeasured ?? lackOfData(analysis)) : null
   const text = [
-    stateText(analysis, regression(route ?? ''), cause),
+    failed ? verifyText(analysis, failed) : stateText(analysis, regression(route ?? ''), cause),
+    ...(signal === null && verification ? [verifyNotes[verification.result]] : []),
     ...(hold === null ? [] : [hold]),
     ...comparisons(before, after)
   ].join('; ')
-  const finding = signal === null ? null : regression('one route')
-  const details = { route, finding, hold, unmeasured: cause, watching: analysis.watchMs > 0 }
+  const finding = signal && (failed ? describeVerification(failed) : regression('one route'))
+  const verify = verification && { verify: verification.result }
+  const details = {
+    route,
+    finding,
+    hold,
+    unmeasured: cause,
+    watching: analysis.watchMs > 0,
+    ...verify
+  }
   return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
 }
 
@@ -48,6 +59,25 @@ function stateText(analysis: Analysis, regression: string, unmeasured: string | 
     inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
   }
   return texts[state]
+}
+
+const verifyNotes = {
+  pending: 'waiting for verify.run',
+  passed: 'verify.run passed',
+  failed: 'verify.run failed'
+} as const
+
+/** The state after a failure of the `verify` command. */
+function verifyText({ state, attempt, confirmations }: Analysis, failed: Verification): string {
+  const finding = describeVerification(failed)
+  const texts: Partial<Record<AnalysisState, string>> = {
+    verifying: `rolled back after ${finding}, checking the old version`,
+    outage: `both versions fail, waiting for recovery: ${finding}`,
+    retrying: `rolled back, and will try again: ${finding}`,
+    failed: `failed${confirmations > 0 || failed.isAmbiguous ? ` in ${attempt} attempts` : ''}: ${finding}`,
+    inconclusive: `inconclusive after ${attempt} attempts: ${finding}`
+  }
+  return texts[state] ?? `${finding}, not rolled back`
 }
 
 function passedText({ resources, output }: Analysis): string {

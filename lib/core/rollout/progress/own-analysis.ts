@@ -14,8 +14,10 @@ export function analysisOutcome(
   const state = ownState(context)
   if (state === 'passed') return 'measured'
   if (state === 'failed') return 'fail'
-  // A result that nobody waits for can still halt the rollout.
-  const isSkipped = state === 'measuring' && !context.facts.rollout.rules.awaitsAnalysis
+  // A result that nobody waits for can still halt the rollout. Every plan waits for `verify`.
+  const isAwaited =
+    context.facts.rollout.rules.awaitsAnalysis || context.input.node.analysis?.isVerifying === true
+  const isSkipped = state === 'measuring' && !isAwaited
   const hasNoData = state === null || state === 'not-measured' || isSkipped
   return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
 }

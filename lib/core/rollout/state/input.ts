@@ -136,6 +136,8 @@ export interface NodeFacts {
     readonly state: AnalysisState
     /** Describes a gross rise in the app's resource use, while it lasts. */
     readonly hold?: string | null
+    /** The release's `verify` command has yet to end. */
+    readonly isVerifying?: boolean
   } | null
   /** Whether the running version has been measured enough for a policy's analysis. */
   readonly hasBaseline?: (policy: Policy) => boolean

@@ -6,6 +6,8 @@ import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
 import { acceptsErrorOutput } from '../../../core/records/authority/control.ts'
+import { hasVerify } from '../../../core/records/authority/pace-extension.ts'
+import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import { isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
@@ -13,6 +15,7 @@ import {
   followInstallation,
   nextWindowMs,
   observeTraffic,
+  observeVerification,
   withoutSplit,
   type Attempt,
   type Installation,
@@ -24,6 +27,7 @@ import {
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
+import { awaitsVerification, verifySignal } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
@@ -40,6 +44,7 @@ import { AnalysisStore } from './analysis-store.ts'
 import { saveLastRegression } from './last-regression.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
+import { VerifyRunner } from './verify-runner.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
@@ -55,7 +60,7 @@ interface AnalysisControllerDeps {
   readonly ports: NodePorts
   readonly services: Pick<
     NodeDeps,
-    'authority' | 'deployer' | 'pool' | 'traffic' | 'canMigrateDown'
+    'authority' | 'deployer' | 'pool' | 'traffic' | 'canMigrateDown' | 'verifyCommand'
   >
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
@@ -72,6 +77,7 @@ export class AnalysisController {
   readonly #store: AnalysisStore
   readonly #sampler: TrafficSampler
   readonly #trials: TrialAnalyser
+  readonly #verifier: VerifyRunner
   #isOpen = false
   #cancelTimer: () => void = () => undefined
 
@@ -83,6 +89,7 @@ export class AnalysisController {
     this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store, () =>
       servingRelease(deps.executor.state)
     )
+    this.#verifier = new VerifyRunner(services.verifyCommand, deps.onChange)
     this.#trials = new TrialAnalyser(ports, this.#traffic)
   }
 
@@ -111,11 +118,13 @@ export class AnalysisController {
     const analysis = attempt && {
       release: fromZ32(attempt.release),
       state: attempt.analysis.state,
-      hold: holdOf(attempt)
+      hold: holdOf(attempt),
+      isVerifying: awaitsVerification(attempt.analysis)
     }
     return {
       analysis,
-      hasBaseline: (policy) => isMeasurable(baselineOf(history, running), analysisSettings(policy))
+      hasBaseline: (policy) =>
+        isMeasurable(baselineOf(history, running), analysisSettings(policy), this.#verifies(policy))
     }
   }
 
@@ -131,6 +140,7 @@ export class AnalysisController {
   async close(): Promise<void> {
     this.#isOpen = false
     this.#cancelTimer()
+    this.#verifier.follow(null)
     await this.#store.save()
   }
 
@@ -140,6 +150,7 @@ export class AnalysisController {
     if (!this.#isOpen || executor.state.op?.state === 'back') return
     await this.#updateBaseline()
     await this.#followInstallation()
+    await this.#followVerification()
     const { attempt } = this.#store.canary
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
@@ -151,7 +162,7 @@ export class AnalysisController {
   /** Whether a release is being compared with its predecessor. */
   get isJudging(): boolean {
     const { attempt } = this.#store.canary
-    return attempt !== null && isUndecided(attempt.analysis)
+    return attempt !== null && attempt.previous !== '' && isUndecided(attempt.analysis)
   }
 
   /**
@@ -218,16 +229,30 @@ export class AnalysisController {
     this.#armTimer()
   }
 
+  async #followVerification(): Promise<void> {
+    const { attempt } = this.#store.canary
+    const result = this.#verifier.follow(attempt)
+    const settings = attempt && this.#settings(attempt.release)
+    if (attempt === null || result === null || settings === null) return
+    await this.#update(observeVerification(attempt, result, settings))
+  }
+
   #installation(): Installation {
     const { executor, services } = this.#deps
     const { ownUpgrade, attempts } = executor.persisted
-    const release = executor.state.pointer?.release ?? null
-    const previous = executor.state.pointer?.prev?.release
+    const { pointer, op } = executor.state
+    const release = pointer?.release ?? null
+    const policy = release === null ? null : this.#policy(release)
+    const verifies = policy !== null && this.#verifies(policy)
+    // A first install has nothing to be compared with, but can be verified.
+    const isFirstInstall = verifies && op?.release === release && op.from === null
+    const previous = isFirstInstall ? '' : pointer?.prev?.release
     const isCanary = ownUpgrade?.state === 'running' && ownUpgrade.release === release
-    const settings = isCanary ? this.#settings(release) : null
+    const settings = policy && (isCanary || isFirstInstall) ? analysisSettings(policy) : null
     const isUpgrade = release !== null && previous !== undefined && settings !== null
     return {
       running: release,
+      verifies,
       upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
       precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
     }
@@ -308,6 +333,8 @@ export class AnalysisController {
    */
   async #recordRegression({ release, analysis }: Attempt, message: string): Promise<void> {
     const { ports, services } = this.#deps
+    // The host records a failure of the `verify` command, with that command's output.
+    if (analysis.signal === verifySignal) return
     const isRetracted = analysis.state === 'passed' && analysis.attempt > 1
     if (analysis.state !== 'regressed' && !isRetracted) return
     const failure = isRetracted
@@ -342,8 +369,17 @@ export class AnalysisController {
   }
 
   #settings(release: string): AnalysisSettings | null {
-    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
-    return known && analysisSettings(known.body.policy)
+    const policy = this.#policy(release)
+    return policy && analysisSettings(policy)
+  }
+
+  #policy(release: string): Policy | null {
+    const { trustState } = this.#deps.services.authority
+    return findHeldRelease(trustState, fromZ32(release))?.body.policy ?? null
+  }
+
+  #verifies(policy: Policy): boolean {
+    return this.#verifier.isAvailable && hasVerify(policy)
   }
 }
 
@@ -354,7 +390,8 @@ function holdOf({ analysis }: Attempt): string | null {
 /** Differs whenever a change must be saved, logged and acted on. */
 function milestoneOf(attempt: Attempt | null): string {
   if (attempt === null) return ''
-  return [attempt.release, attempt.id, attempt.analysis.state, holdOf(attempt) !== null].join()
+  const { state, verification } = attempt.analysis
+  return [attempt.release, attempt.id, state, verification?.result, holdOf(attempt) !== null].join()
 }
 
 /** During a rollback, the pointer names the previous release while the failing one still serves. */

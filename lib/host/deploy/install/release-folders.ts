@@ -8,11 +8,13 @@ import {
   type ReleaseCommandDeps,
   type RunReleaseCommand
 } from './release-command.ts'
+import { VerifyCommand, type VerifyCommandDeps } from '../health/verify-command.ts'
 import { releasesOfCommands } from '../home/running-commands.ts'
 import { WrittenFiles } from '../trees/written-files.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 
-interface ReleaseFoldersDeps extends ReleaseCommandDeps, Pick<AssetStoreDeps, 'launcher'> {
+interface ReleaseFoldersDeps extends ReleaseCommandDeps {
+  readonly launcher: AssetStoreDeps['launcher'] & VerifyCommandDeps['launcher']
   readonly files: FileExecutor
   readonly emit: (event: Event) => void
 }
@@ -23,6 +25,7 @@ const firstCheckMs = 3_000
 /** Readies release folders for running, watches what is written to them, and collects them. */
 export class ReleaseFolders {
   readonly command: ReleaseCommand
+  readonly verifyCommand: VerifyCommand
   readonly written: WrittenFiles
   readonly assets: AssetStore
   readonly #deps: ReleaseFoldersDeps
@@ -30,6 +33,7 @@ export class ReleaseFolders {
   constructor(deps: ReleaseFoldersDeps) {
     this.#deps = deps
     this.command = new ReleaseCommand(deps)
+    this.verifyCommand = new VerifyCommand(deps)
     this.written = new WrittenFiles(deps)
     this.assets = new AssetStore({ ...deps, trees: deps.files.trees })
     deps.files.onTreesChanged = async () => await this.assets.sync()
@@ -44,6 +48,7 @@ export class ReleaseFolders {
 
   async open(): Promise<void> {
     await this.#deps.files.open()
+    this.verifyCommand.endLeftovers()
     this.written.watch(firstCheckMs)
     this.assets.sync().catch(inBackground)
   }

@@ -83,7 +83,7 @@ export interface RunningApp extends Installation {
 
 export interface CommandBounds extends Pick<
   RunBounds,
-  'timeMs' | 'outputBytesMax' | 'onSpawn' | 'isAttached'
+  'timeMs' | 'outputBytesMax' | 'onSpawn' | 'isAttached' | 'signal'
 > {
   /** Placeholders in the arguments stay as they are. */
   readonly isLiteral?: boolean
@@ -99,7 +99,7 @@ export interface Program extends ShadowSandbox, HookSandbox {
    * when it restarts the app. An `OtaError` fails the start.
    */
   readonly spawnOrder: (app: Installation, order: SpawnOrder, slot: SlotName) => Promise<SpawnOrder>
-  /** Runs a command beside the running app: a probe, or the responsibility command. */
+  /** Runs a command beside the running app: a probe, `verify`, or the responsibility command. */
   readonly exec: (app: RunningApp, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
   /** Runs a command on its own, in the app's environment: the release command, or `exec`. */
   readonly run: (app: Installation, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
