@@ -1,7 +1,7 @@
 /** A fixed sample of the histories of variables; `npm run test:histories` plays more. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
-import { playVariables } from '../../support/histories/variables-world.ts'
+import { playBusyVariables, playVariables } from '../../support/histories/variables-world.ts'
 
 const seeds = [3, 7, 9, 10, 15, 21]
 const states = [
@@ -35,4 +35,8 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
     states.filter((state) => !seen.has(state)),
     []
   )
+})
+
+test('if the first server is busy, another tries the change, and the first follows', async (t) => {
+  t.is((await playBusyVariables(1)).violation, null)
 })

@@ -3,10 +3,12 @@
  * are removed. Once `--wait` has told a verdict, only a later change may alter it.
  */
 import { compare, toText } from '../../../lib/core/base/bytes.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { VariableChange } from '../../../lib/core/records/authority/variables.ts'
 import type { Keyring } from '../../../lib/core/trust/private/keyring.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import type { GroupPort } from '../../../lib/daemon/node/stop-guard/group-port.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { idOfStatement } from '../core/statements.ts'
 import type { Build } from './app.ts'
@@ -67,6 +69,13 @@ export async function playVariables(seed: number): Promise<VariablesResult> {
   return world
 }
 
+/** The first of three servers to try a change has a hook that says that it is busy. */
+export async function playBusyVariables(seed: number): Promise<VariablesResult> {
+  const world = new VariablesWorld(seed)
+  await world.playBusy()
+  return world
+}
+
 class VariablesWorld implements ServerWorld, VariablesResult {
   readonly network: Network
   readonly seed: number
@@ -87,6 +96,8 @@ class VariablesWorld implements ServerWorld, VariablesResult {
   /** Servers that were away, and may start once with what they had. */
   readonly #returning = new Set<Server>()
   #count = 0
+  /** Null if the servers have no hooks. */
+  #isBusy: ((server: Server) => boolean) | null = null
 
   constructor(seed: number) {
     this.seed = seed
@@ -115,7 +126,22 @@ class VariablesWorld implements ServerWorld, VariablesResult {
 
   async equip(server: Server, process: NonNullable<Server['process']>) {
     const variables = await appOf(server).connect(process.clock, () => process.isAlive)
-    return { deps: { variables }, options: { keyring } }
+    const group = this.#isBusy === null ? undefined : this.#hookPort(server)
+    return { deps: { variables, group }, options: { keyring } }
+  }
+
+  /** The app overlaps its successor, so no other member is asked. */
+  #hookPort(server: Server): GroupPort {
+    const ask = async () => (this.#isBusy?.(server) === true ? 'busy' : 'agreed')
+    return {
+      random: this.#random,
+      hook: { timeoutMs: 10 * MINUTE, ask },
+      exchange: { serve: noop, request: noop, answer: noop },
+      limitOf: async () => null,
+      hasFailedProbe: () => false,
+      onBlocked: noop,
+      isOutdated: () => false
+    }
   }
 
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
@@ -139,6 +165,25 @@ class VariablesWorld implements ServerWorld, VariablesResult {
       this.reached.add(step)
       await this.#apply(step)
     }
+  }
+
+  async playBusy(): Promise<void> {
+    let first: Server | undefined
+    this.#isBusy = (server) => server === (first ??= server)
+    await this.#seeder.boot()
+    await this.#team.found()
+    await this.#release()
+    for (let i = 0; i < 3; i++) await this.#join()
+    await this.#settle({})
+    const next = await this.#change({ A: this.#value('good') })
+    await this.network.run(15 * MINUTE)
+    for (const server of this.#online) {
+      const hasIt = appOf(server).env?.['A'] === next['A']
+      if (hasIt === (server === first))
+        this.#fail(`${server.name} ${hasIt ? 'restarted although it is busy' : 'is held up'}`)
+    }
+    this.#isBusy = () => false
+    await this.#settle(next)
   }
 
   async #apply(step: string): Promise<void> {
