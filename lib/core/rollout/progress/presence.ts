@@ -27,8 +27,8 @@ export function countOnlineNodes(context: RolloutContext, run: Run, stage: numbe
   const isOnline = (member: CensusMember): boolean => !isOffline(context, run, member)
   const online = channelMembers(input, facts.rollout).filter(isOnline)
   if (!isCensusExact(online.length, facts.rollout) && !hasMajority(context, run)) return null
-  // If most nodes wait for their operators, the stages wait too, or those nodes would have none.
-  const skipsLate = 2 * online.filter(({ upgradesLate }) => upgradesLate).length < online.length
+  // If no node can upgrade now, the stages wait, or all nodes would later upgrade together.
+  const skipsLate = online.some(({ heldBack }) => !heldBack)
   return assigned.filter((member) => isOnline(member) && !(skipsLate && member.upgradesLate)).length
 }
 

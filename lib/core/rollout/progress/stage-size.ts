@@ -19,6 +19,20 @@ export function countAssignedNodes(
   return isExact ? (assignedNodes(input, rollout, stage)?.length ?? null) : null
 }
 
+/**
+ * The share of the channel that does not wait for its operator or for `policy.minAge`, which is all
+ * that a signed quota can draw on. It is 1 if every node waits.
+ */
+export function promptShare(input: MembersInput, rollout: Rollout): number {
+  const members = channelMembers(input, rollout)
+  return cached(shares, members, () => {
+    const prompt = members.filter(({ upgradesLate }) => upgradesLate !== true).length
+    return prompt === 0 ? 1 : prompt / members.length
+  })
+}
+
+const shares = new WeakMap<readonly CensusMember[], number>()
+
 /** Whether a census of this many members lists nearly all nodes of the plan. */
 export function isCensusExact(members: number, { stagePlan }: Rollout): boolean {
   return members < censusMax && members * 10 >= stagePlan.nodes * 9

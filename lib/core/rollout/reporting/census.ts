@@ -85,7 +85,11 @@ export function takeCensus(
     reportedAnchors: [...due.reportedAnchors, due.anchor]
   }
   // Between rollouts it warns the next one, which may begin before this node reports again.
-  const isWaiting = open === null ? minAgeMs(input) > 0 : isTooNew({ input, facts: open, wakeup })
+  // Under stages the flag stays, or the first node to clear it would make the others' stages empty.
+  const isWaiting =
+    open === null || open.rollout.rules.hasStages
+      ? minAgeMs(input) > 0
+      : isTooNew({ input, facts: open, wakeup })
   const evidence = sampled ? [draftCensus(input, anchor, { interval, seq: 0, isWaiting })] : []
   return { memory: updated, evidence }
 }

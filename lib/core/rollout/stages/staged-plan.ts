@@ -28,7 +28,7 @@ import {
 import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { endSoloIfPassed, soloStallReason, hasFirstCommandFailed } from './solo-canary.ts'
-import { countAssignedNodes } from '../progress/stage-size.ts'
+import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
@@ -233,7 +233,9 @@ function maySkip(context: RolloutContext, run: Run, planned: PlannedStage): bool
 
 /** Caps the quota at half the online nodes of later stages, if presence records show who they are. */
 function baselineQuota(context: RolloutContext, run: Run, { minBaseline }: PlannedStage): number {
-  if (minBaseline === 0 || !hasMajority(context, run)) return minBaseline
+  if (minBaseline === 0) return 0
+  if (!hasMajority(context, run))
+    return Math.floor(minBaseline * promptShare(context.input, context.facts.rollout))
   const later = context.facts.rollout.stagePlan.list.slice(run.stage)
   const online = later.reduce(
     (sum, { stage }) => sum + (countOnlineNodes(context, run, stage) ?? 0),
@@ -253,7 +255,9 @@ function effectiveQuota(
   const drawn =
     countOnlineNodes(context, run, run.stage) ??
     countAssignedNodes(context.input, context.facts.rollout, run.stage)
-  return drawn === null ? minCanaries : Math.min(minCanaries, Math.max(1, Math.ceil(drawn / 2)))
+  if (drawn === null)
+    return Math.ceil(minCanaries * promptShare(context.input, context.facts.rollout))
+  return Math.min(minCanaries, Math.max(1, Math.ceil(drawn / 2)))
 }
 
 function leaveBaking(context: RolloutContext, run: Run): Run {

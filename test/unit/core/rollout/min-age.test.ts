@@ -67,6 +67,35 @@ test('a first stage whose nodes all wait does not stall a staged plan', (t) => {
   t.absent(draw.upgraded.some((node) => first.some(({ hex }) => hex === node.hex)))
 })
 
+/** Sixty nodes on a new release, of which the first `late` have the minimum age. */
+function stagedFleet(late: number, minAgeMs: number): MeasuringFleet {
+  const fleet = new MeasuringFleet({ nodes: 60 })
+  for (const node of fleet.nodes.slice(0, late)) setMinAge(node, minAgeMs)
+  return fleet
+}
+
+test('a staged plan completes even if most of its nodes wait', (t) => {
+  for (const late of [40, 59]) {
+    const fleet = stagedFleet(late, 2 * DAY)
+    const minutes = fleet.advance(90 * MINUTE, () => fleet.phases === 'completed')
+    t.is(fleet.phases, 'completed', `${late} of 60 wait: ${Math.round(minutes)} minutes`)
+    t.ok(fleet.upgraded.length > 0)
+    t.absent(fleet.upgraded.some((node) => fleet.nodes.indexOf(node) < late))
+  }
+})
+
+test('if all nodes wait, they still upgrade in stages', (t) => {
+  const fleet = stagedFleet(60, 2 * HOUR)
+  fleet.advance(3 * HOUR, () => fleet.upgraded.length > 0)
+  fleet.advance(MINUTE)
+  t.ok(
+    fleet.upgraded.length > 0 && fleet.upgraded.length <= 15,
+    `${fleet.upgraded.length} at first`
+  )
+  fleet.advance(HOUR, () => fleet.phases === 'completed')
+  t.is(fleet.phases, 'completed')
+})
+
 test('releases that come faster than the minimum age are still installed, each in its time', (t) => {
   for (const [nodes, indexes] of [
     [3, [0]],
