@@ -14,8 +14,8 @@ export type Event =
   | { readonly tag: 'placed'; readonly op: number }
   | { readonly tag: 'prepared'; readonly op: number; readonly plan: HandoverPlan }
   | { readonly tag: 'failed'; readonly op: number; readonly reason: Reason }
-  /** Install the release that is ready: this node's turn has come. */
-  | { readonly tag: 'upgrade'; readonly release: ReleaseName }
+  /** Install the release that is ready. With `isShadowed`, the last shadow run's result stands. */
+  | { readonly tag: 'upgrade'; readonly release: ReleaseName; readonly isShadowed?: boolean }
   /** Restart the running release as a baseline node. */
   | { readonly tag: 'restart' }
   /** Run the release in a shadow without installing it. */

@@ -96,7 +96,7 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
       return tick(builder)
     case 'upgrade':
     case 'shadow':
-      return preInstall.beginTurn(builder, event.release, event.tag)
+      return preInstall.beginTurn(builder, event)
     case 'restart':
       return beginRestart(builder)
     case 'confirmed':

@@ -39,6 +39,10 @@ export interface PlanRules {
   readonly hasBriefTurns: boolean
   /** A sync with any one peer confirms a turn, so that a dead peer causes no delay. */
   readonly anyPeerConfirmsTurn: boolean
+  /** A queue starts at once when all its members have announced the rollout. */
+  readonly presenceConfirmsTurn: boolean
+  /** A node does its shadow run while it waits for its turn. */
+  readonly shadowsEarly: boolean
   /** A node that is held or pinned moves to the end of the queue, instead of using up a turn. */
   readonly heldNodesGoLast: boolean
   /** A node with more than its share of the traffic waits for a later stage. */

@@ -35,6 +35,8 @@ const staged: PlanRules & JointRules = {
   growsWithSuccesses: false,
   hasBriefTurns: false,
   anyPeerConfirmsTurn: false,
+  presenceConfirmsTurn: false,
+  shadowsEarly: false,
   heldNodesGoLast: false,
   delaysHeavyNodes: true,
   claimsPlace: false,
@@ -175,6 +177,8 @@ const rows: readonly Row[] = [
     // Several nodes upgrade at once, which it makes up for by halting sooner.
     when: ['paced', 'small'],
     rules: {
+      presenceConfirmsTurn: true,
+      shadowsEarly: true,
       earlyResultSeq: reportSeq.closing,
       successCloses: true,
       retriesAfterOthersFailed: true,
@@ -193,6 +197,7 @@ const rows: readonly Row[] = [
       upgradesByHalves: true,
       hasBriefTurns: true,
       anyPeerConfirmsTurn: true,
+      shadowsEarly: false,
       heldNodesGoLast: true,
       earlySuccessBy: 'handover',
       earlyResultSeq: reportSeq.closing,

@@ -31,6 +31,7 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
     extendedMs: maxWarmUpMs + 3 * MINUTE,
     firstResults: results,
     laterResults: results,
+    retryResults: results,
     watchMs: 0
   }
 }

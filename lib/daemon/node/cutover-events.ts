@@ -169,7 +169,9 @@ function actionEvents(
       const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
       // Blocked until the op's own deadline.
       if (isReady && op.deadline !== null) return []
-      return isReady ? [{ tag: action.tag, release }] : fetchEvents(release, state, trustState)
+      if (!isReady) return fetchEvents(release, state, trustState)
+      const isShadowed = action.tag === 'upgrade' && action.isShadowed === true
+      return [isShadowed ? { tag: 'upgrade', release, isShadowed } : { tag: action.tag, release }]
     }
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []

@@ -28,6 +28,7 @@ import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
 import { shiftCutoverTimes } from '../../core/cutover/shift-times.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
 import { rolloutsOf } from '../../core/evidence/rollouts.ts'
+import type { PlanRules } from '../../core/evidence/mode-rules.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -228,7 +229,8 @@ export class CutoverExecutor {
     const { deployer, authority } = services
     const { trustState } = authority
     const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
-    const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
+    const isEarly = (release: string) => this.#rulesOf(release)?.hasStages === false
+    const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf, isEarly })
     // A single write: a crash between the two would leave a canary that never reports.
     await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
     this.#state = next.state
@@ -268,17 +270,20 @@ export class CutoverExecutor {
         const { services } = this.#deps
         const isMemoryLow = (await services.isMemoryLow?.()) === true
         const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
-        const rollout = rolloutsOf(services.authority.trustState).get(toHex(fromZ32(release)))
-        const facts = { mayPause, isMemoryLow, needsReleaseCommand }
-        await this.step({
-          tag: 'confirmed',
-          op,
-          ...facts,
-          skipsChecks: rollout?.rules.skipsPreInstallChecks === true
-        })
+        const rules = this.#rulesOf(release)
+        // A jail can show nothing new about a release that has already served here.
+        const isRetry = rules?.shadowsEarly === true && release in this.#persisted.attempts
+        const skipsChecks = isRetry || rules?.skipsPreInstallChecks === true
+        const facts = { mayPause, isMemoryLow, needsReleaseCommand, skipsChecks }
+        await this.step({ tag: 'confirmed', op, ...facts })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
     else this.push({ tag: 'halted', release, why: result.why })
+  }
+
+  #rulesOf(release: string): PlanRules | undefined {
+    const { trustState } = this.#deps.services.authority
+    return rolloutsOf(trustState).get(toHex(fromZ32(release)))?.rules
   }
 
   #checkRelease(release: string, isRepeated = false): GuardResult {

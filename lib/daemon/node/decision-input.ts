@@ -1,5 +1,6 @@
 import { type Bytes } from '../../core/base/bytes.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
+import { canShadowEarly } from '../../core/cutover/edges/pre-install-check.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
@@ -90,6 +91,7 @@ export function buildDecisionInput(
       schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
       quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
+      needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),
       busy: isBusy(state) ? toId(op?.release) : null,
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },

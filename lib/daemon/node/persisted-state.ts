@@ -61,7 +61,12 @@ const releasesKept = 8
 export function afterStep(
   before: PersistedState,
   { lines, commands, state }: Step,
-  now: { readonly ms: number; readonly resumeOf: (release: string) => number }
+  now: {
+    readonly ms: number
+    readonly resumeOf: (release: string) => number
+    /** Whether a release's shadow runs are part of this node's upgrade, instead of a shadow phase. */
+    readonly isEarly?: (release: string) => boolean
+  }
 ): PersistedState {
   let after = before
   for (const line of lines) {
@@ -89,13 +94,21 @@ export function afterStep(
     if (command.tag !== 'report') continue
     if (command.again) after = afterRestart(after, command, now.ms)
     else {
-      after = afterPreInstallCheck(after, command)
-      after = afterShadow(after, command, now.resumeOf)
-      if (state.pointer !== null) after = afterReport(after, command, now)
+      const report = now.isEarly?.(command.release) === true ? asInTurn(command) : command
+      after = afterPreInstallCheck(after, report)
+      after = afterShadow(after, report, now.resumeOf)
+      if (state.pointer !== null) after = afterReport(after, report, now)
     }
   }
   const applied = after.applied.filter((release) => release !== state.pointer?.release)
   return applied.length === after.applied.length ? after : { ...after, applied }
+}
+
+/** A release that fails an early shadow run has failed an attempt, as it would have in its turn. */
+function asInTurn(report: Report): Report {
+  return report.result === 'shadowed' && report.why === 'own'
+    ? { ...report, result: 'failed' }
+    : report
 }
 
 /** Records an uncommitted baseline restart: `failed` if the app was at fault, otherwise `kept`. */

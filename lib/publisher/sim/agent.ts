@@ -70,6 +70,7 @@ export class Agent {
       previous: this.#previous,
       quarantine: this.#quarantine,
       staged: this.#staged,
+      needsShadow: this.#needsShadow(model),
       busy: this.#busyWith(),
       upgrade: this.#upgrade,
       shadowed: this.#shadowed,
@@ -155,14 +156,17 @@ export class Agent {
       case 'restart':
         this.#restartMs = nowMs + model.startMs(this.index, this.starts)
         return
-      case 'upgrade':
+      case 'upgrade': {
+        const isShadowed = action.isShadowed === true || !model.hasShadowInTurn(this.starts)
+        const checkedMs = nowMs + (isShadowed ? 0 : model.shadowMs(this.index))
         this.#starting = {
           release: action.release,
-          atMs: nowMs + model.startMs(this.index, this.starts)
+          atMs: checkedMs + model.startMs(this.index, this.starts)
         }
         this.#staged = null
         this.starts++
         return
+      }
       case 'rollback':
         if (action.atMs > nowMs) return
         this.#analysis?.cancel()
@@ -188,6 +192,12 @@ export class Agent {
     if (this.#newFailure.atMs > nowMs) return
     if (model.happens(this.#newFailure)) this.#fail(nowMs)
     else this.#newFailure = noFailure
+  }
+
+  /** A shadow run that is to fail is left to the node's turn, where it has the same result. */
+  #needsShadow(model: FailureModel): boolean {
+    const isUntried = this.#staged !== null && this.#shadowed === null && this.starts === 0
+    return isUntried && model.hasShadowInTurn(0) && model.shadow(this.index) !== 'fail'
   }
 
   #busyWith(): Bytes | null {

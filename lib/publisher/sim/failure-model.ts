@@ -188,14 +188,21 @@ export class FailureModel {
     return how === 'failed' ? 'fail' : 'unable'
   }
 
+  /** Whether an upgrade includes a shadow run, after `starts` earlier attempts on the node. */
+  hasShadowInTurn(starts: number): boolean {
+    const { policy, rules } = this.#rollout
+    const isRetry = rules.shadowsEarly && starts > 0
+    return policy.approvals.shadow !== 'off' && !rules.skipsPreInstallChecks && !isRetry
+  }
+
   /** A shadow takes the startup time plus the plan's observation time. */
   shadowMs(node: number): number {
     return this.startMs(node, 0) + this.#rollout.policy.time.shadowMs
   }
 
-  /** A download takes one to sixty seconds. */
+  /** Downloading and unpacking a patch takes one to fifteen seconds. */
   fetchMs(node: number, starts: number): number {
-    return 1_000 + 59_000 * randomFor(this.#seed, node, randomStreams.fetch, starts)
+    return 1_000 + 14_000 * randomFor(this.#seed, node, randomStreams.fetch, starts)
   }
 
   /** The new version starts in two to twenty seconds. */

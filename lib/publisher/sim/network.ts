@@ -2,7 +2,11 @@
 import { assert } from '../../core/base/assert.ts'
 import { alloc, type Bytes } from '../../core/base/bytes.ts'
 import type { Random } from '../../core/base/ports.ts'
-import { DAY, HOUR } from '../../core/base/units.ts'
+import { DAY, HOUR, SECOND } from '../../core/base/units.ts'
+import { censusInterval, censusTtlMs, hourly } from '../../core/evidence/census/census-set.ts'
+import type { EvidenceDraft } from '../../core/records/evidence/types.ts'
+import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import { censusPlatforms } from '../../core/rollout/reporting/census.ts'
 import { encodeBody, type KnownBody } from '../../core/records/authority/statement-body.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release } from '../../core/records/authority/release.ts'
@@ -57,6 +61,21 @@ export function createSimNetwork(random: Random, policy: Policy): SimNetwork {
     release: statementId(release.canonical),
     joinedMs: simEpochMs - ageMs
   }
+}
+
+/** The census entry of a node that runs the old release, between rollouts. */
+export function earlierCensus({ id, old }: SimNetwork, atMs: number): EvidenceDraft {
+  const census = {
+    running: old.slice(0, 8),
+    protoLow: wireVersions.low,
+    protoHigh: wireVersions.high,
+    eraBits: 0,
+    migratable: true,
+    platform: censusPlatforms.indexOf(simPlatform) + 1,
+    flags: 0
+  }
+  const header = { subject: id.slice(0, 16), stage: 0, interval: censusInterval(atMs), seq: 0 }
+  return { ...header, ttlS: censusTtlMs(hourly) / SECOND, body: { tag: 'census', census } }
 }
 
 function buildTrust({ key }: KeyPair, feed: Bytes): Trust {

@@ -23,6 +23,7 @@ import { ReportFalsifier } from './false-reports.ts'
 import type { SimulationOptions } from './options.ts'
 import {
   createSimNetwork,
+  earlierCensus,
   simEpochMs,
   simChannel,
   simPlatform,
@@ -42,8 +43,11 @@ import {
 const limitMsDefault = 60 * DAY
 /** Longer than any completed rollout can still be halted. */
 const lateHaltMs = 6 * HOUR
-/** Bounds on the tick length. Evidence published in one tick is delivered in the next. */
-const tickMsMax = 30 * SECOND
+/**
+ * Bounds on the tick length. Evidence published in one tick is delivered in the next, and a sync
+ * takes two. A real sync takes one to fifteen seconds, and longer the more nodes are reporting.
+ */
+const tickMsMax = { queue: 2 * SECOND, stages: 10 * SECOND }
 const tickMsMin = 100
 /** A placeholder signature. Simulated evidence is neither signed nor verified. */
 const emptySignature = alloc(64)
@@ -88,7 +92,8 @@ export class Simulation {
     this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
     this.#wakesAll = options.asksAll === true || rollout.rules.awaitsEveryMember
     const { settleMs, checkpointsMs } = policy.gate
-    const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
+    const longestMs = rollout.rules.hasStages ? tickMsMax.stages : tickMsMax.queue
+    const finest = Math.min(longestMs, settleMs / 2, (checkpointsMs[0] ?? Infinity) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
     this.#scheduler = new TickScheduler(tickMs, (due, nowMs) => this.#tick(due, nowMs))
   }
@@ -382,12 +387,25 @@ export class Simulation {
     this.#topology.broadcast(agent.index, evidence, nowMs)
   }
 
+  /** The nodes of a queue know each other from the census of the hour before the release. */
+  #countMembers(): void {
+    const atMs = simEpochMs - HOUR / 2
+    const draft = earlierCensus(this.network, atMs)
+    for (let index = 0; index < this.#fleet.size; index++) {
+      if (offlineUntilMs(this.#options, index, atMs) > atMs) continue
+      const encoded = encodeEvidence(this.network.id, this.#fleet.key(index), atMs / SECOND, draft)
+      for (const { pool } of this.#topology.all)
+        pool.add(sealEvidence(encoded, emptySignature), atMs)
+    }
+  }
+
   #scheduleStart(): void {
     const { agents, turns } = this.#scheduler.at(simEpochMs)
     for (const { watcher } of this.#topology.all) {
       watcher.nextMs = simEpochMs
       agents.push(watcher)
     }
+    if (this.#rollout.rules.awaitsEveryMember) this.#countMembers()
     if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
     else turns.push(...this.#topology.main.planner.voters)
   }

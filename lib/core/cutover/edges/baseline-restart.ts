@@ -41,7 +41,7 @@ export function beginRestart(step: StepBuilder): boolean {
 export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan): void {
   const restartPlan = { restarts: true, transition: false, back: 'code' } as const
   step.edge(6, { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })
-  if (!beginTurn(step, op.release, 'upgrade')) step.drop(26, 'held')
+  if (!beginTurn(step, { tag: 'upgrade', release: op.release })) step.drop(26, 'held')
 }
 
 /** Cancels a pending restart. Returns false if its handover has begun and must finish. */

@@ -17,9 +17,9 @@ const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 /** Edge 7: the node's turn begins. The caller must enrol first, if required. */
 export function beginTurn(
   step: StepBuilder,
-  release: ReleaseName,
-  kind: 'upgrade' | 'shadow'
+  event: Extract<Event, { tag: 'upgrade' | 'shadow' }>
 ): boolean {
+  const { release, tag: kind } = event
   const { op, held, fault, slots, live, pointer } = step.state
   if (op === null || op.release !== release || op.state !== 'waiting') return false
   if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
@@ -27,7 +27,11 @@ export function beginTurn(
   const free = pointer === null ? slots[live] === null : slots[otherSlot(live)] === null
   if (!free && kind === 'upgrade') return false
   const rehearsals = op.rehearsals + 1
-  step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts: null })
+  // A migration is always tested on fresh state, and a check that blocked is tried again.
+  const isChecked =
+    event.tag === 'upgrade' && event.isShadowed === true && !op.transition && op.reason === null
+  const verdicts = isChecked && !lacksRequiredCheck(op, op.verdicts) ? op.verdicts : null
+  step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts })
   step.command({ tag: 'confirm', op: op.op, release })
   return true
 }
@@ -47,6 +51,10 @@ export function onConfirmed(
     if (op.turn !== 'upgrade') return false
     if (!exceedsMaxPause(op)) return proceedToHandover(step, op, event)
     block(step, op, 'pause')
+    return true
+  }
+  if (op.verdicts !== null && needsPreInstallCheck(found)) {
+    finishPreInstallCheck(step, op.verdicts)
     return true
   }
   if (needsPreInstallCheck(op)) {
@@ -160,12 +168,28 @@ export function onShadowed(
   // Loading while the old version still serves adds no downtime.
   const isLoaded = bothUseControlStream(op) && !op.transition
   step.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
-  const isMissingCheck = (['shadow', 'egress'] as const).some(
-    (check) => op[check] === 'require' && verdicts[check] !== 'pass'
-  )
-  if (isMissingCheck) block(step, { ...op, verdicts }, 'unavailable')
+  if (lacksRequiredCheck(op, verdicts)) block(step, { ...op, verdicts }, 'unavailable')
   else finishPreInstallCheck(step, verdicts)
   return true
+}
+
+function lacksRequiredCheck(op: Op, verdicts: Verdicts | null): boolean {
+  return (['shadow', 'egress'] as const).some(
+    (check) => op[check] === 'require' && verdicts?.[check] !== 'pass'
+  )
+}
+
+/** Whether the staged release has a shadow run ahead of it that could be done before its turn. */
+export function canShadowEarly({
+  state,
+  turn,
+  deadline,
+  verdicts,
+  transition,
+  shadow
+}: Op): boolean {
+  const isIdle = state === 'waiting' && turn === 'no' && deadline === null
+  return isIdle && verdicts === null && !transition && shadow !== 'off'
 }
 
 /** Edge 28: a pre-install check failed. */

@@ -1,5 +1,6 @@
 /** Judges the windows of the new version: until its result, and in the watch after that. */
 import { enter, type Analysis, type AnalysisWindow } from './analysis.ts'
+import { mayEndEarly, mayEndUnmeasured } from './early-result.ts'
 import { userOutcomes, wasBroken } from './routes.ts'
 import { addSamples, emptySample, isEmpty, type Sample } from './sample.ts'
 import {
@@ -18,7 +19,7 @@ import { awaitsVerification, isVerified } from './verification.ts'
 /** With fewer windows, the test could not have raised an alarm. */
 const minWindows = 8
 /** A result from this many requests needs no second look. */
-const ampleRequests = 1_000
+const ampleRequests = 2_000
 /** A single failed or slow request must not prolong the measurement. */
 const minSuspiciousRequests = 3
 /** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
@@ -122,16 +123,18 @@ function endWarmUp(
   analysis: Analysis,
   signals: readonly Signal[],
   observe: (signal: Signal) => Observation,
-  { minWarmUpMs, maxWarmUpMs }: AnalysisSettings
+  settings: AnalysisSettings
 ): Analysis {
+  const { minWarmUpMs, maxWarmUpMs } = settings
+  const isLater = isBackedUp(analysis, settings)
   const { warmedUpMs, elapsedMs, attempt, canary } = analysis
   if (warmedUpMs !== null) return analysis
   const affected = signals.filter(({ duringWarmUp }) => duringWarmUp !== 'all')
   if (elapsedMs < maxWarmUpMs) {
     if (elapsedMs < (attempt > 1 ? 2 : 1) * minWarmUpMs) return analysis
-    if (affected.some((signal) => isSuspicious(signal, observe(signal)))) return analysis
+    if (affected.some((signal) => isSuspicious(signal, observe(signal), isLater))) return analysis
   }
-  const wasWorse = affected.some((signal) => isSuspicious(signal, signal.observe(canary)))
+  const wasWorse = affected.some((signal) => isSuspicious(signal, signal.observe(canary), isLater))
   return { ...analysis, warmedUpMs: elapsedMs, canary: wasWorse ? emptySample : canary }
 }
 
@@ -178,13 +181,22 @@ function findRegression(
   return { ...enter(analysis, 'regressed'), signal, route, resources: null, output: null }
 }
 
-/** One of many routes often exceeds its limit by chance, so a route must do so clearly. */
-function isSuspicious({ name, route }: Signal, observed: Observation): boolean {
+/** Whether another node has a measured pass, and this one's watch would find what it misses. */
+function isBackedUp({ isFirstStage, attempt }: Analysis, { watchMs }: AnalysisSettings): boolean {
+  return !isFirstStage && attempt === 1 && watchMs > 0
+}
+
+/** One of many routes or nodes often exceeds its limit by chance, so it must do so clearly. */
+function isSuspicious(
+  { name, route }: Signal,
+  observed: Observation,
+  isOneOfMany: boolean
+): boolean {
   const { bad, total, limit } = observed
   if (!isBeyondLimit(observed)) return false
   if (name.startsWith('metric ')) return true
   if (bad < minSuspiciousRequests) return false
-  return route === null || 1 - upperBound(1 - bad / total, total) > limit
+  return (route === null && !isOneOfMany) || 1 - upperBound(1 - bad / total, total) > limit
 }
 
 function conclude(
@@ -195,7 +207,8 @@ function conclude(
   const { elapsedMs, canary, windows } = analysis
   if (awaitsVerification(analysis)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
-  const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary)))
+  const isLater = isBackedUp(analysis, settings)
+  const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary), isLater))
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
   const measured = signals.filter(({ hasData }) => hasData(canary))
   if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
@@ -208,31 +221,9 @@ function conclude(
   const isOver = elapsedMs >= settings.periodMs
   if (analysis.method === 'split')
     return isOver ? compareWithBaseline(analysis, settings) : analysis
-  if (settings.policy === 'require' || !(isOver || isFollower(analysis, settings))) return analysis
-  return accept(analysis, 'not-measured', settings)
-}
-
-/**
- * Whether the node relies on those before it, and on its watch. If none of them had traffic, it
- * does so only if the whole period would not give it enough either.
- */
-function isFollower(analysis: Analysis, { periodMs }: AnalysisSettings): boolean {
-  const { isFirstNode, isFirstStage, confirmations, elapsedMs, canary } = analysis
-  if (isFirstNode || confirmations > 0) return false
-  if (!isFirstStage) return true
-  const { good, bad } = userOutcomes(canary)
-  return (good + bad) * periodMs < minRequests * elapsedMs && canary.metrics.size === 0
-}
-
-function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { elapsedMs, warmedUpMs, resources, output, canary } = analysis
-  if (warmedUpMs === null || (resources?.isRising === true && resources.hold === null)) return false
-  if (output !== null && output.rises > 0) return false
-  return (isFollower(analysis, settings) ? settings.laterResults : settings.firstResults).some(
-    ({ afterMs, requests, warmWindows }) =>
-      elapsedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&
-      (isVerified(analysis) || userOutcomes(canary).good >= requests)
-  )
+  const mayGiveUp =
+    settings.policy !== 'require' && (isOver || mayEndUnmeasured(analysis, settings))
+  return mayGiveUp ? accept(analysis, 'not-measured', settings) : analysis
 }
 
 function isRepair({ baseline, canary }: Analysis): boolean {

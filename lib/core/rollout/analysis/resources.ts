@@ -138,6 +138,13 @@ export function observeUsage(
   return { ...check, recent: noUsage, isRising: rise !== null, hold }
 }
 
+/** Whether CPU time or error output is high without holding yet, even in an unfinished comparison. */
+export function isRiseUndecided(check: ResourceCheck): boolean {
+  if (check.hold !== null) return false
+  if (check.isRising) return true
+  return check.recent.durationMs > 0 && (errorOutputRise(check) ?? cpuRise(check)) !== null
+}
+
 const rate = ({ requests, durationMs }: Usage): number => (requests * SECOND) / durationMs + 0.1
 
 /** How many times as many requests the new version serves, and at least 1. */

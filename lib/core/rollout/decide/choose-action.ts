@@ -16,6 +16,7 @@ import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../reporting/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
+import { isEarlyShadowDue } from '../stages/early-shadow.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from '../approval/authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
@@ -265,6 +266,10 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
   if (turn.isRepair === true) return chosen
+  if (!turn.isAdmitted && isEarlyShadowDue(context, run)) {
+    const early = actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
+    if (early.act.tag === 'shadow') return early
+  }
   const claimsPlace =
     facts.rollout.rules.claimsPlace &&
     turn.isAdmitted &&

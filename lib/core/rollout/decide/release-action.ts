@@ -91,7 +91,9 @@ export function actionForRelease(
     equal(upgrade.release, facts.id)
   // A local failure is final, except for the single retry a plan may grant.
   if (hasFailed && mode === 'live' && (run === null || !awaitsRetry(run))) return wait
-  return { ...wait, act: { tag: 'upgrade', release: facts.id, first: mode === 'first' } }
+  const isShadowed = facts.rollout.rules.shadowsEarly && hasShadowed(context)
+  const upgradeAction = { tag: 'upgrade', release: facts.id, first: mode === 'first' } as const
+  return { ...wait, act: isShadowed ? { ...upgradeAction, isShadowed } : upgradeAction }
 }
 
 /** Conditions that do not apply to a shadow, since it involves no cutover. */

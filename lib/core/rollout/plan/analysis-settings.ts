@@ -1,4 +1,4 @@
-import { PPM, SECOND } from '../../base/units.ts'
+import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import {
   analysisTermsOf,
   defaultAnalysisTerms,
@@ -16,6 +16,26 @@ export interface EarlyResult {
   readonly warmWindows: number
 }
 
+/** The period of the default plan. The times below are for it, and scale with another period. */
+const usualPeriodMs = 15 * MINUTE
+
+const earlyResults = {
+  first: [
+    { afterMs: 2 * MINUTE, requests: 1_000, warmWindows: 2 },
+    { afterMs: 4 * MINUTE, requests: 500, warmWindows: 8 },
+    { afterMs: 7 * MINUTE, requests: 0, warmWindows: 8 }
+  ],
+  later: [
+    { afterMs: 100 * SECOND, requests: 800, warmWindows: 1 },
+    { afterMs: 3 * MINUTE, requests: 0, warmWindows: 8 }
+  ],
+  retry: [
+    { afterMs: 4 * MINUTE, requests: 2_000, warmWindows: 8 },
+    { afterMs: 8 * MINUTE, requests: 1_000, warmWindows: 8 },
+    { afterMs: 11 * MINUTE, requests: 500, warmWindows: 8 }
+  ]
+} as const
+
 /** What the canary analysis takes from a release's plan. */
 export interface AnalysisSettings extends AnalysisTerms {
   readonly metrics: readonly MetricSpec[]
@@ -29,9 +49,15 @@ export interface AnalysisSettings extends AnalysisTerms {
   /** A warm-up lasts the shorter time, and up to the longer one while the version looks worse. */
   readonly minWarmUpMs: number
   readonly maxWarmUpMs: number
-  /** The ways to end before the period, in the first stage and in later ones, earliest first. */
+  /**
+   * The ways to end before the period, earliest first: before any node has a measured pass, after
+   * that, and in an attempt that is to confirm a regression.
+   */
   readonly firstResults: readonly EarlyResult[]
   readonly laterResults: readonly EarlyResult[]
+  readonly retryResults: readonly EarlyResult[]
+  /** How long a node without a measurement is observed if no other has succeeded. */
+  readonly idleMs: number
   /**
    * How long a node without a measurement is observed once another has succeeded: the warm-up, and
    * the two comparisons of resource use that a hold needs.
@@ -55,11 +81,12 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
   const periodMs = Math.max(15 * SECOND, hasShortBake ? firstMs : secondMs)
   const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
   const minWarmUpMs = Math.max(periodMs / 10, 9 * windowMs)
-  const early = (fifteenths: number, requests: number, warmWindows = 8): EarlyResult => ({
-    afterMs: (periodMs * fifteenths) / 15,
-    requests,
-    warmWindows
-  })
+  const scaled = (results: readonly EarlyResult[]): readonly EarlyResult[] =>
+    (hasEarlyResults ? results : []).map((result) => ({
+      ...result,
+      afterMs: (result.afterMs * periodMs) / usualPeriodMs
+    }))
+  const firstResults = scaled(earlyResults.first)
   const watchWindowMs = 6 * windowMs
   const settings = {
     ...(analysisTermsOf(policy.ext) ?? defaultAnalysisTerms),
@@ -70,8 +97,10 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     windowMs,
     minWarmUpMs,
     maxWarmUpMs: Math.max(periodMs / 3, minWarmUpMs),
-    firstResults: hasEarlyResults ? [early(4, 2_000), early(8, 1_000), early(11, 500)] : [],
-    laterResults: hasEarlyResults ? [early(2, 1_000, 2), early(3, 0)] : [],
+    firstResults,
+    laterResults: scaled(earlyResults.later),
+    retryResults: scaled(earlyResults.retry),
+    idleMs: firstResults.at(-1)?.afterMs ?? periodMs,
     followMs: hasEarlyResults ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
     watchMs: watchesAfterPass ? 4 * Math.max(periodMs, secondMs) : 0,
     watchWindowMs

@@ -91,7 +91,7 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   if (alone === 'certain') return true
   // A publisher that dialled in shows that this node is not the one that is cut off.
   const hasWitness = alone !== null && wakeup.synced(input.network, sinceMs, { anyPeer: true })
-  return hasWitness || scheduleRecheck(context)
+  return hasWitness || scheduleRecheck(context, sinceMs)
 }
 
 /** Whether the node has synced enough to take its turn. */
@@ -121,11 +121,16 @@ export function mayStart(context: RolloutContext, run: Run): boolean {
   return wakeup.reached(nowMs + SECOND)
 }
 
-/** Sync progress raises no event, so poll again within the settle period. */
-function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
-  const everyMs = Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4))
-  const isUrgent = facts.rollout.rules.anyPeerConfirmsTurn && input.network.peers > 0
-  wakeup.reached(input.nowMs + (isUrgent ? Math.min(SECOND, everyMs) : everyMs))
+/**
+ * Sync progress raises no event, so poll again within the settle period. A sync that has just been
+ * asked for at `sinceMs` takes seconds, and is polled more often.
+ */
+function scheduleRecheck({ input, facts, wakeup }: RolloutContext, sinceMs = -Infinity): false {
+  const { policy, rules } = facts.rollout
+  const everyMs = Math.max(1, Math.floor(policy.gate.settleMs / 4))
+  const backoffMs = rules.anyPeerConfirmsTurn ? 0 : Math.floor((input.nowMs - sinceMs) / 4)
+  const soonMs = input.network.peers > 0 ? Math.max(SECOND, backoffMs) : everyMs
+  wakeup.reached(input.nowMs + Math.min(soonMs, everyMs))
   return false
 }
 

@@ -2,6 +2,7 @@
 import type { Precedent } from '../analysis/analysis.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
+import { analysisSettings } from '../plan/analysis-settings.ts'
 import { isBriefBake } from '../plan/duration.ts'
 import { stageAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
@@ -23,6 +24,23 @@ export function isFirstNodeDone(context: RolloutContext): boolean {
     rulesOf(context).followsFirstNode &&
     !precedentOf(context.input.pool, context.facts.hex).isFirstNode
   )
+}
+
+/**
+ * How long a node of a queue that has nothing to measure is observed: the less, the more other nodes
+ * have shown. It is the whole period while over a tenth of the upgraded nodes have failed, and while
+ * the app's resource use or error output looks higher.
+ */
+export function idleObservationMs(context: RolloutContext): number {
+  const { input, facts } = context
+  const { periodMs, idleMs, followMs, firstResults } = analysisSettings(facts.rollout.policy)
+  const reporters = input.pool.reporters(facts.hex)
+  const failed = reporters.filter(({ live }) => live.tries > 0)
+  if (10 * failed.length > reporters.length || input.node.analysis?.isRising === true)
+    return periodMs
+  if (!isFirstNodeDone(context)) return idleMs
+  const isMeasured = input.pool.aggregate(facts.hex).measured > 0
+  return isMeasured ? Math.min(followMs, firstResults[0]?.afterMs ?? followMs) : followMs
 }
 
 /** Whether enough of the stage has a measured pass. In an open network a pass may be forged. */

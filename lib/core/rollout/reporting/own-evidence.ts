@@ -15,7 +15,7 @@ import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
-import { isFirstNodeDone } from '../progress/pace.ts'
+import { idleObservationMs } from '../progress/pace.ts'
 import { isResourceHoldOverridden } from '../progress/resource-hold.ts'
 import {
   allowsRetry,
@@ -423,20 +423,15 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
   return hasResourceHold(context) && !isOver && !isResourceHoldOverridden(context, stage)
 }
 
-/**
- * Whether a node of a small plan that has nothing to measure has been observed for long enough. It
- * waits as long as the first while over a tenth of the upgraded nodes have failed.
- */
+/** Whether a node that has nothing to measure has been observed for long enough. */
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
-  const { policy, rules } = context.facts.rollout
+  const { rules } = context.facts.rollout
   if (rules.earlySuccessBy === 'handover')
     return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
   // The updater holds its result back for as long as it needs.
   if (rules.earlySuccessBy === 'updater') return context.input.self.isInstallation === true
-  if (rules.earlySuccessBy === 'nothing' || !isFirstNodeDone(context)) return false
-  const reporters = context.input.pool.reporters(context.facts.hex)
-  if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
-  return context.wakeup.reached(sinceMs + analysisSettings(policy).followMs)
+  if (rules.earlySuccessBy === 'nothing' || !rules.hasEarlyResults) return false
+  return context.wakeup.reached(sinceMs + idleObservationMs(context))
 }
 
 /** The number that the node has earned, or 0. */

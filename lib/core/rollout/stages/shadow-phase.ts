@@ -128,8 +128,8 @@ export function shadowTicks(
 /** Reports this node's shadow result, once per resume. */
 export function reportShadow(context: RolloutContext, run: Run): EvidenceUpdate {
   const { input, facts } = context
-  const found = input.node.shadowed ?? null
-
+  // A queue has no shadow phase, and its early shadow runs concern only the node itself.
+  const found = facts.rollout.rules.hasStages ? (input.node.shadowed ?? null) : null
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
   if (!isOwn || run.staged.isShadowReported === true) return { run, evidence: [] }
   const updated = withStaged(run, { isShadowReported: true })

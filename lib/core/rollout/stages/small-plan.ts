@@ -30,6 +30,7 @@ import {
 import { withSmall, type Run } from '../state/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { haveAllJoined } from '../state/liveness.ts'
 import { hasOpenHoldEnded } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 
@@ -95,8 +96,11 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
     return false
   const { settleMs } = facts.rollout.policy.gate
-  const hasWaited = input.self.shortLived === true || wakeup.reached(run.small.nextMs + settleMs)
-  return hasWaited && isSettled(context, run.small.nextMs) && input.self.member
+  const isAgreed =
+    input.self.shortLived === true ||
+    (facts.rollout.rules.presenceConfirmsTurn && haveAllJoined(context)) ||
+    wakeup.reached(run.small.nextMs + settleMs)
+  return isAgreed && isSettled(context, run.small.nextMs) && input.self.member
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {

@@ -13,8 +13,14 @@ export type RolloutAction =
   | { readonly tag: 'shadow'; readonly release: Bytes }
   /** Restart the running version, as a baseline node for the release. */
   | { readonly tag: 'restart'; readonly release: Bytes }
-  /** `first` marks a first install, which uses local checks only and joins no arm. */
-  | { readonly tag: 'upgrade'; readonly release: Bytes; readonly first: boolean }
+  | {
+      readonly tag: 'upgrade'
+      readonly release: Bytes
+      /** A first install, which uses local checks only and joins no arm. */
+      readonly first: boolean
+      /** The shadow run was done for this turn, and need not be repeated. */
+      readonly isShadowed?: true
+    }
   | {
       readonly tag: 'rollback'
       readonly release: Bytes

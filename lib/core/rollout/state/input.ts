@@ -108,6 +108,8 @@ export interface NodeFacts {
   readonly quarantine: readonly Quarantined[]
   /** The release whose tree is unpacked and ready. */
   readonly staged: Bytes | null
+  /** The staged release has a shadow run ahead of it, which need not wait for the node's turn. */
+  readonly needsShadow?: boolean
   /** The release being installed, once the operation is past `waiting`. */
   readonly busy: Bytes | null
   readonly upgrade: OwnUpgrade | null
@@ -136,6 +138,8 @@ export interface NodeFacts {
     readonly state: AnalysisState
     /** Describes a gross rise in the app's resource use, while it lasts. */
     readonly hold?: string | null
+    /** Resource use or error output is high, but not yet for long enough to count. */
+    readonly isRising?: boolean
     /** The release's `verify` command has yet to end. */
     readonly isVerifying?: boolean
   } | null

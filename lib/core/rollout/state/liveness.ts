@@ -111,6 +111,30 @@ export function aloneness(context: Context, run: Run): 'certain' | 'apparent' | 
 }
 
 /**
+ * Whether every node that could claim a turn is known, and knows of the rollout. All of them then
+ * derive the same order, so there is nobody left to wait for.
+ */
+export function haveAllJoined({ input, facts: { rollout } }: Context): boolean {
+  const { presence } = input.pool
+  const members = channelMembers(input, rollout)
+  const known = new Set(members.map(({ hex }) => hex))
+  const hasJoined = ({ hex, key }: CensusMember): boolean => {
+    const record = presence.get(hex)
+    return (
+      equal(key, input.self.nodeKey) ||
+      record?.state === 'left' ||
+      record?.subject === rollout.subject
+    )
+  }
+  return (
+    members.length >= rollout.stagePlan.nodes &&
+    members.every(hasJoined) &&
+    // A new node sends its presence before its census entry.
+    [...presence].every(([hex, { subject }]) => subject !== rollout.subject || known.has(hex))
+  )
+}
+
+/**
  * Whether the presence records show more than half of the plan's nodes, not counting those that left in
  * order. A minority may be the side that is cut off, and waits an hour before it relies on itself.
  */

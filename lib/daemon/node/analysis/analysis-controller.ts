@@ -21,6 +21,7 @@ import {
   type Installation,
   type TrafficWindow
 } from '../../../core/rollout/analysis/driver.ts'
+import { isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import {
   analysisSettings,
@@ -119,6 +120,7 @@ export class AnalysisController {
       release: fromZ32(attempt.release),
       state: attempt.analysis.state,
       hold: holdOf(attempt),
+      isRising: isRising(attempt.analysis),
       isVerifying: awaitsVerification(attempt.analysis)
     }
     return {
@@ -318,6 +320,8 @@ export class AnalysisController {
         await executor.step({ tag: 'analysis', release, action: 'quarantine', reason, isCompleted })
     }
     this.#store.canary = { ...this.#store.canary, attempt: next }
+    const [wasRising, isNowRising] = [before, next].map((one) => one && isRising(one.analysis))
+    if (wasRising !== isNowRising) onChange()
     if (!hasChanged) return
     await this.#store.save()
     const { view } = this

@@ -1,0 +1,55 @@
+/** Decides when an analysis that finds nothing wrong may end before its period does. */
+import type { AnalysisSettings, EarlyResult } from '../plan/analysis-settings.ts'
+import type { Analysis } from './analysis.ts'
+import { isRiseUndecided } from './resources.ts'
+import { userOutcomes } from './routes.ts'
+import { minRequests } from './signal.ts'
+import { isVerified } from './verification.ts'
+
+/** Whether even the whole period would bring too few requests for a measurement. */
+export function isIdle({ elapsedMs, canary }: Analysis, { periodMs }: AnalysisSettings): boolean {
+  const { good, bad } = userOutcomes(canary)
+  return (good + bad) * periodMs < minRequests * elapsedMs && canary.metrics.size === 0
+}
+
+/**
+ * Whether the node relies on those before it, and on its watch. If none of them had traffic, it
+ * does so only if it has none either.
+ */
+function isFollower(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { isFirstNode, isFirstStage, confirmations } = analysis
+  return !isFirstNode && confirmations === 0 && (!isFirstStage || isIdle(analysis, settings))
+}
+
+/** The ways in which this attempt can end early. One that follows a regression needs the most. */
+export function earlyResultsOf(
+  analysis: Analysis,
+  settings: AnalysisSettings
+): readonly EarlyResult[] {
+  if (isFollower(analysis, settings)) return settings.laterResults
+  const isRetry = analysis.confirmations > 0 || analysis.attempt > 1
+  return isRetry ? settings.retryResults : settings.firstResults
+}
+
+/** Whether resource use or error output is high, and the next comparison will tell if that lasts. */
+export function isRising({ resources, output }: Analysis): boolean {
+  return (resources !== null && isRiseUndecided(resources)) || (output?.rises ?? 0) > 0
+}
+
+export function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { elapsedMs, warmedUpMs, canary } = analysis
+  if (warmedUpMs === null || isRising(analysis)) return false
+  // Timers are not exact, and a window that is a little short must not cost another one.
+  const reachedMs = elapsedMs + settings.windowMs / 10
+  return earlyResultsOf(analysis, settings).some(
+    ({ afterMs, requests, warmWindows }) =>
+      reachedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&
+      (isVerified(analysis) || userOutcomes(canary).good >= requests)
+  )
+}
+
+/** Whether an attempt that may end early does so even without enough requests for a measurement. */
+export function mayEndUnmeasured(analysis: Analysis, settings: AnalysisSettings): boolean {
+  if (isFollower(analysis, settings)) return true
+  return analysis.confirmations === 0 && isIdle(analysis, settings)
+}
