@@ -15,6 +15,7 @@ import { limitsWarning } from './cgroups.ts'
 import { appVariables } from './command.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, type ContainerJob } from './job.ts'
+import { keepLayersInMemory } from './memory-layers.ts'
 import { lockPath, removeLocked } from './remove.ts'
 import { runtimeArgv } from './runtime.ts'
 import { signalContainer, signalNumber } from './signals.ts'
@@ -26,6 +27,9 @@ const forwarded = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2
 /** The signals that end this process without a core dump. */
 const mirrored = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'] as const
 
+const inMemoryWarning =
+  'the home is full or read-only, so the container keeps what it writes outside its volumes in memory until it is restarted'
+
 await runHelper('cannot start the container: ', async () => {
   const [text = '', ...argv] = process.argv.slice(2)
   // Only root can start this program, and the launcher has validated the job.
@@ -33,6 +37,7 @@ await runHelper('cannot start the container: ', async () => {
   process.umask(0o022)
   mkdirSync(runtimeFolder(job.home), { recursive: true, mode: 0o700 })
   await waitForLock(lockPath(job), MINUTE)
+  if (keepLayersInMemory(job.home)) writeSync(2, `ota-node: ${inMemoryWarning}\n`)
   await removeLocked(job)
   const isShell = await createBundle(job, { argv, env: appVariables(process.env) })
   const warning = limitsWarning(job.limits)

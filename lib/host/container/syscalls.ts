@@ -36,6 +36,11 @@ export function mountOverlayFs(target: string, options: string): void {
   check('mount', mountCall('overlay', target, 'overlay', noSetId | noDevices, options))
 }
 
+/** Only root can enter it. It may grow to a quarter of the machine's memory. */
+export function mountTmpfs(target: string): void {
+  check('mount', mountCall('tmpfs', target, 'tmpfs', noSetId, 'mode=700,size=25%'))
+}
+
 export function bindMount(source: string, target: string): void {
   check('mount', mountCall(source, target, null, bind, null))
 }

@@ -24,6 +24,15 @@ interface Container {
   readonly user: ContainerUser
 }
 
+/** What the image has at the path of a volume. */
+interface Seed {
+  /** The folder to copy; null if it is missing or empty. */
+  readonly content: string | null
+  readonly uid: number
+  readonly gid: number
+  readonly mode: number
+}
+
 /**
  * Binds each volume into the bundle. The app user and running containers can replace folders with
  * symlinks, so every step goes through an open folder, and runc gets no path in the state.
@@ -64,8 +73,9 @@ export async function mountVolumes(
 }
 
 function restrictToRoot(folder: string): string {
-  fs.chownSync(folder, 0, 0)
-  fs.chmodSync(folder, 0o700)
+  const { uid, gid, mode } = fs.statSync(folder)
+  if (uid !== 0 || gid !== 0) fs.chownSync(folder, 0, 0)
+  if ((mode & 0o7777) !== 0o700) fs.chmodSync(folder, 0o700)
   return folder
 }
 
@@ -96,35 +106,47 @@ function reseed(
   { volume, destination, staging }: Record<'volume' | 'destination' | 'staging', string>,
   container: Container
 ): void {
-  const { uid, gid, mode } = stage(destination, staging, container)
-  for (const name of fs.readdirSync(staging, 'buffer')) {
-    const at = (folder: string): Buffer => Buffer.concat([Buffer.from(`${folder}/`), name])
-    fs.renameSync(at(staging), at(volume))
+  const { content, uid, gid, mode } = readSeed(destination, container)
+  // Otherwise nothing is written, so that the container also starts from a full or read-only home.
+  if (content !== null) {
+    stage(destination, staging, container)
+    for (const name of fs.readdirSync(staging, 'buffer')) {
+      const at = (folder: string): Buffer => Buffer.concat([Buffer.from(`${folder}/`), name])
+      fs.renameSync(at(staging), at(volume))
+    }
+    fs.rmdirSync(staging)
   }
-  fs.rmdirSync(staging)
   // Root has access anyway, and an entrypoint may have given the folder to the app's own user.
   if (uid === 0 && container.user.uid === 0) return
+  const present = fs.statSync(volume)
+  if (present.uid === uid && present.gid === gid && (present.mode & 0o7777) === mode) return
   fs.chownSync(volume, uid, gid)
   fs.chmodSync(volume, mode)
 }
 
-/** Copies the image's folder. If it has none, the volume belongs to the container's user. */
-function stage(destination: string, staging: string, { root, user }: Container): fs.Stats {
-  fs.rmSync(staging, { recursive: true, force: true })
+/** If the image has no such folder, the volume belongs to the container's user. */
+function readSeed(destination: string, { root, user }: Container): Seed {
   const found = findInRoot(root, destination)
   if (found?.stats.isFile() === true) {
     throw new OtaError('BAD_TREE', `the volume ${destination} is a file in the image`)
   }
-  if (found !== null && !isEmpty(found.path)) {
-    run('cp', ['-a', '--no-preserve=xattr,context', '-T', found.path, staging])
+  const { uid, gid, mode } = found?.stats ?? { ...user, mode: 0o755 }
+  const content = found === null || isEmpty(found.path) ? null : found.path
+  return { content, uid, gid, mode: mode & 0o7777 }
+}
+
+/** Copies the image's folder. */
+function stage(destination: string, staging: string, container: Container): void {
+  fs.rmSync(staging, { recursive: true, force: true })
+  const { content, uid, gid, mode } = readSeed(destination, container)
+  if (content !== null) {
+    run('cp', ['-a', '--no-preserve=xattr,context', '-T', content, staging])
     run('sync', ['-f', staging])
   } else {
-    const { uid, gid, mode } = found?.stats ?? { ...user, mode: 0o755 }
     fs.mkdirSync(staging)
     fs.chownSync(staging, uid, gid)
     fs.chmodSync(staging, mode)
   }
-  return fs.lstatSync(staging)
 }
 
 function isEmpty(path: string): boolean {

@@ -1,5 +1,5 @@
 // Real containers under runc, without a launcher or a daemon.
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -281,3 +281,26 @@ test(
     t.alike(results, ['1', '0'])
   }
 )
+
+test('an installed image starts from a full or read-only home', { skip }, async (t) => {
+  const installed = { ...createJob(t), image: { ...asRoot, volumes: ['/data'] } }
+  await sh(installed, 'echo kept > /data/file')
+  const faults = {
+    full: 'head -c 20m /dev/zero > "$1/filler" 2> /dev/null || true',
+    'read-only': 'mount -o remount,ro "$1"'
+  }
+  for (const [name, fault] of Object.entries(faults)) {
+    const home = fs.mkdtempSync(join(tmpdir(), 'upswell-'))
+    const job = { ...installed, home, state: join(home, 'state', '0-1') }
+    const script = 'echo new > /tmp/file; cat /data/file /tmp/file'
+    const { argv, env } = containerCommand(job, ['sh', '-c', script], {})
+    // As after a power failure, with the layers of the last boot. The runtime's folder is private.
+    const prepare = `mount -t tmpfs none /run; mount -t tmpfs -o size=16m none "$1"
+      cp -a "$2/." "$1"; mkdir -p "$1/containers/writable/a/upper"; ${fault}; shift 2; "$@" 2>&1`
+    const args = ['--mount', 'sh', '-ec', prepare, 'sh', home, installed.home, ...argv]
+    const lines = spawnSync('unshare', args, { env, encoding: 'utf8' }).stdout.trim().split('\n')
+    fs.rmdirSync(home)
+    t.alike(lines.slice(1), ['kept', 'new'], name)
+    t.ok(lines[0]?.includes('in memory until it is restarted'), lines[0])
+  }
+})
