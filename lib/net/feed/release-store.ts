@@ -21,7 +21,7 @@ import type { KeyPair } from '../../core/trust/keys.ts'
 import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
 import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
 import type { BlockListener, FeedView, AlarmListener } from './signer-feeds/feed-set.ts'
-import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
+import { clearCache, StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
@@ -190,7 +190,7 @@ export class ReleaseStore extends Resource {
     )
     // Closing may fail to flush. The lost data can be fetched from peers.
     await previous?.close().catch(noop)
-    if (recovery === 'recreate') await this.#options.disk.remove(`${this.#options.folder}/cores`)
+    if (recovery === 'recreate') await clearCache(this.#options)
     const session = await this.#openSession()
     this.#isDown = false
     this.#wasFull = false

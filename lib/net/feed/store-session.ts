@@ -155,8 +155,19 @@ async function openCorestore(log: Log, options: StoreOptions): Promise<Corestore
     const isBroken = isOtaError(error, 'INTERNAL') || isOtaError(error, 'STORE_MOVED')
     if (cache !== true || !isBroken || isHostFault(error)) throw error
     log('store-reset', { text: error.message })
-    await disk.remove(`${folder}/cores`)
+    await clearCache(options)
     return await tryOpen(options)
+  }
+}
+
+/** Deletes all cores. A folder that is a mount point cannot be removed, so it is emptied. */
+export async function clearCache({ disk, folder }: StoreOptions): Promise<void> {
+  const cores = `${folder}/cores`
+  try {
+    await disk.remove(cores)
+  } catch (error) {
+    if (!isOtaError(error) || error.facts['errno'] !== 'EBUSY') throw error
+    for (const name of await disk.list(cores)) await disk.remove(`${cores}/${name}`)
   }
 }
 

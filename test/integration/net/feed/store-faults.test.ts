@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
+import { diskError } from '../../../../lib/host/system/system-errors.ts'
 import { disk } from '../../../support/core/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'
 import { link, openStore, type TestStore } from '../../../support/net/feed/stores.ts'
@@ -50,6 +51,21 @@ test('a failing store is reopened, and recreated only if that does not help', as
     await publish(node, built)
     t.ok(await node.store.hasWhole(built.artifact.tree))
   }
+})
+
+test('a damaged cache is recreated also if its folder is a mount point', async (t) => {
+  const root = await t.tmp()
+  const built = await release(root, spec(1, 10_000))
+  await (await openStore(t, `${root}/node`, { cache: true })).store.close()
+  writeFileSync(`${root}/node/cores/db/CURRENT`, 'damaged')
+  const remove = async (path: string): Promise<void> => {
+    if (!path.endsWith('/cores')) return await disk.remove(path)
+    throw diskError('remove', path, Object.assign(new Error('busy'), { code: 'EBUSY', errno: -16 }))
+  }
+  const node = await openStore(t, `${root}/node`, { cache: true, disk: { ...disk, remove } })
+  t.is(logged(node, 'store-reset'), 1)
+  await publish(node, built)
+  t.ok(await node.store.hasWhole(built.artifact.tree))
 })
 
 test('a cache that cannot be opened starts anyway, and opens once it can', async (t) => {
