@@ -39,6 +39,8 @@ export interface PoolView {
   /** The memory limit is reached, so reports and presence records are being ignored. */
   readonly isFull?: boolean
   memberOf(nodeKey: Bytes): PoolMember | null
+  /** Whether a node was validly invited, but is no member because another claims its slot. */
+  isContested?(nodeKey: Bytes): boolean
   /** Node counts by tier, from the certificates held. */
   tiers(): Tiers
   /** Nodes delayed because of their weight: hex key to the stage they wait for. */

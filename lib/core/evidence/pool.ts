@@ -292,6 +292,10 @@ export class Pool implements EvidencePool, PoolView {
     return this.#member(toHex(nodeKey), nodeKey)
   }
 
+  isContested(nodeKey: Bytes): boolean {
+    return this.#memberships.isContested(nodeKey)
+  }
+
   /** The record that makes a node a member, or null. */
   membershipOf(nodeKey: Bytes): Bytes | null {
     return this.#memberships.membershipOf(nodeKey)

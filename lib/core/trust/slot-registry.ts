@@ -115,6 +115,11 @@ export class SlotRegistry {
     this.#byNode.delete(hex)
   }
 
+  /** Whether the node with this hex key has a valid claim to any slot, contested or not. */
+  isClaimant(node: string): boolean {
+    return this.#byNode.has(node)
+  }
+
   /** Whether the node with this hex key has a valid claim to the slot, contested or not. */
   hasClaim(slotId: string, node: string): boolean {
     return this.#byNode.get(node)?.includes(slotId) ?? false

@@ -21,7 +21,7 @@ export interface NodeRowInput {
   /** Nodes without a status are listed from their census record. */
   readonly census: readonly CensusMember[]
   readonly releases: readonly KnownRelease[]
-  readonly pool: Pick<PoolView, 'memberOf' | 'isOpen'> & Partial<Pick<PoolView, 'presence'>>
+  readonly pool: Pick<PoolView, 'memberOf' | 'isOpen'> & Partial<Pick<PoolView, 'presence' | 'isContested'>>
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
@@ -118,7 +118,7 @@ function faultsOf({ nowMs }: NodeRowInput, { report, ageMs }: KnownStatus): Node
   return { ...report.faults, clock: { aheadMs } }
 }
 
-/** Null for a library, for a node that does not count, and for an older one that gives no notice. */
+/** Null for a library, for a stranger or revoked node, and for an older one that gives no notice. */
 function departureOf(
   { pool, nowMs }: NodeRowInput,
   { key, report }: KnownStatus
@@ -132,7 +132,8 @@ function departureOf(
   if (presence?.state === 'left' && nowMs - presence.heardMs < graceMs) return null
   const givesNotice = report.hasStopped === false || presence !== undefined
   const { knowsMembers } = networkRules(pool)
-  return givesNotice && (!knowsMembers || pool.memberOf(key) !== null) ? 'lost' : null
+  const isInvited = pool.memberOf(key) !== null || pool.isContested?.(key) === true
+  return givesNotice && (!knowsMembers || isInvited) ? 'lost' : null
 }
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {

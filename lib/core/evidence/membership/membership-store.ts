@@ -127,6 +127,11 @@ export class MembershipStore {
     return member
   }
 
+  /** Whether a node has a valid membership that does not count, because its slot is contested. */
+  isContested(nodeKey: Bytes): boolean {
+    return this.#slots.isClaimant(toHex(nodeKey)) && this.#slots.slotOf(nodeKey) === null
+  }
+
   setTrustState(trustState: TrustState): void {
     if (!this.#slots.setTrustState(trustState)) return
     for (const [hex, { slotId, node }] of this.#wires)

@@ -273,6 +273,12 @@ test('S60 only keys with a slot may report; a report is deferred until its membe
   t.is(pool.offer(twin.wire, nowMs).answer, 'accepted', 'the clash is accepted as proof')
   t.is(pool.aggregate(toHex(setup.release)).n, 0, 'two keys in one slot are absent')
   t.is(pool.doubledSlots(), 1)
+  const contested = () => [1, 2, 3].filter((node) => pool.isContested(nodePair(node).key))
+  t.alike(contested(), [1, 2], 'but they are no strangers')
+  const revoke = signRevoke(network.id, makeRevoke(network.id, membership.invite.invite))
+  const verdict = admit(setup.trustState, revoke, nowMs)
+  if (verdict.tag === 'admitted') pool.setContext({ trustState: verdict.trustState })
+  t.alike(contested(), [], 'until they are revoked')
 })
 
 test('a revoked slot is removed from the pool', (t) => {

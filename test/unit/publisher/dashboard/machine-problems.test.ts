@@ -32,6 +32,7 @@ interface Situation extends Partial<StatusReport> {
   readonly ageMs?: number
   readonly isMember?: boolean
   readonly isOpen?: boolean
+  readonly isContested?: boolean
   readonly presence?: readonly [state: string, ageMs: number]
 }
 
@@ -40,6 +41,7 @@ function rowOf(situation: Situation): NodeRow {
   const record = presence && { state: presence[0], heardMs: nowMs - presence[1] }
   const pool = {
     isOpen,
+    isContested: () => situation.isContested === true,
     memberOf: () => (isMember ? { labels: {} } : null),
     presence: new Map(record && [[toHex(key), record]])
   }
@@ -63,6 +65,7 @@ test('a silent server is lost, unless it stopped, does not count or cannot give 
   const cases: readonly (readonly [string, Situation, boolean])[] = [
     ['power failure', { hasStopped: false }, true],
     ['in an open network', { hasStopped: false, isMember: false, isOpen: true }, true],
+    ['in a contested slot', { hasStopped: false, isMember: false, isContested: true }, true],
     ['a daemon that failed', { hasStopped: false, presence: ['left', 90 * SECOND] }, true],
     ['an older node', { presence: ['idle', HOUR] }, true],
     ['a restart', { hasStopped: false, ageMs: MINUTE }, false],
