@@ -8,7 +8,7 @@ import { hasSelfUpdate } from '../../host/config/self-update.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import { noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
 import type { Node } from '../node/node.ts'
-import { ResourceGroup, openDaemonContext } from '../context.ts'
+import { ResourceGroup, openDaemonContext, type DaemonContext } from '../context.ts'
 import { hostFacts, openNode } from '../open-node.ts'
 import { selfUpdateView, type SelfUpdateView } from './status.ts'
 import type { Own } from '../../net/replica/replication.ts'
@@ -58,9 +58,7 @@ export class SelfUpdater {
     const disk = realDisk()
     await prepareSelfUpdateHome(disk, this.#home, hostFacts)
     this.#packaged = toText((await disk.read(join(this.#home, 'packaged'))) ?? alloc(0)).trim()
-    const mainHome = join(this.#home, '..')
-    const config = selfUpdateConfig(mainHome, this.#config)
-    const context = await openDaemonContext(this.#home, config, this.#log, { mainHome })
+    const context = await openSelfUpdateContext(join(this.#home, '..'), this.#config, this.#log)
     this.#node = await openNode(context, {
       own,
       local: daemonAppSettings,
@@ -83,6 +81,16 @@ export class SelfUpdater {
     // Release the lock, which would otherwise block the next start.
     void this.#resources?.close()
   }
+}
+
+/** Opens the nested home, given the main home and its configuration. */
+export async function openSelfUpdateContext(
+  mainHome: string,
+  config: NodeConfig,
+  log: Log
+): Promise<DaemonContext> {
+  const own = selfUpdateConfig(mainHome, config)
+  return await openDaemonContext(join(mainHome, 'self'), own, log, { mainHome })
 }
 
 const openingView = { network: null, running: null, state: 'opening', next: null, quarantine: [] }

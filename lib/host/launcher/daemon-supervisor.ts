@@ -4,12 +4,15 @@ import type { LaunchConfig } from './types.ts'
 import { runningNode } from './running-node.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
+import { runShutdownNotice } from './shutdown-notice.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
 /** Exit codes that a restart cannot fix: invalid config, unsupported era. */
 const finalCodes: readonly number[] = [2, 40]
 const stopGraceMs = 10_000
+/** A daemon that has just been restarted may not have found its peers again. */
+const reconnectMs = 20_000
 /** A self-updated daemon is killed if it has not taken control by then. */
 const helloTimeoutMs = 60_000
 /** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
@@ -37,6 +40,7 @@ export class DaemonSupervisor {
   #onStopped: (() => void) | null = null
   #isReplacing = false
   #helloTimer: NodeJS.Timeout | null = null
+  #startedMs = 0
   starts = 0
 
   constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
@@ -69,6 +73,7 @@ export class DaemonSupervisor {
   #spawn([program = '', ...args]: readonly string[]): void {
     const output = this.#config.output ?? 'inherit'
     this.starts++
+    this.#startedMs = performance.now()
     let child: ChildProcess
     try {
       child = spawn(program === process.execPath ? runningNode() : program, args, {
@@ -93,12 +98,22 @@ export class DaemonSupervisor {
     if (!this.#stopping) this.#scheduleRestart()
   }
 
-  /** SIGTERM, and SIGKILL after 10 s; resolves when it is gone. */
-  async stop(): Promise<void> {
+  /**
+   * SIGTERM, and SIGKILL after 10 s; resolves when it is gone. The daemon tells its peers of an
+   * orderly stop. If it may have been unable to, another process does.
+   */
+  async stop(isOrderly = false): Promise<void> {
     this.#stopping = true
     if (this.#timer !== null) clearTimeout(this.#timer)
-    const pid = this.#child?.pid
-    if (pid !== undefined) await this.#end(pid)
+    const child = this.#child
+    const isRestarting =
+      child === null ||
+      this.#isReplacing ||
+      (this.starts > 1 && performance.now() - this.#startedMs < reconnectMs)
+    if (child?.pid !== undefined) await this.#end(child.pid)
+    const needsNotice = this.starts > 0 && (isRestarting || child?.signalCode === 'SIGKILL')
+    if (isOrderly && needsNotice && this.#config.givesNotice === true)
+      await runShutdownNotice(this.#config)
   }
 
   async #end(pid: number): Promise<void> {

@@ -180,7 +180,7 @@ export class Launcher {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const allMs = this.#config.stopMs ?? stopMs
     const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
-    await Promise.all([this.#daemon.stop(), this.#processes.stop(), ...ends])
+    await Promise.all([this.#daemon.stop(code === 0), this.#processes.stop(), ...ends])
     this.#front.stop()
     this.#routes.save()
     this.#output?.close()

@@ -20,6 +20,8 @@ export interface LaunchConfig {
   readonly home: string
   /** Program and arguments of the daemon. */
   readonly daemon: readonly string[]
+  /** Whether `daemon` can be run only to announce a shutdown. */
+  readonly givesNotice?: boolean
   /** Daemon restart delay; 1 s to 60 s by default. */
   readonly backoff?: Backoff
   /** Whether the daemon inherits stdout and stderr. App output goes to `log/app.log`. */

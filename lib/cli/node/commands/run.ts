@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { noop } from '../../../core/base/noop.ts'
 import type { Log } from '../../../core/base/ports.ts'
 import { hasSelfUpdate } from '../../../host/config/self-update.ts'
 import {
@@ -17,6 +18,7 @@ import {
 import { VERSION } from '../../../core/base/package-version.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
+import { noticeVariable } from '../../../host/launcher/shutdown-notice.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 import { fromText } from '../../../core/base/bytes.ts'
 import type { OutputLog } from '../../../host/launcher/output-log.ts'
@@ -52,7 +54,10 @@ async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
 
 /** Also applies the addresses in the node's invite. */
 async function loadOnlineConfig(context: CommandContext): Promise<LoadedConfig> {
-  const loaded = await loadConfig(context)
+  return await withInviteAddresses(context, await loadConfig(context))
+}
+
+async function withInviteAddresses(context: CommandContext, loaded: LoadedConfig): Promise<LoadedConfig> {
   const { withInviteSettings, withoutReplacedInvite } =
     await import('../../../daemon/invite-settings.ts')
   const home = resolveHome(context)
@@ -85,7 +90,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
     : null
   const { allowContainer } = config.app
-  const launch = { home, daemon: program, user, addresses, allowContainer, own: selfUpdate }
+  const launch = { home, daemon: program, givesNotice: true, user, addresses, allowContainer, own: selfUpdate }
   const exit = await runLauncher(launch, log, (slot, bytes) => journal?.write(slot, bytes))
   journal?.flush()
   if (exit === 0) return {}
@@ -146,6 +151,7 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   // Before loading, which otherwise spends CPU time on optimising the module loader.
   const { compileLess } = await import('../../../host/system/v8-flags.ts')
   compileLess()
+  if (context.terminal.env[noticeVariable] === '1') return await announceShutdown(context)
   const log = await createLog(context)
   await saveInviteFlags(context, log)
   const loaded = await loadOnlineConfig(context)
@@ -169,6 +175,15 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   }).catch((error: unknown) => {
     throw hasStarted ? error : toFinalError(error, home)
   })
+  return {}
+}
+
+async function announceShutdown(context: CommandContext): Promise<CommandResult> {
+  // An env file that is missing is not waited for.
+  const loaded = requireValid(await validateConfig(configInputs(context)))
+  const { config } = await withInviteAddresses(context, loaded)
+  const { giveShutdownNotice } = await import('../../../daemon/shutdown-notice.ts')
+  await giveShutdownNotice(resolveHome(context), config, noop)
   return {}
 }
 

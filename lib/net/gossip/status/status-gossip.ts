@@ -27,6 +27,8 @@ const offerIntervalMs = 30 * SECOND
 const forwardForMs = 60 * SECOND
 const flushDelayMs = 100
 const requestTimeoutMs = 2 * SECOND
+/** How long a server that stops waits while no peer at all has confirmed its last record. */
+const confirmTimeoutMs = 5 * SECOND
 /** Peers that receive a change of this node's status at once. */
 const fanout = 4
 /** Small fleets announce a new node to all peers, so that `why` can name it. */
@@ -125,18 +127,22 @@ export class StatusGossip {
    * what it has not read when the connection closes, so each is asked to send the record back.
    */
   async leave(): Promise<void> {
-    this.#reporter?.leave()
-    const own = this.#ownId === null ? null : this.table.get(this.#ownId)
-    if (this.#ownId === null || own === null) return
+    if (this.#ownId === null) return
+    const earlier = this.table.get(this.#ownId)
+    this.#reporter?.leave(earlier && this.table.reportOf(earlier.key))
+    const own = this.table.get(this.#ownId)
+    if (own === null) return
     this.#sendOwnToAll()
     const { clock } = this.#context
     const unconfirmed = new Set(this.#links.keys())
     this.#final = { record: own, unconfirmed }
     const want = statusWantFrame.encode([fromHex(this.#ownId)])
     for (const peer of unconfirmed) peer.send(this.#routing.frames.want, want)
-    const untilMs = clock.steadyMs() + requestTimeoutMs
-    while ([...unconfirmed].some((peer) => this.#links.has(peer)) && clock.steadyMs() < untilMs)
-      await sleep(clock, flushDelayMs / 5)
+    const [startMs, asked] = [clock.steadyMs(), unconfirmed.size]
+    const isWaiting = (): boolean =>
+      [...unconfirmed].some((peer) => this.#links.has(peer)) &&
+      clock.steadyMs() - startMs < (unconfirmed.size < asked ? requestTimeoutMs : confirmTimeoutMs)
+    while (isWaiting()) await sleep(clock, flushDelayMs / 5)
   }
 
   /** Most of its peers may be about to exit too, so a sample could miss the one that stays. */
@@ -186,11 +192,13 @@ export class StatusGossip {
     for (const record of records) {
       const id = this.table.idOf(record.key)
       if (!this.table.wants(id, record.seq) || !this.#verifyLimit.take()) continue
+      const isUpdate = this.table.get(id) !== null
       const result = this.table.add(record)
       if (result === 'rejected') throw new OtaError('BAD_SIGNATURE', 'invalid status signature')
       if (result === 'ignored') continue
       this.#reporter?.observe(record)
       this.#forward(id, peer)
+      if (isUpdate && this.table.reportOf(record.key)?.hasStopped === true) this.#passOn(id, peer)
     }
     if (this.table.size === sizeBefore || this.table.size > announceNodesMax) return
     this.#timers.once('announce', announceDelayMs, () => {
@@ -241,6 +249,16 @@ export class StatusGossip {
       // Two peers that send records of one key may be clones, and so learn of each other.
       else if (nowMs < link.forwardUntilMs || link.lastId === id) this.#enqueue(peer, id)
     }
+  }
+
+  /**
+   * A server cannot repeat its final record, and its peers may be about to stop too. Whoever keeps
+   * the record before it would tell a later reader that the server is lost.
+   */
+  #passOn(id: string, from: Peer): void {
+    for (const peer of this.#sample(this.table.size > announceNodesMax ? fanout : Infinity))
+      if (peer !== from) this.#enqueue(peer, id)
+    if (this.#final !== null) this.#sendOutboxes()
   }
 
   #enqueue(peer: Peer, id: string): void {

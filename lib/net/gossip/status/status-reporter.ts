@@ -126,9 +126,13 @@ export class StatusReporter {
     return isChanged
   }
 
-  /** Publishes the last status again as the final one. It reads nothing, since all is closing. */
-  leave(): void {
-    if (this.#last !== null && !this.#isClosed) this.#publish(this.#sign(this.#last, true), true)
+  /**
+   * Publishes the last status again as the final one. It reads nothing, since all is closing.
+   * `earlier` is what peers hold, which comes from the previous daemon until the first report.
+   */
+  leave(earlier: StatusReport | null = null): void {
+    const last = this.#last ?? earlier
+    if (last !== null && !this.#isClosed) this.#publish(this.#sign(last, true), true)
     this.close()
   }
 

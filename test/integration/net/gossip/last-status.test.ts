@@ -16,3 +16,34 @@ test('a server leaves only when its peers have its last status', async (t) => {
   await gossip.status.leave()
   t.alike(heard(), [true, true])
 })
+
+test('the last status is passed on at once, since its first hearers may stop too', async (t) => {
+  const network = makeNetwork()
+  const [knows, pair] = [[network.first], pairOf('web')]
+  const chain = [await makeNode(t, network, { knows })]
+  for (let hop = 0; hop < 3; hop++)
+    chain.push(await makeNode(t, network, { knows, peers: [chain.at(-1)!.gossip.address()!] }))
+  const [seeder, , neighbour, server] = chain.map(({ gossip }) => gossip)
+  const hasStopped = () => seeder!.status.table.reportOf(pair.key)?.hasStopped
+  server!.status.report({ pair, read: makeReport, systemMs: () => nowMs })
+  await waitFor('the first status', () => hasStopped() === false)
+  await server!.status.leave()
+  await waitFor('the last status', () => hasStopped() === true, { timeoutMs: 5_000 })
+  t.is(neighbour!.status.table.reportOf(pair.key)?.hasStopped, true)
+})
+
+test('a daemon that has not reported yet ends the status of the one before it', async (t) => {
+  const network = makeNetwork()
+  const [knows, pair] = [[network.first], pairOf('web')]
+  const hub = (await makeNode(t, network, { knows })).gossip
+  const start = async () => (await makeNode(t, network, { knows, peers: [hub.address()!] })).gossip
+  const first = await start()
+  first.status.report({ pair, read: makeReport, systemMs: () => nowMs })
+  await waitFor('the first status', () => hub.status.table.reportOf(pair.key) !== null)
+  await first.close()
+  const second = await start()
+  second.status.report({ pair, read: () => new Promise(() => null), systemMs: () => nowMs })
+  await waitFor('its earlier status', () => second.status.table.reportOf(pair.key) !== null)
+  await second.status.leave()
+  t.is(hub.status.table.reportOf(pair.key)?.hasStopped, true)
+})
