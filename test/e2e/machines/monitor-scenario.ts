@@ -8,11 +8,19 @@ import type { FleetEvent } from '../../../lib/publisher/dashboard/events.ts'
 import { waitFor } from '../../support/wait.ts'
 import type { CaseContext } from '../install/matrix.ts'
 import { until } from '../platforms/foreign-node.ts'
+import { run } from './debian.ts'
 import type { Container } from './machine.ts'
 import { withWorkingTree } from './seeder-scenario.ts'
 
 const hookPort = 9_900
 const hook = `http://127.0.0.1:${hookPort}`
+const blocked = '127.0.0.2'
+
+/** In the suite's own network namespace. The rule for local addresses has to come later. */
+function dropPacketsTo(address: string): void {
+  const rules = ['add pref 2 lookup local', 'del pref 0', `add pref 1 to ${address} unreachable`]
+  for (const rule of rules) run('ip', ['rule', ...rule.split(' ')])
+}
 
 async function refusal(machine: Container, command: string): Promise<string> {
   return await machine.sh(`if ${command} 2>&1; then exit 1; fi`)
@@ -32,9 +40,12 @@ async function checkSettings(machine: Container, { log }: CaseContext): Promise<
   const settings = [
     [taken, /cannot accept peers on TCP port/],
     ['--port 49911', /cannot accept peers on UDP port/],
-    ['--host 192.0.2.1', /cannot listen on 192.0.2.1/]
+    ['--host 192.0.2.1', /cannot listen on 192.0.2.1/],
+    [`--host ${blocked}`, /has lost all its peers/]
   ] as const
+  dropPacketsTo(blocked)
   for (const [flags, message] of settings) {
+    await machine.untilStatus('ota-node status', 'a peer', ({ peers }) => peers > 0)
     const output = await refusal(machine, `ota-node setup ${flags}`)
     assert.match(output, message)
     assert.match(output, /previous settings were put back/)
@@ -45,7 +56,7 @@ async function checkSettings(machine: Container, { log }: CaseContext): Promise<
     )
   }
   assert.match(await machine.sh('ota-node setup --tcp 9901 && ota-node status'), /tcp:\S+:9901#/)
-  log('setup undoes a port that is taken and an address that the machine lacks')
+  log('setup undoes a port that is taken, and an address that is missing or cuts the node off')
 }
 
 async function checkReadOnlyHome(machine: Container, { log }: CaseContext): Promise<void> {

@@ -1,6 +1,8 @@
 /** Sets up seeders under systemd, and takes root away from one that an earlier version set up. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { realpathSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { writeTree } from '../../support/core/artifact/trees.ts'
 import { repoRoot } from '../../support/paths.ts'
@@ -43,6 +45,10 @@ async function userOf(machine: Container, name: string): Promise<string> {
   return await machine.sh(`stat -c %U /proc/${await mainPid(machine, name)}`)
 }
 
+async function listensOn443(machine: Container): Promise<boolean> {
+  return (await machine.sh('cat /proc/net/tcp')).includes('0100007F:01BB 00000000:0000 0A')
+}
+
 async function checkMigration(machine: Container, { log }: CaseContext): Promise<void> {
   // With another folder in its home, a seeder gets the unit of earlier versions.
   const home = '/var/lib/upswell/demo-seeder'
@@ -68,10 +74,29 @@ async function checkMigration(machine: Container, { log }: CaseContext): Promise
     printf '[Service]\\nExecStartPre=/bin/sh -c "! grep 49999 ${home}/ota-node.toml"' > ${dropIns}/a.conf
     if ${setup} --port 49999 2>&1; then exit 1; fi`)
   assert.match(refusal, /previous unit and settings were put back/)
-  await until('the seeder to listen again', async () =>
-    (await machine.sh('cat /proc/net/tcp')).includes('0100007F:01BB 00000000:0000 0A')
-  )
+  await until('the seeder to listen again', async () => await listensOn443(machine))
   log('a seeder does not get root back, and a setting that stops it is undone')
+}
+
+async function checkTakenPort(machine: Container, { log }: CaseContext): Promise<void> {
+  await machine.sh('systemctl stop ota-node@demo-seeder')
+  const other = createServer((socket) => socket.destroy())
+  await once(other.listen(443, '127.0.0.1'), 'listening')
+  let pid: string
+  try {
+    await machine.sh('systemctl start ota-node@demo-seeder')
+    pid = await mainPid(machine, 'demo-seeder')
+    const journal = async (): Promise<string> => await machine.sh(`journalctl _PID=${pid}`)
+    await until('the seeder to start', async () => (await journal()).includes('seeding at'))
+    assert.match(await journal(), /cannot listen on 127.0.0.1:443 \(TCP\): EADDRINUSE/)
+    const [address] = /(?<=seeding at )\S+/.exec(await journal()) ?? []
+    await machine.sh(`ota-publish nodes --peers '${address}'`)
+  } finally {
+    await once(other.close(), 'close')
+  }
+  await until('the seeder to take the port', async () => await listensOn443(machine))
+  assert.equal(await mainPid(machine, 'demo-seeder'), pid)
+  log('a seeder whose port is taken serves over UDP, and takes the port once it is free')
 }
 
 async function checkHiddenPaths(machine: Container, { log }: CaseContext): Promise<void> {
@@ -96,6 +121,7 @@ async function checkHiddenPaths(machine: Container, { log }: CaseContext): Promi
 export async function seederScenario(context: CaseContext): Promise<void> {
   await withWorkingTree(context, async (machine) => {
     await checkMigration(machine, context)
+    await checkTakenPort(machine, context)
     await checkHiddenPaths(machine, context)
   })
 }

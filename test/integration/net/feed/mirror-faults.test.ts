@@ -3,6 +3,9 @@ import test from 'brittle'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { MINUTE } from '../../../../lib/core/base/units.ts'
+import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
 import { MirrorSet } from '../../../../lib/net/feed/mirror/mirror-set.ts'
 import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import type { PeerAlarm } from '../../../../lib/net/feed/peers/peer-selector.ts'
@@ -23,6 +26,7 @@ import {
   type RequestHandler
 } from './mirror-server.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
+import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { until } from '../../../support/wait.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
@@ -131,6 +135,34 @@ test('a faulty mirror is dropped and logged, and the next one is used', async (t
     await fetchInto(t, await client(t, wrong.url, right.url), built)
   })
   await Promise.all(tries)
+})
+
+test('a mirror that fails is a problem until it has been read again', async (t) => {
+  const right = files(await createMirror(t, []))
+  let isDown = true
+  const good = await serve(t, right)
+  const failing = await serve(t, async (request, response) =>
+    isDown ? void response.writeHead(404).end() : await right(request, response)
+  )
+  const clock = new DrivenClock()
+  const ports = { clock, random: { ...realRandom(), next: () => 0.5 }, disk, log: noop }
+  const mirrors = new MirrorSet(ports, { urls: [good.url, failing.url], network })
+  await mirrors.ready()
+  t.teardown(async () => await mirrors.close())
+  const problems = () => {
+    const nodes = [makeRow('web-1', { faults: { parts: mirrors.faults } })]
+    const channel = { channel: 'stable', releases: [], rollout: null, inService: null, nodes }
+    return listProblems({ channels: [channel] }).map(({ kind, text }) => `${kind}: ${text}`)
+  }
+  mirrors.follow(idleConsumer)
+  // Each step ends with a poll, so that no request runs into its timeout.
+  await clock.advance(2_001)
+  await until(() => problems().length > 0)
+  t.alike(problems(), ['parts: cannot use its mirror 2 (INCOMPLETE); the node keeps trying'])
+  isDown = false
+  await clock.advance(10 * MINUTE)
+  await until(() => problems().length === 0)
+  t.is(failing.requests, 2, 'it was tried again')
 })
 
 test('an oversized mirror response is cut off', async (t) => {
