@@ -82,7 +82,7 @@ export async function runDaemon(
     await own(selfUpdate).open(isShutdown)
     await Promise.race([fatal.signal, restart.signal, signal].map(waitForAbort))
     const hasFailed = fatal.signal.aborted
-    state.isShutdown = await detectShutdown(context, signal)
+    state.isShutdown = (hasFailed || signal.aborted) && (await detectShutdown(context, signal))
     return hasFailed
   }
   const hasFailed = await withResources(run).catch(async (error: unknown) => {

@@ -1,20 +1,15 @@
 // A server that is stopped in order is shown as shut down, whatever its daemon was doing.
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import type { NodeRow } from '../../../lib/publisher/fleet/types.ts'
 import type { Member } from '../../demo/fleet.ts'
 import { publish } from '../../demo/processes.ts'
 import { createTestFleet, loggedEvents, seed, until } from '../../support/fleet/test-fleet.ts'
 import { waitFor } from '../../support/wait.ts'
 
-const daemonPid = ({ home }: Member): number | null => {
-  try {
-    return Number.parseInt(readFileSync(join(home, 'run', 'pids', 'daemon'), 'utf8'))
-  } catch {
-    return null
-  }
-}
+const daemonPid = ({ home }: Member): number | null =>
+  runningPid(join(home, 'run', 'pids'), 'daemon')
 const soon = { everyMs: 5, timeoutMs: 60_000 }
 
 const moments: Readonly<Record<string, (member: Member) => Promise<unknown>>> = {
