@@ -1,10 +1,10 @@
 import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { backoffMs, recordExit, defaultBackoff } from '../../core/cutover/restart-backoff.ts'
 import type { LaunchConfig } from './types.ts'
 import { runningNode } from './running-node.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
-import { runShutdownNotice } from './shutdown-notice.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
@@ -13,6 +13,9 @@ const finalCodes: readonly number[] = [2, 40]
 const stopGraceMs = 10_000
 /** A daemon that has just been restarted may not have found its peers again. */
 const reconnectMs = 20_000
+/** With this variable, `ota-node daemon` only tells its peers that the node was shut down. */
+export const noticeVariable = 'OTA_SHUTDOWN_NOTICE'
+const noticeTimeoutMs = 15_000
 /** A self-updated daemon is killed if it has not taken control by then. */
 const helloTimeoutMs = 60_000
 /** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
@@ -160,5 +163,22 @@ export class DaemonSupervisor {
     this.#exits = recordExit(this.#exits, performance.now())
     const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? defaultBackoff)
     this.#timer = setTimeout(() => this.start(), delayMs)
+  }
+}
+
+/** Runs the packaged daemon only to announce the shutdown, and resolves when it has exited. */
+async function runShutdownNotice({ daemon, home, output }: LaunchConfig): Promise<void> {
+  const [program = '', ...args] = daemon
+  try {
+    const child = spawn(program === process.execPath ? runningNode() : program, args, {
+      cwd: home,
+      env: { ...process.env, [noticeVariable]: '1' },
+      stdio: ['ignore', 'ignore', output ?? 'inherit'],
+      timeout: noticeTimeoutMs,
+      killSignal: 'SIGKILL'
+    })
+    await once(child, 'exit')
+  } catch (error) {
+    if (!isSystemError(error)) throw error
   }
 }

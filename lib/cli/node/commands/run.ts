@@ -18,7 +18,7 @@ import {
 import { VERSION } from '../../../core/base/package-version.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
-import { noticeVariable } from '../../../host/launcher/shutdown-notice.ts'
+import { noticeVariable } from '../../../host/launcher/daemon-supervisor.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 import { fromText } from '../../../core/base/bytes.ts'
 import type { OutputLog } from '../../../host/launcher/output-log.ts'
