@@ -21,7 +21,12 @@ import type { KeyPair } from '../../core/trust/keys.ts'
 import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
 import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
 import type { BlockListener, FeedView, AlarmListener } from './signer-feeds/feed-set.ts'
-import { clearCache, StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
+import {
+  clearCache,
+  StoreSession,
+  type StoreOptions,
+  type StoreSessionDeps
+} from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'

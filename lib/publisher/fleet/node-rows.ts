@@ -21,7 +21,8 @@ export interface NodeRowInput {
   /** Nodes without a status are listed from their census record. */
   readonly census: readonly CensusMember[]
   readonly releases: readonly KnownRelease[]
-  readonly pool: Pick<PoolView, 'memberOf' | 'isOpen'> & Partial<Pick<PoolView, 'presence' | 'isContested'>>
+  readonly pool: Pick<PoolView, 'memberOf' | 'isOpen'> &
+    Partial<Pick<PoolView, 'presence' | 'isContested'>>
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null

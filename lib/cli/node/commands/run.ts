@@ -57,7 +57,10 @@ async function loadOnlineConfig(context: CommandContext): Promise<LoadedConfig> 
   return await withInviteAddresses(context, await loadConfig(context))
 }
 
-async function withInviteAddresses(context: CommandContext, loaded: LoadedConfig): Promise<LoadedConfig> {
+async function withInviteAddresses(
+  context: CommandContext,
+  loaded: LoadedConfig
+): Promise<LoadedConfig> {
   const { withInviteSettings, withoutReplacedInvite } =
     await import('../../../daemon/invite-settings.ts')
   const home = resolveHome(context)
@@ -90,7 +93,15 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
     : null
   const { allowContainer } = config.app
-  const launch = { home, daemon: program, givesNotice: true, user, addresses, allowContainer, own: selfUpdate }
+  const launch = {
+    home,
+    daemon: program,
+    givesNotice: true,
+    user,
+    addresses,
+    allowContainer,
+    own: selfUpdate
+  }
   const exit = await runLauncher(launch, log, (slot, bytes) => journal?.write(slot, bytes))
   journal?.flush()
   if (exit === 0) return {}

@@ -53,16 +53,20 @@ test('a failing store is reopened, and recreated only if that does not help', as
   }
 })
 
+async function removeExceptMountPoint(path: string): Promise<void> {
+  if (!path.endsWith('/cores')) return await disk.remove(path)
+  throw diskError('remove', path, Object.assign(new Error('busy'), { code: 'EBUSY', errno: -16 }))
+}
+
 test('a damaged cache is recreated also if its folder is a mount point', async (t) => {
   const root = await t.tmp()
   const built = await release(root, spec(1, 10_000))
   await (await openStore(t, `${root}/node`, { cache: true })).store.close()
   writeFileSync(`${root}/node/cores/db/CURRENT`, 'damaged')
-  const remove = async (path: string): Promise<void> => {
-    if (!path.endsWith('/cores')) return await disk.remove(path)
-    throw diskError('remove', path, Object.assign(new Error('busy'), { code: 'EBUSY', errno: -16 }))
-  }
-  const node = await openStore(t, `${root}/node`, { cache: true, disk: { ...disk, remove } })
+  const node = await openStore(t, `${root}/node`, {
+    cache: true,
+    disk: { ...disk, remove: removeExceptMountPoint }
+  })
   t.is(logged(node, 'store-reset'), 1)
   await publish(node, built)
   t.ok(await node.store.hasWhole(built.artifact.tree))
