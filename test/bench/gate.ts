@@ -5,7 +5,8 @@
  *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N] [--traffic 10]
  *
  * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
- * modelled traffic, whose first seed is `--seed`, `operators` for the collusion table, or `workers`. `--rows`
+ * modelled traffic, whose first seed is `--seed`, `split/` for those with split traffic, `operators`
+ * for the collusion table, or `workers`. `--rows`
  * saves finished work, so that a run can resume and processes with different seeds can share it.
  * `--traffic` sets the requests per second and node; only the default has detection targets.
  */

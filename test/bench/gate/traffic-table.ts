@@ -1,6 +1,8 @@
 /** Runs good and bad releases under modelled traffic and checks their targets. */
 import { MINUTE } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { workloadOf, type Effect } from '../../../lib/publisher/sim/failure-model.ts'
 import { Simulation } from '../../../lib/publisher/sim/simulation.ts'
 import { defaultRequestRate } from '../../../lib/publisher/sim/traffic-model.ts'
@@ -12,7 +14,7 @@ import {
 import { modelRollout, type TrafficRun } from './traffic.ts'
 
 export interface TrafficRow {
-  /** `method/kind/nodes/release`, such as `traffic/bad/20/404`. */
+  /** `method/kind/nodes/release`, such as `traffic/bad/20/404`, or `split/kind/share/release`. */
   readonly id: string
   /** `crashes` is a good release on nodes of which 1 % crash whatever they run. */
   readonly kind: 'bad' | 'good' | 'crashes'
@@ -20,6 +22,8 @@ export interface TrafficRow {
   readonly effect: Effect
   /** A few runs in the full simulator, which check the fast model and have no target. */
   readonly isSpotCheck: boolean
+  /** The plan's `analysis.split`, in percent. */
+  readonly split?: number
 }
 
 type Release = readonly [name: string, effect: Effect]
@@ -38,8 +42,12 @@ const badReleases: readonly Release[] = [
 const goodReleases: readonly Release[] = [['none', { tag: 'none' }], ...named(goodWorkloads)]
 const crashPpm = 10_000
 const runsPerSpotCheck = 50
+/** A split takes about ten times as long to simulate. */
+const runsPerSplit = 10
+/** A late regression begins after the first stage, and tests the rules of the fleet. */
+const earlyBadReleases = badReleases.filter(([name]) => name !== 'late-errors')
 
-export const trafficRows: readonly TrafficRow[] = [false, true].flatMap((isSpotCheck) =>
+const baselineRows: readonly TrafficRow[] = [false, true].flatMap((isSpotCheck) =>
   [5, 20, 60, 100, 200].flatMap((nodes) => {
     const rows = (kind: TrafficRow['kind'], releases: readonly Release[]): readonly TrafficRow[] =>
       releases.map(([name, effect]) => {
@@ -48,18 +56,31 @@ export const trafficRows: readonly TrafficRow[] = [false, true].flatMap((isSpotC
       })
     if (isSpotCheck) return [...rows('bad', badReleases), ...rows('crashes', goodReleases.slice(1))]
     return [
-      // A late regression begins after the first stage, and tests the rules of the fleet.
-      ...rows(
-        'bad',
-        badReleases.filter(([name]) => name !== 'late-errors')
-      ),
+      ...rows('bad', earlyBadReleases),
       ...rows('good', goodReleases),
       ...rows('crashes', goodReleases.slice(0, 1))
     ]
   })
 )
 
-export function runsOf({ isSpotCheck }: TrafficRow, runs: number): number {
+const splitRows = (['bad', 'good'] as const).flatMap((kind) =>
+  [5, 10, 25, 50].flatMap((split) =>
+    (kind === 'bad' ? earlyBadReleases : goodReleases).map(([name, effect]): TrafficRow => {
+      const id = `split/${kind}/${split}%/${name}`
+      return { id, kind, nodes: 5, effect, isSpotCheck: false, split }
+    })
+  )
+)
+
+export const trafficRows: readonly TrafficRow[] = [...baselineRows, ...splitRows]
+
+function policyOf({ nodes, split }: TrafficRow): Policy {
+  if (split === undefined) return compilePlan('auto', { nodes })
+  return readPolicyFile({ policy: 1, analysis: { split } }, { nodes }).policy
+}
+
+export function runsOf({ isSpotCheck, split }: TrafficRow, runs: number): number {
+  if (split !== undefined) return Math.ceil(runs / runsPerSplit)
   return isSpotCheck ? Math.ceil(runs / runsPerSpotCheck) : runs
 }
 
@@ -73,7 +94,7 @@ export function runTrafficRow(
   requestRate = defaultRequestRate
 ): TrafficRun {
   const { kind, nodes, effect } = row
-  const policy = compilePlan('auto', { nodes })
+  const policy = policyOf(row)
   if (kind !== 'crashes' && !row.isSpotCheck) {
     const failuresToHalt = kind === 'good' || policy.plan.small ? 1 : 1 + Math.ceil(nodes / 100)
     return modelRollout(policy, workloadOf(effect), { seed, failuresToHalt, requestRate })

@@ -41,6 +41,11 @@ export interface Analysis extends Precedent {
   readonly elapsedMs: number
   /** The `elapsedMs` at which the warm-up ended; null until then. */
   readonly warmedUpMs: number | null
+  /**
+   * The signal of a regression that outlasted the longest warm-up and ended with the rollback. A slow
+   * start does not explain it, so the next attempt only has to rule out a coincidence.
+   */
+  readonly lastingSignal: string | null
   /** How much longer a version that has its result is watched for a late regression. */
   readonly watchMs: number
   /** Windows with data: of this attempt or watch, and after a regression of `recent`. */

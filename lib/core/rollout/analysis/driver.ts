@@ -21,14 +21,14 @@ import {
   outputSignal,
   restarted
 } from './error-output.ts'
-import { compareWithBaseline, isMeasurable, measure, referenceOf, watch } from './measuring.ts'
+import { compareWithBaseline, isMeasurable, measure, watch } from './measuring.ts'
 import { beginResourceCheck, observeUsage, recordUsage, type Usage } from './resources.ts'
 import { userOutcomes } from './routes.ts'
 import { emptySample, addSamples, type Sample } from './sample.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Observation } from './sequential-test.ts'
 import { minRequests, type Signal } from './signal.ts'
-import { signalsFor } from './signals.ts'
+import { signalsOf } from './split.ts'
 import {
   awaitsVerification,
   beginVerification,
@@ -341,6 +341,7 @@ export function beginAnalysis(
     isFirstNode,
     elapsedMs: 0,
     warmedUpMs: null,
+    lastingSignal: retried !== null && retried.confirmations > 0 ? retried.lastingSignal : null,
     watchMs: 0,
     windows: 0,
     baseline: retried?.baseline ?? baseline,
@@ -384,7 +385,7 @@ export function afterRollback(analysis: Analysis): Analysis {
 function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
   const matches = ({ name, route }: Signal): boolean =>
     name === analysis.signal && route === analysis.route
-  return signalsFor(referenceOf(analysis), settings).find(matches) ?? null
+  return signalsOf(analysis, settings).find(matches) ?? null
 }
 
 function observeOldVersion(
@@ -423,7 +424,10 @@ function observeWithoutRollback(
 ): Analysis {
   const [analysis, recovery] = checkRecovery(before, window.new, window.durationMs, settings)
   if (recovery === 'recovered' && analysis.attempt < attemptsMax) {
-    return compareWithBaseline({ ...analysis, attempt: analysis.attempt + 1 }, settings)
+    return compareWithBaseline(
+      { ...analysis, attempt: analysis.attempt + 1, lastingSignal: null },
+      settings
+    )
   }
   return analysis.elapsedMs < settings.periodMs ? analysis : enter(analysis, 'failed')
 }
@@ -452,7 +456,8 @@ function checkRecovery(
     signal.duringWarmUp === 'nothing'
       ? analysis.elapsedMs < settings.maxWarmUpMs
       : analysis.elapsedMs < settings.minWarmUpMs && share < badShare(regression) / 2
-  return [checked, isCold ? null : 'affected']
+  // A later recovery may be the end of an outage, and not the effect of the rollback.
+  return [{ ...checked, lastingSignal: null }, isCold ? null : 'affected']
 }
 
 function badShare({ bad, total }: Observation): number {

@@ -3,7 +3,9 @@ import type { AnalysisSettings, EarlyResult } from '../plan/analysis-settings.ts
 import type { Analysis } from './analysis.ts'
 import { isRiseUndecided } from './resources.ts'
 import { userOutcomes } from './routes.ts'
-import { minRequests } from './signal.ts'
+import { isClearlyBeyond, isNearLimit } from './sequential-test.ts'
+import { minBadRequests, minRequests } from './signal.ts'
+import { overall, signalsOf } from './split.ts'
 import { isVerified } from './verification.ts'
 
 /** Whether even the whole period would bring too few requests for a measurement. */
@@ -21,14 +23,40 @@ function isFollower(analysis: Analysis, settings: AnalysisSettings): boolean {
   return !isFirstNode && confirmations === 0 && (!isFirstStage || isIdle(analysis, settings))
 }
 
-/** The ways in which this attempt can end early. One that follows a regression needs the most. */
+/** A warm-up is often extended by so many windows by chance. */
+const chanceWindows = 2
+/** Two clearly bad windows in a row raise a signal's evidence above this. */
+const doubtfulEvidence = 0.05
+
+/**
+ * Whether a short measurement could be a lucky stretch of a bad release: it began badly, its last
+ * windows were bad, or it is not clearly within the limits.
+ */
+function isInDoubt(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { warmedUpMs, evidence } = analysis
+  if (warmedUpMs === null) return false
+  if ([...evidence.values()].some((value) => value > doubtfulEvidence)) return true
+  // Timers are not exact, so the limit lies between two windows.
+  if (warmedUpMs > settings.minWarmUpMs + (chanceWindows + 0.5) * settings.windowMs) return true
+  return signalsOf(analysis, settings).some((signal) => {
+    const observed = overall(signal, analysis)
+    if (signal.route !== null) return isClearlyBeyond(observed)
+    return observed.bad >= minBadRequests && isNearLimit(observed)
+  })
+}
+
+/**
+ * The ways in which this attempt can end early. It needs the most after a regression, in doubt, and
+ * under a split, where a few minutes bring too few requests for rare routes.
+ */
 export function earlyResultsOf(
   analysis: Analysis,
   settings: AnalysisSettings
 ): readonly EarlyResult[] {
   if (isFollower(analysis, settings)) return settings.laterResults
   const isRetry = analysis.confirmations > 0 || analysis.attempt > 1
-  return isRetry ? settings.retryResults : settings.firstResults
+  const needsMore = isRetry || analysis.method === 'split' || isInDoubt(analysis, settings)
+  return needsMore ? settings.retryResults : settings.firstResults
 }
 
 /** Whether resource use or error output is high, and the next comparison will tell if that lasts. */

@@ -115,6 +115,7 @@ export const analysisFormat = json.object<Analysis>({
   isFirstNode: ['isFirstNode', json.withDefault(json.boolean, true)],
   elapsedMs: ['elapsedMs', json.number],
   warmedUpMs: ['warmedUpMs', json.withDefault(json.nullable(json.number), null)],
+  lastingSignal: ['lastingSignal', json.withDefault(json.nullable(json.string), null)],
   watchMs: ['watchMs', json.withDefault(json.number, 0)],
   windows: ['windows', json.count],
   baseline: ['baseline', sample],

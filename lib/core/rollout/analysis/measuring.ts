@@ -6,22 +6,21 @@ import { addSamples, emptySample, isEmpty, type Sample } from './sample.ts'
 import {
   initialEvidence,
   isBeyondLimit,
+  isClearlyBeyond,
   onsetWeight,
   updateEvidence,
-  upperBound,
   type Observation
 } from './sequential-test.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { minRequests, type Signal } from './signal.ts'
+import { minBadRequests, minRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
+import { lacksControl, maxSplitMs, overall, signalsOf } from './split.ts'
 import { awaitsVerification, isVerified } from './verification.ts'
 
 /** With fewer windows, the test could not have raised an alarm. */
 const minWindows = 8
 /** A result from this many requests needs no second look. */
 const ampleRequests = 2_000
-/** A single failed or slow request must not prolong the measurement. */
-const minSuspiciousRequests = 3
 /** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
 const grossShare = { first: 0.5, retry: 0.9 }
 /** A version that replaces a broken one passes if it serves this share of its requests. */
@@ -63,8 +62,8 @@ export function isMeasurable(
   settings: AnalysisSettings,
   verifies = false
 ): boolean {
-  const overall = signalsFor(baseline, settings).filter(({ route }) => route === null)
-  return isSufficient(overall, verifies || wasBroken(baseline), settings)
+  const pooled = signalsFor(baseline, settings).filter(({ route }) => route === null)
+  return isSufficient(pooled, verifies || wasBroken(baseline), settings)
 }
 
 function isSufficient(
@@ -91,7 +90,7 @@ export function measure(
   const isSplit = before.method === 'split'
   // Keep-alive connections stay on the old version until it is drained, so the period starts then.
   if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
-  const signals = signalsFor(referenceOf(before), settings)
+  const signals = signalsOf(before, settings)
   const observe = (signal: Signal): Observation =>
     signal.observe(window.new, isSplit ? window.old : undefined)
   const current = endWarmUp(before, signals, observe, settings)
@@ -99,10 +98,8 @@ export function measure(
   const counted = (signal: Signal): Observation | null => {
     if (current.warmedUpMs !== null || signal.duringWarmUp === 'all') return observe(signal)
     if (signal.duringWarmUp === 'nothing') return null
-    // Compared with the baseline even in a split, since the limit is a share of the requests.
-    const observed = signal.observe(window.new)
-    const isShared = isSplit && !isBeyondLimit(observe(signal))
-    return isShared ? null : { ...observed, limit: Math.max(observed.limit, gross) }
+    const observed = observe(signal)
+    return { ...observed, limit: Math.max(observed.limit, gross) }
   }
   const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))
   const analysis = {
@@ -125,17 +122,42 @@ function endWarmUp(
   observe: (signal: Signal) => Observation,
   settings: AnalysisSettings
 ): Analysis {
+  const { warmedUpMs, elapsedMs, attempt, lastingSignal, canary } = analysis
   const { minWarmUpMs, maxWarmUpMs } = settings
-  const isLater = isBackedUp(analysis, settings)
-  const { warmedUpMs, elapsedMs, attempt, canary } = analysis
-  if (warmedUpMs !== null) return analysis
+  const leastMs = (attempt > 1 && lastingSignal === null ? 2 : 1) * minWarmUpMs
+  if (warmedUpMs !== null || elapsedMs < Math.min(leastMs, maxWarmUpMs)) return analysis
   const affected = signals.filter(({ duringWarmUp }) => duringWarmUp !== 'all')
-  if (elapsedMs < maxWarmUpMs) {
-    if (elapsedMs < (attempt > 1 ? 2 : 1) * minWarmUpMs) return analysis
-    if (affected.some((signal) => isSuspicious(signal, observe(signal), isLater))) return analysis
+  const isLater = isBackedUp(analysis, settings)
+  const worse = affected.filter((signal) =>
+    isSuspicious(signal, overall(signal, analysis), isLater)
+  )
+  const cold = affected.filter((signal) => {
+    const observed = observe(signal)
+    return (
+      isSuspicious(signal, observed, isLater) ||
+      (worse.includes(signal) && isTooFew(signal, observed))
+    )
+  })
+  // Slowness and failures have different causes, so a lasting one says nothing about the other.
+  const lasting = signals.find(({ name }) => name === lastingSignal)
+  const isExcused = ({ duringWarmUp }: Signal): boolean => duringWarmUp !== lasting?.duringWarmUp
+  if (elapsedMs < maxWarmUpMs && cold.some(isExcused)) return analysis
+  // The tests that have not begun yet still have the weight of a regression from the start.
+  const evidence = new Map(analysis.evidence)
+  for (const { key, duringWarmUp } of cold) {
+    if (duringWarmUp === 'nothing') evidence.set(key, initialEvidence)
   }
-  const wasWorse = affected.some((signal) => isSuspicious(signal, signal.observe(canary), isLater))
-  return { ...analysis, warmedUpMs: elapsedMs, canary: wasWorse ? emptySample : canary }
+  return {
+    ...analysis,
+    warmedUpMs: elapsedMs,
+    evidence,
+    canary: worse.length > 0 ? emptySample : canary
+  }
+}
+
+/** A window with a few requests, most of them bad, does not show that a bad start is over. */
+function isTooFew({ route }: Signal, { bad, total }: Observation): boolean {
+  return route === null && bad < minBadRequests && 2 * bad >= total
 }
 
 /** Dropping evidence is always valid, and spares the arithmetic for signals that are fine. */
@@ -167,18 +189,25 @@ function addWindow(
 function findRegression(
   analysis: Analysis,
   signals: readonly Signal[],
-  { metrics, alpha }: AnalysisSettings
+  settings: AnalysisSettings
 ): Analysis | null {
-  const { evidence, canary } = analysis
+  const { evidence } = analysis
+  const { metrics, alpha } = settings
   // α is divided among the signals. Under a split, some appear only when there is enough data.
   const threshold = Math.max(signals.length, 3 + metrics.length) / alpha
   if (evidence.size === 0 || Math.max(...evidence.values()) < threshold) return null
   const regressed = signals.find(
-    ({ key, observe }) => (evidence.get(key) ?? 0) >= threshold && isBeyondLimit(observe(canary))
+    (signal) =>
+      (evidence.get(signal.key) ?? 0) >= threshold && isBeyondLimit(overall(signal, analysis))
   )
   if (regressed === undefined) return null
   const { name: signal, route } = regressed
-  return { ...enter(analysis, 'regressed'), signal, route, resources: null, output: null }
+  const isLasting = analysis.state === 'measuring' && analysis.elapsedMs > settings.maxWarmUpMs
+  const found = { signal, route, lastingSignal: isLasting ? signal : null }
+  const compared: Analysis = lacksControl(analysis, regressed, settings)
+    ? { ...analysis, method: 'baseline', control: emptySample }
+    : analysis
+  return { ...enter(compared, 'regressed'), ...found, resources: null, output: null }
 }
 
 /** Whether another node has a measured pass, and this one's watch would find what it misses. */
@@ -192,11 +221,10 @@ function isSuspicious(
   observed: Observation,
   isOneOfMany: boolean
 ): boolean {
-  const { bad, total, limit } = observed
   if (!isBeyondLimit(observed)) return false
   if (name.startsWith('metric ')) return true
-  if (bad < minSuspiciousRequests) return false
-  return (route === null && !isOneOfMany) || 1 - upperBound(1 - bad / total, total) > limit
+  if (observed.bad < minBadRequests) return false
+  return (route === null && !isOneOfMany) || isClearlyBeyond(observed)
 }
 
 function conclude(
@@ -208,7 +236,12 @@ function conclude(
   if (awaitsVerification(analysis)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const isLater = isBackedUp(analysis, settings)
-  const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary), isLater))
+  const looksWorse = signals.some((signal) =>
+    isSuspicious(signal, overall(signal, analysis), isLater)
+  )
+  // A share of the traffic may be too little for proof, which all of it then gives.
+  if (looksWorse && analysis.method === 'split' && elapsedMs >= maxSplitMs(settings))
+    return compareWithBaseline(analysis, settings)
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
   const measured = signals.filter(({ hasData }) => hasData(canary))
   if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
@@ -236,7 +269,7 @@ function accept(
   state: 'passed' | 'not-measured',
   { watchMs }: AnalysisSettings
 ): Analysis {
-  return { ...enter(analysis, state), evidence: noEvidence, watchMs }
+  return { ...enter(analysis, state), evidence: noEvidence, lastingSignal: null, watchMs }
 }
 
 /**

@@ -16,7 +16,7 @@ import {
 import { requestsOf, type Sample } from './sample.ts'
 import { upperBound, type Observation } from './sequential-test.ts'
 import {
-  conditional,
+  limitBeside,
   minRequests,
   noObservation,
   tolerated,
@@ -35,9 +35,9 @@ interface Rule {
   readonly bad: (route: RouteCounts, durationMs: number) => number
   readonly total: (route: RouteCounts) => number
   readonly limit: number
-  /** Under a split: what is bad on the old version, and how many times that share is tolerated. */
+  /** Under a split: what is bad on the old version, and the margins that are added to its share. */
   readonly controlBad: (route: RouteCounts) => number
-  readonly ratio: number
+  readonly margins: Margins
 }
 
 interface Kind {
@@ -164,7 +164,7 @@ function pooledRateRules(
   const bound = upperBound(Math.min(1, sum(bad) / sum(total)), sum(total))
   const ruleAt = (rate: number): Rule => {
     const limit = tolerated(rate, margins)
-    return { bad, total, limit: Math.min(1, limit), controlBad: bad, ratio: limit / rate }
+    return { bad, total, limit: Math.min(1, limit), controlBad: bad, margins }
   }
   const rules = users
     .map(([name, route]) => [name, ruleAt(Math.max(bound, bad(route) / total(route)))] as const)
@@ -190,7 +190,7 @@ function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margi
   const rate = Math.min(1, bad(old) / total(old))
   const bound = upperBound(rate, total(old))
   const limit = Math.max(margins.ratio * rate, bound + margins.absolute)
-  return { bad, total, limit, controlBad: bad, ratio: Math.max(margins.ratio, limit / bound) }
+  return { bad, total, limit, controlBad: bad, margins }
 }
 
 const succeeded: Counter = ({ successes }) => successes
@@ -217,7 +217,8 @@ function latencyKind(
         total: timed,
         limit: 1 - quantile,
         controlBad: (counts) => countAbove(counts.latency, usual),
-        ratio: 1
+        // The margins are already in the distance between the two cutoffs.
+        margins: { ratio: 1, absolute: 0 }
       }
       return { name, rule, count: timed(route) }
     })
@@ -248,7 +249,7 @@ function pooledSignal(kind: Kind, routesOf: (sample: Sample) => Routes): Signal 
       let rule = pooled.get(route)
       if (rule === undefined && unlisted !== undefined && isUserRoute(route)) rule = unlisted
       if (rule === undefined || rule === null) return
-      const observed = observeRoute(rule, counts, sample, controls && (controls.get(route) ?? null))
+      const observed = observeRoute(rule, counts, sample, controls?.get(route))
       bad += observed.bad
       total += observed.total
       allowed += observed.limit * observed.total
@@ -270,23 +271,20 @@ function routeSignal({ name, duringWarmUp }: Kind, route: string, rule: Rule): S
     observe: (sample, control) => {
       const counts = sample.routes.get(route)
       if (counts === undefined) return noObservation
-      return observeRoute(rule, counts, sample, control && (control.routes.get(route) ?? null))
+      return observeRoute(rule, counts, sample, control?.routes.get(route))
     }
   }
 }
 
-/** `control` is undefined without a split, and null if the old version had no such requests. */
 function observeRoute(
   rule: Rule,
   counts: RouteCounts,
   { durationMs }: Sample,
-  control: RouteCounts | null | undefined
+  control: RouteCounts | undefined
 ): Observation {
-  if (control === null) return noObservation
   const total = rule.total(counts)
-  if (control === undefined) {
-    return { bad: Math.min(total, rule.bad(counts, durationMs)), total, limit: rule.limit }
-  }
+  const bad = Math.min(total, rule.bad(counts, durationMs))
+  if (control === undefined) return { bad, total, limit: rule.limit }
   const old = { bad: rule.controlBad(control), total: rule.total(control) }
-  return conditional({ bad: rule.bad(counts, 0), total }, old, rule.ratio)
+  return { bad, total, limit: limitBeside(old, rule.limit, rule.margins) }
 }

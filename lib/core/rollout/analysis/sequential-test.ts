@@ -49,6 +49,16 @@ export function isBeyondLimit({ bad, total, limit }: Observation): boolean {
   return bad > limit * total
 }
 
+/** Whether even the lower confidence bound of the share exceeds the limit. */
+export function isClearlyBeyond({ bad, total, limit }: Observation): boolean {
+  return 1 - upperBound(1 - bad / total, total) > limit
+}
+
+/** Whether the share is beyond the limit, or less than two standard errors below it. */
+export function isNearLimit({ bad, total, limit }: Observation): boolean {
+  return bad + 2 * Math.sqrt(bad * (1 - bad / total)) > limit * total
+}
+
 /** The one-sided 99 % quantile of the normal distribution. */
 export const z99 = 2.326
 

@@ -1,6 +1,6 @@
 /** A signal expresses one aspect of a version as a share of bad observations with a limit. */
 import type { Sample } from './sample.ts'
-import type { Observation } from './sequential-test.ts'
+import { isClearlyBeyond, type Observation } from './sequential-test.ts'
 
 export interface Signal {
   readonly name: string
@@ -14,7 +14,7 @@ export interface Signal {
   readonly duringWarmUp: 'all' | 'gross' | 'nothing'
   /** Whether a sample is large enough to pass a version. */
   readonly hasData: (sample: Sample) => boolean
-  /** Compares with the baseline, or with `control` if the old version served at the same time. */
+  /** `control` is what the old version did at the same time, under a split. */
   readonly observe: (sample: Sample, control?: Sample) => Observation
 }
 
@@ -26,6 +26,8 @@ export interface Margins {
 export type Counts = Pick<Observation, 'bad' | 'total'>
 
 export const minRequests = 50
+/** Fewer failed or slow requests than this are often chance. */
+export const minBadRequests = 3
 export const noObservation: Observation = { bad: 0, total: 0, limit: 0.5 }
 
 /** The highest value that is within either margin. */
@@ -38,9 +40,13 @@ export function widened({ ratio, absolute }: Margins, relative: number, times: n
   return { ratio: 1 + relative * (ratio - 1), absolute: times * absolute }
 }
 
-/** Under a random split, bad requests fall on each version in proportion to its traffic. */
-export function conditional(canary: Counts, control: Counts, ratio: number): Observation {
-  if (canary.total === 0 || control.total === 0) return noObservation
-  const limit = (ratio * canary.total) / (ratio * canary.total + control.total)
-  return { bad: canary.bad, total: canary.bad + control.bad, limit }
+/**
+ * The limit while the old version serves too. If that has more bad observations than usual, the new
+ * version is held to those instead, so what affects both is no regression. The limit never falls:
+ * the few requests of one window cannot show that a rare event has become rarer.
+ */
+export function limitBeside(control: Counts, limit: number, margins: Margins): number {
+  const { bad, total } = control
+  if (total === 0 || (bad < minBadRequests && !isClearlyBeyond({ bad, total, limit }))) return limit
+  return Math.min(1, Math.max(limit, tolerated(bad / total, margins)))
 }

@@ -6,7 +6,7 @@ import { readingsOf, type Sample } from './sample.ts'
 import { upperBound, z99 } from './sequential-test.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
-  conditional,
+  limitBeside,
   minRequests,
   noObservation,
   tolerated,
@@ -105,7 +105,7 @@ function rateSignal(
     observe: (sample, control) => {
       const { bad, total } = count(sample)
       if (control === undefined) return { bad, total, limit }
-      return conditional({ bad, total }, count(control), tolerated(rate, margins) / rate)
+      return { bad, total, limit: limitBeside(count(control), limit, margins) }
     }
   }
 }

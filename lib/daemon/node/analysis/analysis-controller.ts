@@ -23,6 +23,7 @@ import {
 } from '../../../core/rollout/analysis/driver.ts'
 import { isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
+import { maxSplitMs } from '../../../core/rollout/analysis/split.ts'
 import {
   analysisSettings,
   type AnalysisSettings
@@ -271,7 +272,7 @@ export class AnalysisController {
     const split = { slot: live, share: settings.splitPpm / PPM, sticky: settings.sticky }
     if (!overlaps || !(await this.#traffic.split(split))) return withoutSplit(attempt, settings)
     // The trial lasts as long as the split, so a longer measurement goes on against the baseline.
-    const leftMs = Math.max(0, (settings.periodMs * 4) / 3 - analysis.elapsedMs)
+    const leftMs = Math.max(0, maxSplitMs(settings) - analysis.elapsedMs)
     const forMs = leftMs + 3 * settings.windowMs
     await executor.step({ tag: 'analysis', release, action: 'keep-warm', forMs })
     return attempt

@@ -1,0 +1,104 @@
+import test from 'brittle'
+import { DAY, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
+import { noPrecedent } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
+import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
+import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
+import { SimulatedAnalysis } from '../../../../../lib/publisher/sim/simulated-analysis.ts'
+import type { RouteModel, Workload } from '../../../../../lib/publisher/sim/workloads.ts'
+import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
+import { seedFor } from '../../../../support/publisher/simulation.ts'
+
+const serving = (ms: number, failures = 0) => ({
+  routes: { 'GET /': route(100 - failures, ms, { failures }) }
+})
+const [clean, slow, failing] = [serving(40), serving(80), serving(40, 20)]
+const upgraded = () => new AnalysedNode({ isPaced: true }).serve(clean, 20 * MINUTE).upgrade()
+const retried = (first: typeof clean) => upgraded().serve(first).rollBack().serve(clean).upgrade()
+
+test('a regression that outlasts the warm-up is confirmed by a short second attempt', (t) => {
+  t.is(upgraded().serve(slow).nowMs, 6 * MINUTE)
+  const node = retried(slow).serve(slow)
+  t.is(node.nowMs, 150 * SECOND)
+  t.is(node.rollBack().serve(clean).view.state, 'failed')
+  t.ok(retried(failing).serve(failing).nowMs <= 3 * MINUTE)
+  t.is(retried(slow).serve(clean).view.state, 'passed')
+})
+
+test('otherwise the second attempt may take as long to warm up as the first', (t) => {
+  const slowOld = upgraded()
+    .serve(slow)
+    .rollBack()
+    .serve(slow, 2 * MINUTE)
+  const nodes = {
+    'a regression of another kind': retried(failing),
+    'an early regression': upgraded()
+      .serve(clean, 100 * SECOND)
+      .serve(slow)
+      .rollBack()
+      .serve(clean)
+      .upgrade(),
+    'a late regression': upgraded()
+      .serve(clean)
+      .serve(serving(400))
+      .rollBack()
+      .serve(clean)
+      .upgrade(),
+    'an old version that starts slowly too': slowOld.serve(clean).upgrade(),
+    'a recovery without a rollback': upgraded().serve(slow).serve(clean)
+  }
+  for (const [name, node] of Object.entries(nodes)) {
+    t.is(node.analysis.attempt, 2, name)
+    t.is(node.serve(slow, 280 * SECOND).serve(clean).view.state, 'passed', name)
+  }
+})
+
+const few = (count: number) => ({ routes: { 'GET /': route(count, 200) } })
+
+test('windows with one or two requests do not end a slow start', (t) => {
+  const node = upgraded()
+    .serve(few(4), 90 * SECOND)
+    .serve(few(2), 10 * SECOND)
+  t.is(node.serve(few(10), 3 * MINUTE).serve(clean).view.state, 'passed')
+})
+
+/** Traffic without chance, so that only the workload matters. */
+const exactTraffic = {
+  sample(_: number, durationMs: number, [model]: readonly RouteModel[]) {
+    const count = durationMs / 100
+    const failures = Math.round(count * (model?.failing ?? 0))
+    const routes = { 'GET /': route(count - failures, 40 * (model?.latency ?? 1), { failures }) }
+    return sampleBetween(null, { http: null, metrics: {}, routes }, durationMs)
+  }
+}
+
+test('a slow start and one outage never fail a good release', (t) => {
+  const settings = { ...analysisSettings(compilePlan('auto', { nodes: 3 })), watchMs: 0 }
+  const random = new SeededRandom(seedFor(1))
+  const troubles = [{ latency: 5 }, { failing: 0.3 }] as const
+  let retries = 0
+  for (let i = 0; i < 200; i++) {
+    const [cold, outage] = [troubles[i % 2], troubles[(i >> 1) % 2]]
+    // If only the new version starts slowly, an outage of the same kind can look like its sequel.
+    const isOldCold = cold === outage || random.next() < 0.5
+    const coldMs = 290 * SECOND * Math.sqrt(random.next())
+    // The outages that can mislead are those that end near a rollback.
+    const [fromMs, untilMs] = [5 * MINUTE * random.next(), (5 + 3 * random.next()) * MINUTE]
+    const workload: Workload = ({ isNew, ageMs, sinceUpgradeMs }) => [
+      {
+        name: 'GET /',
+        share: 1,
+        latency: 1,
+        errors: 0,
+        ...(ageMs < coldMs && (isNew || isOldCold) && cold),
+        ...(sinceUpgradeMs >= fromMs && sinceUpgradeMs < untilMs && outage)
+      }
+    ]
+    const node = new SimulatedAnalysis(exactTraffic, workload, settings)
+    let last = node.attempt(DAY, noPrecedent).at(-1)
+    for (; last?.state === 'retrying'; retries++) last = node.attempt(last.atMs, noPrecedent).at(-1)
+    if (last?.state !== 'passed') t.fail(`case ${i}: ${last?.state}`)
+  }
+  t.ok(retries > 50, `${retries} second attempts`)
+})
