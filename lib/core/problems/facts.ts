@@ -2,7 +2,8 @@
 import { SECOND } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import type { StatusReason } from '../records/status-report.ts'
-import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { refusals } from '../trust/queries/release-permission.ts'
+import { admittedReleases } from '../trust/state/release-order.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 
@@ -35,11 +36,17 @@ interface ReleaseFacts {
   readonly label: string
   /** Whether a selector limits it to some nodes. */
   readonly hasSelector: boolean
+  readonly isAborted?: boolean
 }
 
-export function releaseFacts({ id, body }: KnownRelease): ReleaseFacts {
-  const hasSelector = body.policy.targeting.selector !== ''
-  return { release: toZ32(id), label: body.label, hasSelector }
+/** Newest first. */
+export function releaseFacts(trustState: TrustState, channel: string): readonly ReleaseFacts[] {
+  return admittedReleases(trustState, channel).map(({ id, body }) => ({
+    release: toZ32(id),
+    label: body.label,
+    hasSelector: body.policy.targeting.selector !== '',
+    isAborted: refusals(trustState, id).aborted.length > 0
+  }))
 }
 
 export interface ChannelFacts {

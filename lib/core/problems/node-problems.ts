@@ -215,7 +215,10 @@ function failure(subject: Subject): Finding | null {
   const release = isStuck ? node.release : target
   const isRunning = isStuck || node.release === release
   const outcome = rollout?.release === release ? rollout.outcome : 'replaced'
-  if (release === null || (!isRunning && outcome === 'aborted')) return null
+  // The node may not have heard of the next release yet.
+  const isAborted =
+    outcome === 'aborted' || channel.releases.some((one) => one.release === release && one.isAborted)
+  if (release === null || (!isRunning && isAborted)) return null
   const { figure, text } = errorRates(node, release)
   const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
   const isHostFault = reason !== null && isHostFaultReason(reason)

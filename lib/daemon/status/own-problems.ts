@@ -5,7 +5,6 @@ import type { Problem } from '../../core/problems/types.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
-import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { StatusView } from '../node/status/views.ts'
 
@@ -31,7 +30,7 @@ export function ownProblems(
   }
   const facts: ChannelFacts = {
     channel,
-    releases: admittedReleases(fleet.trustState, channel).map(releaseFacts),
+    releases: releaseFacts(fleet.trustState, channel),
     rollout: rolloutFacts(status),
     // The node times how long it has been behind, and so needs no other estimate.
     inService: inService && { release: toZ32(inService.id), forMs: 0 },

@@ -281,7 +281,7 @@ export class RolloutObserver {
     const retrying = this.#peer.pool.reporters(hex).filter(isRetrying)
     return {
       channel,
-      releases: admittedReleases(this.#authority.trustState, channel).map(releaseFacts),
+      releases: releaseFacts(this.#authority.trustState, channel),
       rollout: {
         release,
         outcome: outcome ?? (first ? 'completed' : null),

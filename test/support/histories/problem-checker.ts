@@ -3,10 +3,11 @@
  * behind for two minutes, and no server without a reason. The list is read as a new `status`
  * command would read it, without any effect on the history.
  */
+import { toHex } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { Problem } from '../../../lib/core/problems/types.ts'
-import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'
 import type { Checker } from './checker.ts'
@@ -116,8 +117,6 @@ export class ProblemChecker {
       return { what: 'fails requests', identity: [process, checker.outageEndMs] }
     const current = this.#inService(server)
     const isBehind = release !== undefined && current !== undefined && release.seq < current.seq
-    // Members that had to wait may still see a release complete that the viewer takes for replaced.
-    if (server.app instanceof MemberApp) return null
     return isBehind ? { what: `is behind ${current.seq}`, identity: [] } : null
   }
 
@@ -131,6 +130,9 @@ export class ProblemChecker {
       const users = knowledge
         .reachableSince(server, knowledge.gossipMs)
         .filter((peer) => peer instanceof Server && peer.runs === release.name)
+      // A release that halts after a later one has replaced it is not announced as halted.
+      const hex = toHex(fromZ32(release.name))
+      if (server.process!.pool.finalVerdicts(hex).halted.length > 0) return false
       const hasSeen = (peer: Host): boolean =>
         knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
       return users.length > 0 && users.every(hasSeen)

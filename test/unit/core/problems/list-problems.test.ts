@@ -89,6 +89,13 @@ test('a canary is listed from its regression until the release is aborted', (t) 
   const failed = makeRow('a', { state: 'failed', reason: plainReason('CRASH_LOOP', 'it exited') })
   t.alike(list('halted', failed), ['a: 2.0.0 failed: it exited (CRASH_LOOP) | ota-publish why a'])
   t.alike(list('aborted', back, failed), [])
+  const open = channelOf(null, [failed])
+  const later = (isAborted: boolean) => ({
+    ...open,
+    releases: open.releases.map((one) => ({ ...one, isAborted: isAborted && one.release === 'two' })),
+    rollout: { ...open.rollout!, release: 'three' }
+  })
+  t.alike([linesOf(later(false)).length, linesOf(later(true))], [1, []], 'also once another is open')
   t.alike(list('halted', makeRow('a', { rates })), [], 'the halt has rolled it back')
 })
 
