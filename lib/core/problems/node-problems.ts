@@ -217,7 +217,8 @@ function failure(subject: Subject): Finding | null {
   const outcome = rollout?.release === release ? rollout.outcome : 'replaced'
   // The node may not have heard of the next release yet.
   const isAborted =
-    outcome === 'aborted' || channel.releases.some((one) => one.release === release && one.isAborted)
+    outcome === 'aborted' ||
+    channel.releases.some((one) => one.release === release && one.isAborted)
   if (release === null || (!isRunning && isAborted)) return null
   const { figure, text } = errorRates(node, release)
   const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')

@@ -44,14 +44,19 @@ export class PresenceReporter {
   }
 
   /** Call it after each decision. Returns whether a record was published. */
-  update({ live, memory }: Decision, running: Bytes | null): boolean {
+  update({ live, memory, isStandingBy }: Decision, running: Bytes | null): boolean {
     if (this.#current?.state === 'left') return false
     const { pool } = this.#services
     const rollout = live && pool.rollout(toHex(live))
     const run = rollout && repeatsPresence(rollout) ? memory.runs[rollout.hex] : undefined
     const isSlow = run !== undefined && this.#clock.wallMs() > run.startMs + slowAfterMs
     const next: Announcement = {
-      state: run === undefined ? 'idle' : run.phase === 'waiting' ? 'waiting' : 'started',
+      state:
+        run === undefined
+          ? 'idle'
+          : run.phase === 'waiting' || isStandingBy
+            ? 'waiting'
+            : 'started',
       subject: run && live ? live.slice(0, 16) : alloc(16),
       running: running?.slice(0, 8) ?? alloc(8),
       everyMs: run === undefined ? 0 : isSlow ? slowIntervalMs : presenceIntervalMs

@@ -63,6 +63,24 @@ test('a rollout whose servers are all busy waits, and goes on once they are free
   ])
   t.alike([violation, times(/stops its app/).length], [undefined, 3])
   t.alike(times(/--wait.*stalled/), [])
+  const [first = 0, second = 0] = times(/stops its app/)
+  t.ok(second - first > 1, 'one of them still goes first')
+})
+
+test('if all servers are busy, any that becomes free goes within minutes', async (t) => {
+  for (const [free, maxUnavailable] of [
+    [0, 1],
+    [0.5, null],
+    [0.9, 1]
+  ] as const) {
+    const steps = [0, 0.5, 0.9].map((pick) => busy(pick, pick === free ? 10 * MINUTE : HOUR))
+    const all = [...steps, { ...release, afterMs: 0 }, end(15 * MINUTE)]
+    const { violation, times } = await run(3, all, maxUnavailable)
+    const stops = times(/stops its app/)
+    const minutes = stops[0]! - times(/ends: busy/)[0]!
+    t.alike([violation, stops.length], [undefined, 1])
+    t.ok(minutes < 2, `${minutes.toFixed(1)} minutes`)
+  }
 })
 
 test('the rollback after an abort waits for the hook', async (t) => {

@@ -89,7 +89,7 @@ export const bodies = {
   verdict: struct({ word: oneOf(['widen-to', 'halted', 'completed']) }),
   /** A node's current state. Its subject is the release whose rollout it follows, or zeros. */
   presence: struct({
-    /** `waiting` to start that rollout, or `started`; `idle` without one; `left` as it stops. */
+    /** `waiting` to start or rejoin that rollout, or `started`; `idle` without one; `left` as it stops. */
     state: oneOf(['idle', 'waiting', 'started', 'left']),
     /** First 8 bytes of the running release's id; zeros: none. */
     running: fixed(8)

@@ -28,6 +28,7 @@ import type { Run } from '../state/memory.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 import { findLiveRelease, queuedBehind } from '../outcome/release-queue.ts'
+import { isStandingBy } from '../reporting/withdrawal.ts'
 import { buildRolloutView } from './rollout-view.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 
@@ -84,6 +85,7 @@ export function decide(input: DecideInput): Decision {
     untilMs: wakeup.untilMs,
     needsSync: wakeup.needsSync,
     live: open?.id ?? null,
+    isStandingBy: open !== null && isStandingBy({ input: builder.input, facts: open, wakeup }),
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(
@@ -104,6 +106,7 @@ class LazyDecision implements Decision {
   readonly untilMs: Decision['untilMs']
   readonly needsSync: Decision['needsSync']
   readonly live: Decision['live']
+  readonly isStandingBy: Decision['isStandingBy']
   readonly halted: Decision['halted']
   readonly completed: Decision['completed']
   readonly evidence: Decision['evidence']
@@ -121,6 +124,7 @@ class LazyDecision implements Decision {
     this.untilMs = fields.untilMs
     this.needsSync = fields.needsSync
     this.live = fields.live
+    this.isStandingBy = fields.isStandingBy
     this.halted = fields.halted
     this.completed = fields.completed
     this.evidence = fields.evidence

@@ -2,7 +2,7 @@
 import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import type { Bytes } from '../../base/bytes.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
@@ -52,11 +52,16 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     tries += reporter.live.tries
     if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
   }
-  const queue = queueOf(context, run, reporters)
+  const { ready, ...queue } = queueOf(context, run, reporters)
   const { inFlight, retrying } = lists
   const width = widthOf(context, run, { ...lists, ...queue })
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
-  return { ...lists, ...queue, tries, free }
+  return {
+    ...lists,
+    ...queue,
+    tries,
+    free: ready < queue.waiting.length ? Math.min(free, ready) : free
+  }
 }
 
 /** How many nodes may upgrade at a time. */
@@ -107,7 +112,7 @@ function queueOf(
   context: RolloutContext,
   run: Run,
   reporters: readonly Reporter[]
-): Pick<SmallPlanProgress, 'waiting' | 'required' | 'members'> {
+): Pick<SmallPlanProgress, 'waiting' | 'required' | 'members'> & { readonly ready: number } {
   const { input, facts } = context
   const prefix = facts.hex.slice(0, 16)
   const enrolled = new Set(reporters.map(({ hex }) => hex))
@@ -127,17 +132,31 @@ function queueOf(
       input.pool.memberOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
-  const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
-    withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)
+  const standsBy = ({ hex }: CensusMember): boolean =>
+    withdrawn.has(hex) && presence.get(hex)?.state === 'waiting'
   // Older nodes know only the drawn order, and two orders would wait for each other.
   const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
   const rank = (member: CensusMember): number => {
-    if (run.small.late.includes(member.hex)) return 2 + run.small.late.indexOf(member.hex)
-    return goesLast(member) ? 1 : repairs?.startsWith(runningOn(member)) === true ? -1 : 0
+    const { hex, heldBack } = member
+    if (standsBy(member)) return Number.MAX_SAFE_INTEGER
+    if (run.small.late.includes(hex)) return 4 + run.small.late.indexOf(hex)
+    if (withdrawn.has(hex) && presence.has(hex)) return hasTakenTurn(context, run, hex) ? 1 : 2
+    if (withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)) return 3
+    return repairs?.startsWith(runningOn(member)) === true ? -1 : 0
   }
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
-  return { waiting, required, members: order.length }
+  const ready = waiting.filter((member) => !standsBy(member)).length
+  return { waiting, required, members: order.length, ready }
+}
+
+/**
+ * A node that withdrew cannot enrol again, so it keeps its turn against one that becomes ready later.
+ * Between nodes that become ready together, the drawn order decides.
+ */
+function hasTakenTurn({ input, facts }: RolloutContext, { small }: Run, hex: string): boolean {
+  const sinceMs = hex === toHex(input.self.nodeKey) ? small.nextMs : small.front[hex]
+  return input.nowMs >= (sinceMs ?? Infinity) + facts.rollout.policy.gate.settleMs / 2
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
+import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
 import type { RolloutContext } from '../progress/context.ts'
@@ -19,6 +20,19 @@ export function mustWithdraw(context: RolloutContext): boolean {
 export function hasYieldedTurn({ input, facts }: RolloutContext): boolean {
   const { stopWait, busy } = input.node
   return busy === null && stopWait?.isLasting === true && equal(stopWait.release, facts.id)
+}
+
+/**
+ * Whether the node has withdrawn from a queue, and the cause has not ended. A withdrawal cannot be
+ * taken back, so the node's presence record tells the others when it could take a turn again.
+ */
+export function isStandingBy(context: RolloutContext): boolean {
+  const { input, facts } = context
+  if (!facts.rollout.rules.awaitsEveryMember || input.node.busy !== null) return false
+  const hasWithdrawn = input.memory.runs[facts.hex]?.enrolments.some(
+    ({ arm, seq, mark }) => arm === 'canary' && seq === withdrawal.seq && mark === undefined
+  )
+  return hasWithdrawn === true && (hasYieldedTurn(context) || mustWithdraw(context))
 }
 
 /** That failure was published as a shadow result, and must not count twice. */

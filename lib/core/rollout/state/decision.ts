@@ -125,6 +125,8 @@ export interface Decision {
   readonly needsSync: boolean
   /** The release whose rollout is open, or null. */
   readonly live: Bytes | null
+  /** The node has withdrawn from that rollout, and could not take a turn now. */
+  readonly isStandingBy: boolean
   /** Releases that must not be started: halted by the fleet or aborted. */
   readonly halted: readonly Bytes[]
   /** Releases whose rollout is completed in the fleet. */

@@ -92,10 +92,17 @@ test('a canary is listed from its regression until the release is aborted', (t) 
   const open = channelOf(null, [failed])
   const later = (isAborted: boolean) => ({
     ...open,
-    releases: open.releases.map((one) => ({ ...one, isAborted: isAborted && one.release === 'two' })),
+    releases: open.releases.map((one) => ({
+      ...one,
+      isAborted: isAborted && one.release === 'two'
+    })),
     rollout: { ...open.rollout!, release: 'three' }
   })
-  t.alike([linesOf(later(false)).length, linesOf(later(true))], [1, []], 'also once another is open')
+  t.alike(
+    [linesOf(later(false)).length, linesOf(later(true))],
+    [1, []],
+    'also once another is open'
+  )
   t.alike(list('halted', makeRow('a', { rates })), [], 'the halt has rolled it back')
 })
 
