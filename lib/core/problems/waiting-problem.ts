@@ -1,6 +1,7 @@
 /** A node that keeps its app running, because a stop would leave too few members of its group available. */
 import { SECOND } from '../base/units.ts'
 import { describeStopWait } from '../cutover/guard/wait-text.ts'
+import { groupSince } from '../records/frames/group.ts'
 import { roughly } from './fault-text.ts'
 import { onNode, type Subject } from './remedies.ts'
 import type { Problem, Remedy } from './types.ts'
@@ -37,6 +38,10 @@ export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | 
 }
 
 function remediesFor({ key, state }: { key: string; state: string }): readonly Remedy[] {
+  if (state === 'outdated') {
+    const purpose = `install Upswell ${groupSince} or newer on ${key}; to check, on that server`
+    return [{ purpose, command: 'ota-node --version' }]
+  }
   const repair =
     state === 'silent'
       ? {

@@ -46,7 +46,7 @@ export type NodeFaults = {
     /** `unavailable`, `turn`, `unknown-group`, `busy` or `long-busy`. */
     readonly cause: string
     readonly forMs: number
-    /** By short key. The state is `down`, `silent`, `restarting` or `next`. */
+    /** By short key. The state is `down`, `silent`, `outdated`, `restarting` or `next`. */
     readonly members: readonly { readonly key: string; readonly state: string }[]
   }
   /** The node knows that a release after the running one has completed. */

@@ -30,11 +30,13 @@ export interface StopFacts {
   /** The keys of the group's other members, in hex. Null if the node cannot know them. */
   readonly others: readonly string[] | null
   readonly inquiry: Inquiry
+  readonly isOutdated?: (key: string) => boolean
 }
 
 export interface AwaitedMember {
   readonly key: string
-  readonly state: 'down' | 'silent' | 'restarting' | 'next'
+  /** `outdated`: it is silent because its Upswell is too old to answer. */
+  readonly state: 'down' | 'silent' | 'outdated' | 'restarting' | 'next'
 }
 
 export interface StopWait {
@@ -89,7 +91,7 @@ function waitForLimit(facts: StopFacts, others: readonly string[], limit: number
   if (missing.length < limit)
     return nowMs < inquiry.sinceMs + guardTimes.gatherMs ? { cause: 'asking', members: [] } : null
   const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
-  const lost = members.filter(({ state }) => state === 'down' || state === 'silent')
+  const lost = members.filter(({ state }) => state !== 'restarting' && state !== 'next')
   if (lost.length >= limit) return { cause: 'unavailable', members: lost }
   return { cause: members.length >= limit ? 'turn' : 'asking', members }
 }
@@ -121,13 +123,14 @@ function isCurrent({ inquiry, nowMs }: StopFacts, { to }: Answer): boolean {
 }
 
 /** Null for a member that only has to answer again. */
-function describeMember({ inquiry, nowMs }: StopFacts, key: string): AwaitedMember | null {
+function describeMember(facts: StopFacts, key: string): AwaitedMember | null {
+  const { inquiry, nowMs, isOutdated } = facts
   const answer = inquiry.answers.get(key)
   // One lost answer is no silence.
   const silentMs = answer
     ? answer.to.atMs + 2 * guardTimes.silentMs
     : inquiry.sinceMs + guardTimes.silentMs
-  if (nowMs >= silentMs) return { key, state: 'silent' }
+  if (nowMs >= silentMs) return { key, state: isOutdated?.(key) === true ? 'outdated' : 'silent' }
   const state = answer?.state ?? 'available'
   return state === 'available' || state === 'elsewhere' ? null : { key, state }
 }

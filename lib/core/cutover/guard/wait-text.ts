@@ -10,6 +10,7 @@ const namedMax = 3
 const stateTexts = new Map([
   ['down', 'whose app is down'],
   ['silent', 'which does not answer'],
+  ['outdated', 'whose Upswell is too old to answer'],
   ['restarting', 'whose app is restarting'],
   ['next', 'which goes first']
 ])

@@ -301,7 +301,8 @@ export class StopController {
       app: appState(this.#deps.state()),
       maxUnavailable: limit?.maxUnavailable ?? null,
       others: isUnknown ? null : this.#inquirer.others(),
-      inquiry
+      inquiry,
+      isOutdated: (key) => this.#deps.port.isOutdated(fromHex(key))
     })
   }
 

@@ -37,6 +37,10 @@ test('a limit counts members that are down or silent for any length of time', (t
   t.is(decide(['available', 'available'], 1, one), null)
   t.is(decide(['available', 'down'], 1, one), 'unavailable: m1, whose app is down')
   t.is(decide(['available', null], 1e6, one), 'unavailable: m1, which does not answer')
+  t.is(
+    decide(['available', null], 1e6, { ...one, isOutdated: () => true }),
+    'unavailable: m1, whose Upswell is too old to answer'
+  )
   t.is(decide(['restarting', 'available'], 1, one), 'turn: m0, whose app is restarting')
   t.is(decide(['available', 'available', 'available', null], 1, { maxUnavailable: 2 }), null)
   t.ok(decide([], 1e6, { ...one, others: null })?.startsWith('unknown-group'))

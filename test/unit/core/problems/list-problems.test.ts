@@ -167,3 +167,10 @@ test('errors during a rollback are not blamed on the version that it returns to'
   const node = makeRow('web', { release: 'one', state: 'rolling-back', faults: errors(60) })
   t.ok(list(null, node)[0]?.includes('of requests fail while it rolls back'))
 })
+
+test('a member that is too old to answer is to be upgraded, not revoked', (t) => {
+  const members = [{ key: 'abcdefgh', state: 'outdated' }]
+  const faults = { waiting: { cause: 'unavailable', forMs: 60_000, members } }
+  const [line] = list(null, makeRow('a', { faults }))
+  t.ok(line?.endsWith('abcdefgh, whose Upswell is too old to answer | ota-node --version'), line)
+})
