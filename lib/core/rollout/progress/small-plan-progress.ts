@@ -26,6 +26,8 @@ type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'w
 export interface SmallPlanProgress extends Readonly<Record<ReporterState, readonly Reporter[]>> {
   /** Members that have yet to upgrade, next first. */
   readonly waiting: readonly CensusMember[]
+  /** Those of `waiting` that can get a turn: all but the withdrawn nodes that still stand by. */
+  readonly ready: readonly CensusMember[]
   /** Those of `waiting` that completion waits for: online, able to upgrade and not held. */
   readonly required: readonly CensusMember[]
   /** Failed attempts across the whole rollout. */
@@ -52,16 +54,13 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     tries += reporter.live.tries
     if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
   }
-  const { ready, ...queue } = queueOf(context, run, reporters)
+  const queue = queueOf(context, run, reporters)
   const { inFlight, retrying } = lists
   const width = widthOf(context, run, { ...lists, ...queue })
-  const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
-  return {
-    ...lists,
-    ...queue,
-    tries,
-    free: ready < queue.waiting.length ? Math.min(free, ready) : free
-  }
+  const slots = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
+  const { ready, waiting } = queue
+  const free = ready.length < waiting.length ? Math.min(slots, ready.length) : slots
+  return { ...lists, ...queue, tries, free }
 }
 
 /** How many nodes may upgrade at a time. */
@@ -112,7 +111,7 @@ function queueOf(
   context: RolloutContext,
   run: Run,
   reporters: readonly Reporter[]
-): Pick<SmallPlanProgress, 'waiting' | 'required' | 'members'> & { readonly ready: number } {
+): Pick<SmallPlanProgress, 'waiting' | 'ready' | 'required' | 'members'> {
   const { input, facts } = context
   const prefix = facts.hex.slice(0, 16)
   const enrolled = new Set(reporters.map(({ hex }) => hex))
@@ -146,7 +145,7 @@ function queueOf(
   }
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
-  const ready = waiting.filter((member) => !standsBy(member)).length
+  const ready = waiting.filter((member) => !standsBy(member))
   return { waiting, required, members: order.length, ready }
 }
 

@@ -138,7 +138,7 @@ function cannotFill(context: RolloutContext, run: Run): boolean {
 function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   const { wakeup } = context
   const progress = smallPlanProgress(context, run)
-  const { inFlight, required, waiting, good } = progress
+  const { inFlight, required, ready, good } = progress
   // A plan that requires data never skips a node, even one that has been retired.
   if (requiresData(context) && inFlight.length > 0) {
     return inFlight.every(({ receivedMs }) =>
@@ -149,7 +149,7 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   const isDone =
     required.length + progress.silent.length + finalReportsAwaited(context, progress).length === 0
   if (good.length > 0 && isDone) return false
-  const awaited = good.length > 0 ? required : waiting
+  const awaited = good.length > 0 ? required : ready
   return (
     inFlight.length === 0 &&
     awaited.every(({ hex }) => hasMissedTurn(context, run, hex)) &&
