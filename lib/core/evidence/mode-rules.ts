@@ -22,6 +22,8 @@ export interface PlanRules {
   readonly holdsForMoreEvidence: boolean
   /** A shadow run that the plan does not require is left out. */
   readonly skipsOptionalShadow: boolean
+  /** The release ends every earlier rollout of its channel, and not only one that it names. */
+  readonly endsEarlierRollouts: boolean
 
   // Whose turn it is.
 
@@ -60,6 +62,8 @@ export interface PlanRules {
   readonly enrolsBaseline: boolean
   /** What lets a canary report a success before its checkpoint, apart from a measured pass. */
   readonly earlySuccessBy: 'nothing' | 'first-node' | 'updater' | 'handover'
+  /** With `handover`, the first node is observed for longer than the others. */
+  readonly provesFirstNode: boolean
   /** The number of the report that such an early result earns, or 0. */
   readonly earlyResultSeq: number
   /** The lowest number of a checkpoint report. Lower ones announce a retry. */
@@ -83,6 +87,8 @@ export interface PlanRules {
 
   /** A canary retries its first failure, whatever the plan's `failFast` says. */
   readonly alwaysRetries: boolean
+  /** It does so after seconds, and not at its first checkpoint. */
+  readonly retriesSoon: boolean
   /** It does so even if other nodes have failed. */
   readonly retriesAfterOthersFailed: boolean
   /** When a canary may wait to learn whether its machine caused a failure, even without a retry. */

@@ -6,6 +6,7 @@ import { cached } from '../base/once.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
 import {
   hasLastingHold,
+  isHotfix,
   isImmediate,
   isIntermittent,
   isPaced,
@@ -26,6 +27,7 @@ const staged: PlanRules & JointRules = {
   checksReportCount: true,
   holdsForMoreEvidence: true,
   skipsOptionalShadow: false,
+  endsEarlierRollouts: false,
   endsBakeEarly: false,
 
   turnBy: 'stage',
@@ -46,6 +48,7 @@ const staged: PlanRules & JointRules = {
   hasBaseline: true,
   enrolsBaseline: true,
   earlySuccessBy: 'nothing',
+  provesFirstNode: false,
   earlyResultSeq: 0,
   firstReportSeq: reportSeq.first,
   successCloses: false,
@@ -57,6 +60,7 @@ const staged: PlanRules & JointRules = {
   waivesCertificateAge: false,
 
   alwaysRetries: false,
+  retriesSoon: false,
   retriesAfterOthersFailed: false,
   defersUndecidedFailure: 'never',
   toleratesFailures: false,
@@ -92,6 +96,7 @@ type Mode =
   | 'intermittent'
   | 'paced'
   | 'immediate'
+  | 'hotfix'
   | 'fast'
   | 'release-command'
   | 'lasting-hold'
@@ -186,7 +191,7 @@ const rows: readonly Row[] = [
     }
   },
   {
-    // A rollback to files that were recently in service, or `widen --all`.
+    // A rollback to files that were recently in service, a hotfix, or `widen --all`.
     when: ['immediate'],
     rules: {
       skipsBakes: true,
@@ -212,6 +217,17 @@ const rows: readonly Row[] = [
     }
   },
   { when: ['immediate'], unless: ['small', 'intermittent'], rules: { turnBy: 'half' } },
+  {
+    // `release --now`: immediate, but its files have run nowhere yet.
+    when: ['hotfix'],
+    rules: {
+      endsEarlierRollouts: true,
+      needsFirstSuccess: true,
+      provesFirstNode: true,
+      alwaysRetries: true,
+      retriesSoon: true
+    }
+  },
   // Two release commands must not overlap.
   { when: ['release-command'], rules: { needsFirstSuccess: true } },
   { when: ['lasting-hold'], rules: { holdsForSigners: true, doubtsOutlastAge: true } },
@@ -268,6 +284,7 @@ function modesOf(policy: Policy, isWidenedToAll: boolean): Readonly<Record<Mode,
     intermittent: isIntermittent(policy),
     paced: isPaced(policy),
     immediate: isImmediate(policy) || isWidenedToAll,
+    hotfix: isHotfix(policy),
     fast: isFastPlan(policy),
     'release-command': runsReleaseCommand(policy),
     'lasting-hold': hasLastingHold(policy)

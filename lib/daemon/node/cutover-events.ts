@@ -5,6 +5,7 @@ import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/state/decision.ts'
+import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
@@ -141,9 +142,14 @@ function trialEvents(
   return isOver ? [{ tag: 'keep' }] : []
 }
 
-/** Releases that a newer one supersedes or fixes, each once. */
+/** Releases whose rollout a newer one has ended, each once. */
 function supersededReleases(trustState: TrustState): ReadonlySet<string> {
-  const names = new Set<string>()
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  const replaced = [...channels]
+    .flatMap((channel) => channelReleases(trustState, channel))
+    .filter(({ superseded }) => superseded)
+  const names = new Set(replaced.map(({ id }) => toZ32(id)))
+  // A release that has lost its quorum can still be named.
   for (const { body } of trustState.releases) {
     const ended = body.supersedes ?? body.fixes
     const known = ended === null ? null : findHeldRelease(trustState, ended)

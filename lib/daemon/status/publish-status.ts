@@ -30,6 +30,7 @@ import type { DaemonContext } from '../context.ts'
 import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
 import { findInviteCopies } from '../identity/invite-copies.ts'
 import type { StatusView, WhyView } from '../node/status/views.ts'
+import { verifySignal } from '../../core/rollout/analysis/verification.ts'
 import { readLastRegression } from '../node/analysis/last-regression.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex } from '../../core/base/bytes.ts'
@@ -190,7 +191,14 @@ function faultState(
   const { analysis } = status
   const isRegression = entry.reason === 'regression' && analysis?.release === entry.release
   const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
-  const text = describeFailureReason(entry.reason ?? entry.why) + finding
+  // A failed test is no measurement, and its finding says how much is known.
+  const isTested = analysis?.release === entry.release && analysis.signal === verifySignal
+  const text =
+    isTested && isRegression
+      ? (analysis.finding ?? '')
+      : isTested && entry.reason === 'inconclusive'
+        ? `both versions keep failing: ${analysis.finding}`
+        : describeFailureReason(entry.reason ?? entry.why) + finding
   if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
   const cause = entry.why === 'host' ? hostFaultPrefix + text : text
   return { state: 'failed', reason: reason(entry.release, entry.code, cause) }

@@ -23,6 +23,12 @@ export async function withChannel(
 ): Promise<ChannelSettings> {
   const plan = await readPlanHead(publisher, settings.plan)
   const channel = checkChannel(settings.channel ?? plan.channel ?? 'stable')
+  const named = settings.supersedes ?? settings.fixes ?? plan.supersedes ?? plan.fixes
+  if (settings.isHotfix === true && named !== null) {
+    throw new OtaError('USAGE', '--now already ends every other rollout of the channel', {
+      hint: 'omit --fixes and --supersedes, also in the plan file'
+    })
+  }
   return {
     ...settings,
     channel,

@@ -35,7 +35,7 @@ import { resolveInHome } from '../home/release-argument.ts'
 import { warnOfExpiry } from '../home/trust-expiry.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
-import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
+import { asHotfix, withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
 import { withLastingHold } from '../../core/records/authority/pace-extension.ts'
 import type { PolicyFile } from '../../core/rollout/plan/read-policy-file.ts'
 import { planRules } from '../../core/evidence/modes.ts'
@@ -55,6 +55,8 @@ export interface ReleaseSettings {
   readonly rollsBack?: string
   /** The rollback takes no stages and no shadow. */
   readonly isImmediate?: boolean
+  /** It replaces the other rollouts, and moves like a rollback once it has worked on one node. */
+  readonly isHotfix?: boolean
   readonly floor: string | null
   readonly drawSigners: readonly string[]
   readonly seq: number | null
@@ -70,7 +72,7 @@ type DraftRequest = ReleaseSettings &
     readonly defaultKind?: Release['kind']
     /** What peers have just said about the channel. `nodes` takes precedence. */
     readonly counted?: ChannelCount | null
-    /** A rollout that can never finish. The release ends it, unless it ends another. */
+    /** A rollout that can never finish, or that a hotfix replaces. The release ends it, unless it ends another. */
     readonly blocked?: Bytes | null
   }
 
@@ -165,7 +167,9 @@ async function toProposal(
   request: DraftRequest,
   census: PlanCensus
 ): Promise<Proposal> {
-  const plan = await readPlan(publisher, request.plan, census)
+  const isHotfix = request.isHotfix === true
+  const preset = isHotfix && census.isIntermittent !== true ? 'urgent' : null
+  const plan = await readPlan(publisher, request.plan ?? preset, census)
   const channel = request.channel ?? plan.channel ?? 'stable'
   const kind =
     request.kind ??
@@ -174,7 +178,8 @@ async function toProposal(
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const isImmediate = request.isImmediate === true
   const field = !planRules(plan.policy).hasFixStages || isImmediate ? 'supersedes' : 'fixes'
-  const policy = isImmediate ? withoutStages(plan.policy) : protectOpenNetwork(trustState, plan)
+  const signed = isImmediate ? withoutStages(plan.policy) : protectOpenNetwork(trustState, plan)
+  const policy = isHotfix ? asHotfix(signed) : signed
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
   const resolve = async (arg: string | null): Promise<Bytes | null> =>

@@ -2,6 +2,7 @@
  * Decides what a publisher does when releases share a number. Nodes install none of them, so one
  * publisher signs its release again under the next number.
  */
+import { planRules } from '../../core/evidence/modes.ts'
 import { compare, equal, toHex } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import {
@@ -168,7 +169,10 @@ export function renumber(
 /** A rollback or fix goes first, and then the release that was drafted last. */
 function byPriority(trustState: TrustState, a: KnownRelease, b: KnownRelease): number {
   const isRepair = (known: KnownRelease): number =>
-    Number((known.body.fixes ?? rolledBackBy(trustState, known)) !== null)
+    Number(
+      planRules(known.body.policy).endsEarlierRollouts ||
+        (known.body.fixes ?? rolledBackBy(trustState, known)) !== null
+    )
   return (
     isRepair(b) - isRepair(a) || b.body.head.issuedMs - a.body.head.issuedMs || compare(a.id, b.id)
   )
@@ -194,3 +198,4 @@ function withoutFixes(policy: Policy): Policy {
   if (stages.length === plan.stages.length) return policy
   return { ...policy, plan: { ...plan, stages: withQuotas(stages, plan.nodes, plan.holdBackPpm) } }
 }
+

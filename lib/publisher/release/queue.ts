@@ -1,11 +1,12 @@
 /** Finds the rollout that a published release has to wait for. */
-import { equal } from '../../core/base/bytes.ts'
+import { equal, toHex } from '../../core/base/bytes.ts'
 import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { rolledBackBy } from './select.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
@@ -39,6 +40,22 @@ export function likelyBlocking(
   const { head, policy } = previous.body
   const startMs = Math.max(head.issuedMs, policy.time.startAtMs)
   return nowMs < startMs + 2 * expectedDuration(policy).withoutTrafficMs ? previous : null
+}
+
+/**
+ * Whether a replaced release only gave way to a newer build: no node has tried it, and no later
+ * release is a rollback or names it as faulty.
+ */
+export function wasSkippedForNewer(
+  { trustState, pool }: FleetKnowledge,
+  { id, body }: KnownRelease
+): boolean {
+  const later = admittedReleases(trustState, body.channel).filter(
+    (other) => !equal(other.id, id) && compareOrder(other.body, body) >= 0
+  )
+  const isRepair = (other: KnownRelease): boolean =>
+    rolledBackBy(trustState, other) !== null || (other.body.fixes !== null && equal(other.body.fixes, id))
+  return pool.aggregate(toHex(id)).n === 0 && later.length > 0 && !later.some(isRepair)
 }
 
 /** The release that each online node is rolling out. */

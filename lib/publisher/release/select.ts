@@ -16,7 +16,7 @@ import {
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
-import { channelReleases } from '../../core/rollout/state/release-facts.ts'
+import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { followersOf } from '../../core/rollout/state/liveness.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'
 import { DAY } from '../../core/base/units.ts'
@@ -149,6 +149,22 @@ export function selectRollback(
   throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
     hint: 'name the release to return to, or none for the previous one'
   })
+}
+
+/**
+ * The rollout that a hotfix names as superseded, or null if all are over. Nodes before 0.22.0 end
+ * only that one, and then skip the releases that were queued behind it.
+ */
+export function selectUnfinished(fleet: FleetKnowledge, channel: string): KnownRelease | null {
+  const { isLive } = fleetHistory(fleet, false)
+  const all = channelReleases(fleet.trustState, channel)
+  const isOver = (facts: ReleaseFacts): boolean =>
+    facts.first || outcomeOf('known', fleet, facts) !== null
+  const open = all
+    .slice(all.findLastIndex(isOver) + 1)
+    .filter(({ aborted, superseded }) => !aborted && !superseded)
+    .map(({ known }) => known)
+  return open.findLast(isLive) ?? open.at(-1) ?? null
 }
 
 /** Files that left service longer ago may no longer suit the database or other services. */

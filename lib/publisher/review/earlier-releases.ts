@@ -4,7 +4,7 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
-import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
+import { channelReleases, endsRolloutOf, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { followersOf } from '../../core/rollout/state/liveness.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
@@ -57,10 +57,8 @@ export function standingReleases(
     ({ known }) => before === undefined || compareOrder(known.body, before) < 0
   )
   const kept = earlier.filter(({ aborted }) => !aborted)
-  const isReplaced = ({ id }: ReleaseFacts): boolean =>
-    kept.some(({ known: { body } }) =>
-      [body.supersedes, body.fixes].some((one) => one && equal(one, id))
-    )
+  const isReplaced = ({ known }: ReleaseFacts): boolean =>
+    kept.some((later) => endsRolloutOf(fleet.trustState, later.known, known))
   const served = kept.findLastIndex((facts) => wasInService(fleet, facts))
   const standing = kept.filter(
     (facts, index) =>

@@ -4,6 +4,7 @@ import { formatDuration } from '../../core/base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../../core/records/authority/policy.ts'
 import { analysisTermsOf } from '../../core/records/authority/analysis-extension.ts'
 import {
+  isHotfix,
   isImmediate,
   isIntermittent,
   isPaced,
@@ -25,7 +26,7 @@ import { withAssetPrefetch } from '../pack/asset-rollout.ts'
 import { metricsOf, stopsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { strataOf } from '../../core/records/authority/strata-extension.ts'
 import { unknownInPolicy } from '../../core/records/authority/statement-body.ts'
-import { withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
+import { asHotfix, withoutStages } from '../../core/rollout/plan/immediate-plan.ts'
 
 export interface PlanReview {
   /** The preset that is most like the plan. */
@@ -44,7 +45,8 @@ export function reviewPlan(policy: Policy, otaJson: OtaJson | null): PlanReview 
   const reviews = presets.map((preset) => {
     const compiled = withAssetPrefetch(compilePlan(preset, { nodes }), otaJson ? [otaJson] : [])
     const fixing = isFix ? withFixes(compiled) : compiled
-    const staged = isImmediate(policy) ? withoutStages(fixing) : fixing
+    const immediate = isHotfix(policy) ? asHotfix : withoutStages
+    const staged = isImmediate(policy) ? immediate(fixing) : fixing
     return { preset, custom: diffPlans(withDerived(staged, policy, otaJson), policy) }
   })
   return reviews.reduce((best, next) => (next.custom.length < best.custom.length ? next : best))

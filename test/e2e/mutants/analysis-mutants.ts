@@ -3,8 +3,30 @@ import type { Mutant } from './mutant.ts'
 
 const signals = 'core/rollout/analysis/request-signals.js'
 const measuring = 'core/rollout/analysis/measuring.js'
+const driver = 'core/rollout/analysis/driver.js'
+const verification = 'core/rollout/analysis/verification.js'
 
 export const analysisMutants: Readonly<Record<string, Mutant>> = {
+  'verify-unfinished': {
+    description: 'a version is accepted while its verify command still runs',
+    edits: [[measuring, 'if (awaitsVerification(analysis))', 'if (false)']],
+    search: 'verify'
+  },
+  'verify-pass': {
+    description: 'a pass of the verify command does not count as measured',
+    edits: [[verification, "verification?.result === 'passed'", 'false']],
+    search: 'verify'
+  },
+  'verify-outage': {
+    description: 'the release is blamed although the old version fails the verify command too',
+    edits: [[driver, "attribute(analysis, 'affected', settings)", 'confirm(analysis)']],
+    search: 'verify'
+  },
+  'verify-new-route': {
+    description: 'a test that only the new version could pass counts as an outage for ever',
+    edits: [[driver, 'failure !== null && !hasOwnCommand', 'false']],
+    search: 'verify'
+  },
   'analysis-errors': {
     description: 'the canary analysis ignores failed requests',
     edits: [[signals, 'errorKind(all, margins.errors),', '']],

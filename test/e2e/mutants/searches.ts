@@ -3,11 +3,13 @@ import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
+import { playVerify } from '../../support/histories/verify-history.ts'
 import { play } from '../../support/histories/world.ts'
 
 export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
-  variables: async (seed: number) => (await playVariables(seed)).violation
+  variables: async (seed: number) => (await playVariables(seed)).violation,
+  verify: async (seed: number) => playVerify(seed)
 }

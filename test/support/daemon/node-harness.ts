@@ -101,6 +101,7 @@ export interface NodeHarnessOptions {
   /** Source of supported eras and app counters. */
   readonly eras?: EraPorts
   readonly traffic?: TrafficPort
+  readonly verifyCommand?: NodeDeps['verifyCommand']
   /** Start time in Unix milliseconds. */
   readonly startMs?: number
 }
@@ -131,6 +132,7 @@ export class NodeHarness {
       readonly options: NodeOptions
       readonly eras: EraPorts | undefined
       readonly traffic: TrafficPort | undefined
+      readonly verifyCommand: NodeDeps['verifyCommand']
       readonly startMs: number
     }
   ) {
@@ -160,7 +162,8 @@ export class NodeHarness {
         verify: async (name) =>
           await Promise.resolve(deployer.changed.has(name) ? 'tree-rule' : null),
         ...(deps.eras === undefined ? {} : { eras: deps.eras }),
-        ...(deps.traffic === undefined ? {} : { traffic: deps.traffic })
+        ...(deps.traffic === undefined ? {} : { traffic: deps.traffic }),
+        ...(deps.verifyCommand === undefined ? {} : { verifyCommand: deps.verifyCommand })
       },
       deps.options,
       (error) => this.failures.push(error)
@@ -178,6 +181,7 @@ export class NodeHarness {
       wants = {},
       eras,
       traffic,
+      verifyCommand,
       startMs = testNowMs
     }: NodeHarnessOptions = {}
   ): Promise<NodeHarness> {
@@ -209,7 +213,7 @@ export class NodeHarness {
     const harness = new NodeHarness(
       network,
       { disk, deployer },
-      { authority, ownEvidence, options, eras, traffic, startMs }
+      { authority, ownEvidence, options, eras, traffic, verifyCommand, startMs }
     )
     await harness.node.ready()
     return harness

@@ -1,4 +1,5 @@
 /** The `pause`, `abort`, `widen`, `resume` and `retire` commands. */
+import { isWidenedToAll } from '../../../core/trust/queries/release-permission.ts'
 import { fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -40,7 +41,7 @@ const REASON_BYTES = 256
 
 const EFFECTS: Readonly<Record<ControlOptions['action'] | 'all' | 'accept', string>> = {
   all: 'every node upgrades now',
-  accept: 'its error output is accepted, and the rollout starts again at its usual pace',
+  accept: 'its error output is accepted, and the rollout starts again',
   pause: 'no node starts it until a quorum resumes it',
   abort: 'the rollout ends permanently and nodes roll back',
   resume: 'the rollout continues, and nodes on which it failed try it again',
@@ -156,7 +157,9 @@ async function control(
   const isForAll = action === 'widen' && request.stage === 'all'
   const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
   const effect = EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
-  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}`
+  const isFinishing = action === 'resume' && isWidenedToAll(trustState, release.id)
+  const pace = isFinishing ? `; widen --all still applies, so ${EFFECTS.all}` : ''
+  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}${pace}`
   if (action === 'widen' && typeof request.stage === 'number' && request.stage > stage) {
     const stages = release.body.policy.plan.stages.length
     out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)

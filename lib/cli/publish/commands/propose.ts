@@ -94,7 +94,8 @@ export async function readReleaseSettings(
     drawSigners: flags.text('draw')?.split(',') ?? [],
     seq: flags.count('seq', 1, SEQ_MAX),
     // Left out unless it is set, because pending drafts are stored with a hash of the settings.
-    ...(flags.has('force') && { force: true })
+    ...(flags.has('force') && { force: true }),
+    ...(flags.isGiven('now') && { isHotfix: true })
   }
 }
 

@@ -131,7 +131,7 @@ async function resume(
   if (!hasSameOrder(trustState, { body: releaseOf(pending.draft) }, settings)) {
     throw new OtaError(
       'USAGE',
-      `--supersedes, --fixes and --floor cannot change the drafted ${draftName(pending.draft)}`,
+      `--now, --supersedes, --fixes and --floor cannot change the drafted ${draftName(pending.draft)}`,
       {
         hint: 'pass them with the folder and without signatures, which starts a new release'
       }

@@ -84,6 +84,9 @@ const publishFlags = {
     `exit with the rollout's result: 0 completed, 17 halted, stalled, aborted or replaced, 18 not
     endorsed or attested, 19 rejected by vote, 20 the first release failed, 75 no result within --timeout`
   ),
+  'allow-replaced': toggle(
+    'with --wait, exit with 0 if a newer build replaced the release before any node tried it'
+  ),
   seeds: option('N', 'exit once N peers have a full copy'),
   alone: toggle('stay offline and exit; run "seed" later'),
   again: toggle('draft a new release even if the files are unchanged'),
@@ -91,6 +94,11 @@ const publishFlags = {
   ...keyFlags,
   ...networkFlags
 }
+
+const nowFlag = toggle(
+  `for a hotfix: replace whatever is rolling out or queued, upgrade one node, and then half of the
+  nodes at a time, without stages or measurements`
+)
 
 /** Flags of `promote` and `rollback`. */
 const republishFlags = {
@@ -126,6 +134,7 @@ an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`
         'allow-secret': repeatable('PATH', 'publish a file or folder that looks like a secret'),
         'allow-secrets': toggle('publish all such files')
       }),
+      now: nowFlag,
       ...publishFlags
     },
     examples: ['build --plan fast --wait', 'docker-daemon:shop:1.4 --wait'],
@@ -139,6 +148,7 @@ an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`
 channel. It needs the usual signatures and continues like "release".`,
     flags: {
       to: option('CHANNEL', 'the channel; default stable'),
+      now: nowFlag,
       ...republishFlags,
       channel: option('C', 'the same as --to')
     },

@@ -1,3 +1,4 @@
+import { planRules } from '../../../core/evidence/modes.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -34,7 +35,7 @@ function stepsText(policy: Policy): string {
   if (isImmediate(policy) && isIntermittent(policy))
     return `${pluralize(plan.nodes, 'node')}, each at its next check`
   if (isImmediate(policy) && plan.nodes > 1)
-    return `${plan.nodes} nodes, half at a time, without stages or measurements`
+    return `${plan.nodes} nodes, ${planRules(policy).needsFirstSuccess ? 'one first and then ' : ''}half at a time, without stages or measurements`
   if (plan.small) return plan.members === 1 ? '1 node' : `${plan.members} nodes, one first`
   const [first, second] = plan.stages
   const start = first && second ? `, ${first.sharePpm / 10_000} % first` : ''

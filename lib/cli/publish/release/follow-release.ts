@@ -21,10 +21,10 @@ import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 import { problemsOf } from '../../../publisher/fleet/snapshot.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
-import { ClashWatcher } from '../../../publisher/operations/settle-clash.ts'
+import { ClashWatcher, knowledgeOf } from '../../../publisher/operations/settle-clash.ts'
 import { confirmSuccess } from '../../../publisher/release/confirm-success.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
-import { blockingRelease } from '../../../publisher/release/queue.ts'
+import { blockingRelease, wasSkippedForNewer } from '../../../publisher/release/queue.ts'
 import { warnIfOnlyPeer } from '../../../publisher/release/roll-call.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -60,6 +60,7 @@ export interface FollowedRelease {
 }
 
 type Data = Readonly<Record<string, OutputValue>>
+type Ending = CommandResult & { readonly data: Data }
 
 /**
  * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
@@ -95,7 +96,7 @@ export async function followRelease(
     const before = watcher.release
     const result =
       (await follow(context, session, watch, data)) ?? (await settle(context, session, watch, data))
-    if (result !== null) return result
+    if (result !== null) return withReplacementAllowed(context, session, watcher.release, result)
     const { id, body } = watcher.release
     if (equal(id, before.id)) continue
     const published = first['published'] === true || watcher.hasPublished
@@ -103,6 +104,20 @@ export async function followRelease(
     out.result('release', data, `now following ${releaseName(watcher.release)}, number ${body.seq}`)
     await restoreCores(context, session, watcher.release)
   }
+}
+
+/** In CI, a build that gives way to a newer one has not failed. The result stays `replaced`. */
+function withReplacementAllowed(
+  { flags, out }: CommandContext,
+  session: PeerSession,
+  release: KnownRelease,
+  result: Ending
+): CommandResult {
+  const { data } = result
+  const isAllowed = flags.isGiven('allow-replaced') && data['result'] === 'replaced'
+  if (!isAllowed || !wasSkippedForNewer(knowledgeOf(session), release)) return result
+  out.note(`no node installed ${releaseName(release)}: a newer build replaced it in the queue`)
+  return { data }
 }
 
 interface Watch extends FollowedRelease {
@@ -117,7 +132,7 @@ async function settle(
   { publisher: { clock } }: PeerSession,
   { watcher, endMs }: Watch,
   data: Data
-): Promise<CommandResult | null> {
+): Promise<Ending | null> {
   const { signal } = context
   let verdict = await watcher.update()
   while (verdict === 'pending' && clock.steadyMs() < endMs) {
@@ -137,7 +152,7 @@ async function followRollout(
   session: PeerSession,
   { origin, passphrases, observer, watcher, endMs }: Watch,
   data: Data
-): Promise<CommandResult | null> {
+): Promise<Ending | null> {
   const { flags, out, signal } = context
   const { publisher, authority, peer } = session
   const { clock } = publisher
@@ -206,7 +221,7 @@ async function seedUntilCopied(
   session: PeerSession,
   { watcher, observer, endMs }: Watch,
   data: Data
-): Promise<CommandResult | null> {
+): Promise<Ending | null> {
   const { out, signal, flags } = context
   const { publisher, peer } = session
   const { clock } = publisher

@@ -1,6 +1,7 @@
 /** The steps that `release`, `promote` and `rollback` share. */
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
 import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
@@ -45,7 +46,7 @@ import {
 import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
-import { releaseName } from '../../../publisher/release/select.ts'
+import { releaseName, selectUnfinished } from '../../../publisher/release/select.ts'
 import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
 import {
   labelledReleases,
@@ -132,6 +133,8 @@ export async function beginRelease(
   const ends = ['wait', 'seeds', 'alone'].filter((name) => context.flags.has(name))
   if (ends.length > 1)
     throw new OtaError('USAGE', `--${ends.join(' and --')} are mutually exclusive`)
+  if (context.flags.has('allow-replaced') && !context.flags.has('wait'))
+    throw new OtaError('USAGE', '--allow-replaced needs --wait')
   readSeedCount(context, 1)
   await requireAuthority(publisher)
   const settings = await readReleaseSettings(context, publisher)
@@ -264,11 +267,13 @@ export async function draftCandidate(
   const { out, flags } = context
   const { publisher, authority } = session
   const [newest] = admittedReleases(authority.trustState, settings.channel)
+  const unfinished = (): KnownRelease | null =>
+    settings.isHotfix === true ? selectUnfinished(knowledgeOf(session), settings.channel) : null
   if (
     newest !== undefined &&
     treesKey(newest.body.artifacts) === treesKey(artifacts) &&
     !flags.has('again') &&
-    hasSameOrder(authority.trustState, newest, settings)
+    hasSameOrder(authority.trustState, newest, { ...settings, isHotfix: unfinished() !== null })
   ) {
     out.note('the files are unchanged; --again publishes them as a new release')
     return { ...asPending(draftFromStatement(newest.statement)), prepare }
@@ -293,7 +298,7 @@ export async function draftCandidate(
   await fetchReplaced(context, session, settings.channel, content)
   await warnOfHiddenClients(context, session, settings.channel, content)
   await reloadStatements(publisher, authority)
-  const blocked = findBlockedRollout(session, settings.channel)
+  const blocked = findBlockedRollout(session, settings.channel) ?? unfinished()?.id ?? null
   const request = { ...settings, ...content, counted, blocked, defaultKind: 'code' as const }
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
@@ -305,12 +310,13 @@ export async function draftCandidate(
 export function hasSameOrder(
   trustState: TrustState,
   { body }: Pick<KnownRelease, 'body'>,
-  { supersedes, fixes, floor }: ReleaseSettings
+  { supersedes, fixes, floor, isHotfix = false }: ReleaseSettings
 ): boolean {
   const isSame = (name: string | null, id: Bytes | null): boolean =>
     name === null || (id !== null && isNamed(trustState, id, name))
   const floorId = body.floor.tag === 'release' ? body.floor.id : null
   return (
+    (!isHotfix || planRules(body.policy).endsEarlierRollouts) &&
     isSame(supersedes, body.supersedes) &&
     isSame(fixes, body.fixes) &&
     (floor === 'self' ? body.floor.tag === 'self' : isSame(floor, floorId))
@@ -471,3 +477,4 @@ async function proveSigner(context: CommandContext, session: PeerSession): Promi
     context.out.warn(`node names and invites with labels stay hidden: ${error.message}`)
   }
 }
+

@@ -103,6 +103,8 @@ function orderWarnings(
   const texts = [
     higher &&
       `the version goes backwards: "${escapeText(label)}" is older than ${nameOf(out, higher)}, and will replace it`,
+    planRules(release.policy).endsEarlierRollouts &&
+      'hotfix: replaces every release that is rolling out or queued',
     supersedes && `supersedes ${out.id(supersedes)}: ends its rollout`,
     fixes && `fixes ${out.id(fixes)}: ends its rollout, and its nodes upgrade first`,
     floor.tag === 'self' && 'floor self: no node goes below this release',
@@ -533,3 +535,4 @@ function formatRows(rows: readonly Row[], isLong: boolean): readonly string[] {
 function changeText({ path, from, to }: Difference, before = 'was'): string {
   return `${escapeText(path)}: ${escapeText(to)}, ${before} ${escapeText(from)}`
 }
+

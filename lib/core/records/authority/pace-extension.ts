@@ -13,7 +13,7 @@ export function withPace(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.pace)
 }
 
-/** Whether upgrades run the release command, so that one node must go first. */
+/** Whether one node goes first, and upgrades run the release command if there is one. */
 export function runsReleaseCommand({ ext }: Pick<Policy, 'ext'>): boolean {
   return ext.some(({ tag }) => tag === policyTags.releaseCommand)
 }
@@ -56,6 +56,15 @@ export function hasVerify({ ext }: Pick<Policy, 'ext'>): boolean {
 
 export function withVerify(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.verify)
+}
+
+/** Whether the release ends every earlier rollout, and must first work on one node. */
+export function isHotfix({ ext }: Pick<Policy, 'ext'>): boolean {
+  return ext.some(({ tag }) => tag === policyTags.hotfix)
+}
+
+export function withHotfix(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.hotfix)
 }
 
 function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {

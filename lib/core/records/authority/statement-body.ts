@@ -81,7 +81,8 @@ export const policyTags = {
   immediate: 135,
   intermittent: 136,
   lastingHold: 137,
-  verify: 138
+  verify: 138,
+  hotfix: 139
 } as const
 
 /** The policy extensions that this version does not support. */

@@ -1,12 +1,16 @@
-/** The plan of a rollback to files that were recently in service. */
+/** The plans of a rollback to files that were recently in service, and of a hotfix. */
 import { PPM, SECOND } from '../../base/units.ts'
-import { withImmediate } from '../../records/authority/pace-extension.ts'
+import { withHotfix, withImmediate, withReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 
 /** The times of an immediate rollout, whatever its signed plan says. */
 export const immediateTimes = {
   /** A node has succeeded when its app is healthy this long after the handover. */
   provenMs: 5 * SECOND,
+  /** The first node of a hotfix runs untried code, whose probes may fail for 10 s unnoticed. */
+  firstProvenMs: 15 * SECOND,
+  /** A node tries a hotfix again this long after it has failed. */
+  retryMs: 20 * SECOND,
   /** A small plan skips a node that has not begun its turn by then. */
   turnMs: 20 * SECOND,
   /** Each half of a staged plan spreads its turns over this time. */
@@ -28,6 +32,16 @@ export function withoutStages(policy: Policy): Policy {
     approvals: { ...approvals, shadow: 'off' },
     ext: withImmediate(ext)
   }
+}
+
+/**
+ * An immediate plan with one node first. Older nodes ignore the hotfix's extension, but let one node
+ * go first for that of a release command. In a staged plan, finding that node takes `settle` periods.
+ */
+export function asHotfix(policy: Policy): Policy {
+  const { gate, plan, ext, ...rest } = withoutStages(policy)
+  const settleMs = plan.small ? gate.settleMs : Math.min(gate.settleMs, immediateTimes.spreadMs)
+  return { ...rest, plan, gate: { ...gate, settleMs }, ext: withHotfix(withReleaseCommand(ext)) }
 }
 
 /** How many of a small plan's nodes upgrade at a time, so that the others keep serving. */

@@ -15,7 +15,7 @@ import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
 import type { OwnEnrolment, Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
-import { idleObservationMs } from '../progress/pace.ts'
+import { idleObservationMs, precedentOf } from '../progress/pace.ts'
 import { isResourceHoldOverridden } from '../progress/resource-hold.ts'
 import {
   allowsRetry,
@@ -426,8 +426,11 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
 /** Whether a node that has nothing to measure has been observed for long enough. */
 function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
   const { rules } = context.facts.rollout
-  if (rules.earlySuccessBy === 'handover')
-    return context.wakeup.reached(sinceMs + immediateTimes.provenMs)
+  if (rules.earlySuccessBy === 'handover') {
+    const { pool } = context.input
+    const isFirst = rules.provesFirstNode && precedentOf(pool, context.facts.hex).isFirstNode
+    return context.wakeup.reached(sinceMs + immediateTimes[isFirst ? 'firstProvenMs' : 'provenMs'])
+  }
   // The updater holds its result back for as long as it needs.
   if (rules.earlySuccessBy === 'updater') return context.input.self.isInstallation === true
   if (rules.earlySuccessBy === 'nothing' || !rules.hasEarlyResults) return false

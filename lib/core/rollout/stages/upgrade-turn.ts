@@ -3,6 +3,7 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 import { isSoloTurn } from './solo-canary.ts'
 import {
   checkpointMs,
@@ -101,7 +102,11 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   }
   const enrolment = run.enrolments.find(({ arm }) => arm === 'canary')
   if (run.failedTries > 0 && run.failedMs !== null) {
-    const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, checkpoint.first))
+    const delayMs = Math.min(
+      checkpointMs(context, checkpoint.first),
+      context.facts.rollout.rules.retriesSoon ? immediateTimes.retryMs : Infinity
+    )
+    const isOver = context.wakeup.reached(run.failedMs + delayMs)
     return {
       ...base,
       isAdmitted: isOver && run.phase === 'filling' && !hasOtherCanary(context, run),

@@ -2,6 +2,8 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, attempt } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
+import { planRules } from '../../evidence/modes.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { rolloutsOf, type Rollout } from '../../evidence/rollouts.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
@@ -13,6 +15,7 @@ import {
 import {
   permission,
   refusals,
+  resumeNumber,
   widenedTo,
   widensOf,
   type Permission
@@ -41,7 +44,7 @@ export interface ReleaseFacts extends ReleaseAuthorization {
   readonly widenTo: number
   /** The date of the last widen, or -Infinity. */
   readonly widenedMs: number
-  /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
+  /** A newer admitted release supersedes or fixes this one, or is a hotfix, which ends its rollout. */
   readonly superseded: boolean
   /** The release that this one fixes or rolls back, in hex. Its nodes go first. */
   readonly repairs: string | null
@@ -74,7 +77,6 @@ function buildFacts(
   const rollout = rolloutsOf(trustState).get(hex)
   if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
   const widened = widenedTo(trustState, known.id) ?? 0
-  const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
   const { fixes, supersedes } = known.body
   const isReturn = (): boolean =>
     all.some((other) => compareOrder(other.body, known.body) < 0 && hasFilesOf(known, other))
@@ -85,15 +87,31 @@ function buildFacts(
     // Ignore a widen beyond the signed stages.
     widenTo: widened <= rollout.stagePlan.list.length ? widened : 0,
     widenedMs: Math.max(...widensOf(trustState, known.id).map(({ body }) => body.head.issuedMs)),
-    superseded: all.some(
-      ({ body }) =>
-        compareOrder(body, known.body) > 0 &&
-        (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
-    ),
+    superseded: all.some((later) => endsRolloutOf(trustState, later, known)),
     repairs: repaired && toHex(repaired),
     first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
     invalid: findPolicyError(rollout)
   }
+}
+
+/**
+ * Whether `later` ends the rollout of a release of its channel. A hotfix ends all whose outcome its
+ * author did not know, since another of them may have started while the hotfix was being signed.
+ */
+export function endsRolloutOf(
+  trustState: TrustState,
+  { body: later }: Pick<KnownRelease, 'body'>,
+  known: KnownRelease
+): boolean {
+  if (compareOrder(later, known.body) <= 0) return false
+  const isThis = (id: Bytes | null): boolean => id !== null && equal(id, known.id)
+  if (isThis(later.supersedes) || isThis(later.fixes)) return true
+  if (!planRules(later.policy).endsEarlierRollouts) return false
+  const { completed, halted } = inServiceOf(later)
+  if (halted.some(isThis) && resumeNumber(trustState, known.id) === 0) return false
+  const all = admittedReleases(trustState, later.channel)
+  const settled = all.find(({ id }) => completed.some((named) => equal(named, id))) ?? all.at(-1)
+  return settled !== undefined && compareOrder(known.body, settled.body) > 0
 }
 
 /** Whether every tree of `release` is also one of `other`. */
@@ -147,3 +165,4 @@ function findPolicyError({ policy, known, rules }: Rollout): string | null {
 export function exposedPpm({ stagePlan }: Rollout, stage: number): number {
   return stagePlan.list[stage - 1]?.reachPpm ?? (stage > stagePlan.list.length ? PPM : 0)
 }
+

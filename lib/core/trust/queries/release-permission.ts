@@ -95,22 +95,25 @@ export function excludedKeys(trustState: TrustState, releaseId: Bytes): readonly
   return [...keys.values()]
 }
 
-/** The highest stage a quorum has widened to under the current resume number, or null. */
+/** The highest stage of the widens in force, or null. */
 export function widenedTo(trustState: TrustState, releaseId: Bytes): number | null {
   const stages = widensOf(trustState, releaseId).map(({ body }) => body.stage)
   return stages.length === 0 ? null : Math.max(...stages)
 }
 
-/** Whether a quorum has told every node to upgrade now, under the current resume number. */
+/** Whether a quorum has told every node to upgrade now. */
 export function isWidenedToAll(trustState: TrustState, releaseId: Bytes): boolean {
   return widensOf(trustState, releaseId).some(({ body }) => isImmediate(body))
 }
 
+/** A resume ends the widens before it, except a `widen --all`, which is often signed during a pause. */
 export function widensOf(trustState: TrustState, releaseId: Bytes): TrustState['controls'] {
   const number = resumeNumber(trustState, releaseId)
   return trustState.controls.filter(
     ({ body }) =>
-      body.action === 'widen' && body.resume === number && equal(body.release, releaseId)
+      body.action === 'widen' &&
+      equal(body.release, releaseId) &&
+      (isImmediate(body) ? body.resume <= number : body.resume === number)
   )
 }
 

@@ -1,6 +1,7 @@
 import test from 'brittle'
 import { planRules, rulesOf } from '../../../../lib/core/evidence/modes.ts'
 import {
+  withHotfix,
   withImmediate,
   withLastingHold,
   withReleaseCommand
@@ -13,7 +14,7 @@ const presets = (['auto', 'small', 'standard', 'intermittent', 'fast'] as const)
 )
 presets.push(compilePlan('auto', { nodes: 500 }))
 const plans = presets.flatMap((policy) =>
-  [policy.ext, withImmediate(policy.ext), withLastingHold(policy.ext)].map((ext) => ({
+  [policy.ext, withImmediate(policy.ext), withLastingHold(policy.ext), withHotfix(policy.ext)].map((ext) => ({
     ...policy,
     ext
   }))
