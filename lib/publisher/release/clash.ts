@@ -198,4 +198,3 @@ function withoutFixes(policy: Policy): Policy {
   if (stages.length === plan.stages.length) return policy
   return { ...policy, plan: { ...plan, stages: withQuotas(stages, plan.nodes, plan.holdBackPpm) } }
 }
-

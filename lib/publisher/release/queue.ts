@@ -54,7 +54,8 @@ export function wasSkippedForNewer(
     (other) => !equal(other.id, id) && compareOrder(other.body, body) >= 0
   )
   const isRepair = (other: KnownRelease): boolean =>
-    rolledBackBy(trustState, other) !== null || (other.body.fixes !== null && equal(other.body.fixes, id))
+    rolledBackBy(trustState, other) !== null ||
+    (other.body.fixes !== null && equal(other.body.fixes, id))
   return pool.aggregate(toHex(id)).n === 0 && later.length > 0 && !later.some(isRepair)
 }
 

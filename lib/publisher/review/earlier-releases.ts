@@ -4,7 +4,11 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
-import { channelReleases, endsRolloutOf, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
+import {
+  channelReleases,
+  endsRolloutOf,
+  type ReleaseFacts
+} from '../../core/rollout/state/release-facts.ts'
 import { followersOf } from '../../core/rollout/state/liveness.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'

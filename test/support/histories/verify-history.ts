@@ -28,8 +28,8 @@ export interface VerifyHistory {
 export function drawVerifyHistory(seed: number): VerifyHistory {
   const random = new SeededRandom(seed)
   const pick = <T>(...values: T[]): T => values[Math.floor(random.next() * values.length)]!
-  const release = pick('good', 'broken', 'worse') as VerifyHistory['release']
-  const old = pick('own command', 'no command', 'no route') as VerifyHistory['old']
+  const release = pick('good', 'broken', 'worse')
+  const old = pick('own command', 'no command', 'no route')
   // Only the old version's own command can tell a long outage from a broken release.
   const longestMs = old === 'own command' ? 40 * MINUTE : 6 * MINUTE
   const canRollBack = random.next() < 0.8
@@ -43,6 +43,8 @@ export function drawVerifyHistory(seed: number): VerifyHistory {
   }
 }
 
+/** About twelve hours of windows. */
+const stepsMax = 4_500
 const settings = analysisSettings(compilePlan('auto', { nodes: 1 }))
 
 /** Plays until the analysis has a result. The daemon restarts after every run of the command. */
@@ -62,13 +64,16 @@ export function runVerifyHistory(history: VerifyHistory, verifies = true) {
     const requests = (requestsPerWindow * durationMs) / settings.windowMs
     const counts = isBad ? route(0, 0, { failures: requests }) : route(requests)
     const counters = { http: null, metrics: {}, routes: { 'GET /': counts } }
-    const window = { durationMs, samples: new Map([[running, sampleBetween(null, counters, durationMs)]]) }
+    const window = {
+      durationMs,
+      samples: new Map([[running, sampleBetween(null, counters, durationMs)]])
+    }
     canary = driver.recordWindow(canary, window, (nowMs += durationMs))
     return window
   }
-  while (nowMs < 0) serve(2 * MINUTE)
+  for (let block = 0; block < 30; block++) serve(2 * MINUTE)
   install(newRelease)
-  while (nowMs < 12 * HOUR) {
+  for (let step = 0; step < stepsMax; step++) {
     let attempt = canary.attempt!
     const { state } = attempt.analysis
     if (isAccepted(attempt.analysis) || state === 'failed' || state === 'inconclusive') break
@@ -103,7 +108,8 @@ export function playVerify(seed: number): string | null {
     'a version is accepted only after it has passed': () => !isAccepted(analysis) || hasPassed,
     'an outage does not fail a good release': () => release !== 'good' || state === 'passed',
     'a broken release fails': () => release !== 'broken' || state === 'failed',
-    'real traffic that looks worse wins over a pass': () => release !== 'worse' || !isAccepted(analysis),
+    'real traffic that looks worse wins over a pass': () =>
+      release !== 'worse' || !isAccepted(analysis),
     'a broken release does not pass for an outage for long': () =>
       release !== 'broken' || endMs <= outageMs + 20 * MINUTE + 15 * runMs,
     'a pass is as early as one from heavy traffic': () =>

@@ -477,4 +477,3 @@ async function proveSigner(context: CommandContext, session: PeerSession): Promi
     context.out.warn(`node names and invites with labels stay hidden: ${error.message}`)
   }
 }
-

@@ -535,4 +535,3 @@ function formatRows(rows: readonly Row[], isLong: boolean): readonly string[] {
 function changeText({ path, from, to }: Difference, before = 'was'): string {
   return `${escapeText(path)}: ${escapeText(to)}, ${before} ${escapeText(from)}`
 }
-

@@ -1,6 +1,10 @@
 /** The plans of a rollback to files that were recently in service, and of a hotfix. */
 import { PPM, SECOND } from '../../base/units.ts'
-import { withHotfix, withImmediate, withReleaseCommand } from '../../records/authority/pace-extension.ts'
+import {
+  withHotfix,
+  withImmediate,
+  withReleaseCommand
+} from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 
 /** The times of an immediate rollout, whatever its signed plan says. */

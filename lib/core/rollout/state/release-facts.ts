@@ -165,4 +165,3 @@ function findPolicyError({ policy, known, rules }: Rollout): string | null {
 export function exposedPpm({ stagePlan }: Rollout, stage: number): number {
   return stagePlan.list[stage - 1]?.reachPpm ?? (stage > stagePlan.list.length ? PPM : 0)
 }
-

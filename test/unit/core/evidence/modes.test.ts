@@ -14,10 +14,12 @@ const presets = (['auto', 'small', 'standard', 'intermittent', 'fast'] as const)
 )
 presets.push(compilePlan('auto', { nodes: 500 }))
 const plans = presets.flatMap((policy) =>
-  [policy.ext, withImmediate(policy.ext), withLastingHold(policy.ext), withHotfix(policy.ext)].map((ext) => ({
-    ...policy,
-    ext
-  }))
+  [policy.ext, withImmediate(policy.ext), withLastingHold(policy.ext), withHotfix(policy.ext)].map(
+    (ext) => ({
+      ...policy,
+      ext
+    })
+  )
 )
 
 function resolve(policy: Policy, isOpen: boolean) {

@@ -25,7 +25,13 @@ async function openNode(t: TestContext, fails: (seq: number) => boolean, runMs =
     split: async () => false,
     async read() {
       const running = names.length === 0 ? null : (harness?.node.runs() ?? null)
-      const app = { ...idle, release: running ?? '', series: running ?? '', cpuMs: 0, memoryBytes: 1e8 }
+      const app = {
+        ...idle,
+        release: running ?? '',
+        series: running ?? '',
+        cpuMs: 0,
+        memoryBytes: 1e8
+      }
       return { apps: running === null ? [] : [app], split: null }
     }
   }
@@ -61,7 +67,12 @@ async function openNode(t: TestContext, fails: (seq: number) => boolean, runMs =
       for (let i = 0; i < 600 && runs.length < count; i++) await advance(harness, SECOND)
     },
     report: async () =>
-      buildFleetReport({ status: await status(), why: await harness.node.why(null), failures: [], name: 'web' }),
+      buildFleetReport({
+        status: await status(),
+        why: await harness.node.why(null),
+        failures: [],
+        name: 'web'
+      }),
     async restart() {
       await harness.close()
       const [before, startMs] = [harness, harness.clock.wallMs()]
@@ -79,7 +90,10 @@ test('a pass is a measured result, also with the comparison of traffic turned of
     await node.publish(planOf(file))
     await node.run(8 * MINUTE)
     t.alike(await node.state(), [2, 'passed'], JSON.stringify(file))
-    t.alike(node.runs.map(({ seq }) => seq), [1, 2])
+    t.alike(
+      node.runs.map(({ seq }) => seq),
+      [1, 2]
+    )
   }
 })
 
@@ -88,7 +102,10 @@ test('a second failure fails the release, and the fleet learns why', async (t) =
   await node.publish()
   await node.run(8 * MINUTE)
   t.alike(await node.state(), [1, 'failed'])
-  t.alike(node.runs.map(({ seq }) => seq), [1, 2, 1, 2, 1])
+  t.alike(
+    node.runs.map(({ seq }) => seq),
+    [1, 2, 1, 2, 1]
+  )
   const { state, reason } = await node.report()
   t.alike([state, reason?.text], ['failed', 'verify.run exited with code 22'])
 })

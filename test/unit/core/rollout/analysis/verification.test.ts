@@ -18,7 +18,10 @@ test('no drawn history breaks a rule of the verify command', (t) => {
 
 test('a release that the old version outdoes fails in its second attempt', (t) => {
   const { analysis } = runVerifyHistory({ ...idle, release: 'broken', old: 'own command' })
-  t.is(analysisView(newRelease, analysis).text, 'failed in 2 attempts: verify.run exited with code 1')
+  t.is(
+    analysisView(newRelease, analysis).text,
+    'failed in 2 attempts: verify.run exited with code 1'
+  )
 })
 
 test('a test that no version has passed ends the release, and says what is unknown', (t) => {
