@@ -138,7 +138,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'false-problem': {
     description: 'a failure is still listed after its release was aborted',
-    edits: [['core/problems/node-problems.js', "!isRunning && outcome === 'aborted'", 'false']],
+    edits: [['core/problems/node-problems.js', '!isRunning && isAborted', 'false']],
     suits: inOrder(releases, ['abort'])
   },
   'no-guard': {
@@ -176,7 +176,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     suits: (history) => history.servers > 1 && inOrder(['leave'])(history)
   },
   'busy-ignored': {
-    description: 'the app is stopped although hooks.before has asked to wait',
+    description: 'the app is stopped although a hook has asked to wait',
     edits: [[`${guard}/stop-guard.js`, " || said === 'busy'", '']],
     search: 'busy'
   },
