@@ -6,6 +6,7 @@ import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
 import { fixed, id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
+import { nodePace, type NodePace } from './node-pace.ts'
 import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
 
 const labelsMax = 32
@@ -18,6 +19,7 @@ const variablesTag = 146
 const processesTag = 153
 const clockTag = 149
 const listenedTag = 156
+const paceTag = 160
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
 /** A report names this many members that its node waits for. */
@@ -112,6 +114,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly variables?: Infer<typeof variables> | undefined
   /** Absent unless a process of its release runs on one server only. */
   readonly processes?: SharedProcesses | undefined
+  /** It changes all the time, and so is sent only with other news. Older nodes and libraries omit it. */
+  readonly pace?: NodePace | undefined
   /** Absent if it has none. Older nodes omit them. */
   readonly faults?: NodeFaults | undefined
 }
@@ -214,6 +218,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
       bytes: encodeWhole(sharedProcesses, value.processes, 'status')
     })
   flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
+  if (value.pace !== undefined)
+    flags.push({ tag: paceTag, bytes: encodeWhole(nodePace, value.pace, 'status') })
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
     if (bytes.byteLength <= statusBodyBytesMax || (labels.pop() ?? flags.pop()) === undefined)
@@ -238,8 +244,11 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const processes = shared && orNull(() => decodeWhole(sharedProcesses, shared.bytes, options))
   const listened = extensions.find(({ tag }) => tag === listenedTag)
   const listenedMs = listened && orNull(() => decodeWhole(uint, listened.bytes, options))
+  const paced = extensions.find(({ tag }) => tag === paceTag)
+  const pace = paced && orNull(() => decodeWhole(nodePace, paced.bytes, options))
   return {
     ...value,
+    ...(pace && { pace }),
     ...(typeof listenedMs === 'number' && { listenedMs }),
     ...(processes && { processes }),
     ...(stopped && { hasStopped: stopped.bytes[0] === 1 }),

@@ -9,6 +9,7 @@
  * Both run their steps on one queue, so no two steps overlap. All I/O is passed in, which lets
  * tests and the simulator run a node on a virtual clock.
  */
+import type { NodePace } from '../../core/records/node-pace.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { orNull, OtaError } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'
@@ -216,6 +217,11 @@ export class Node extends Resource {
   /** Call it before the network closes, so that no rollout waits for this node. */
   async leave(): Promise<void> {
     await this.#controller.leave()
+  }
+
+  /** The node's traffic, and the evidence that it is collecting. */
+  get pace(): NodePace {
+    return this.#controller.analysis.pace
   }
 
   async status(): Promise<StatusView> {

@@ -58,6 +58,7 @@ export function publishStatus(
     return {
       ...withCommandPhase(report, command.phase),
       processes: context.processes?.shared,
+      pace: node.pace,
       ...(isIdle &&
         hasEnded(context) && {
           reason: plainReason('revoked', 'revoked, or its invite has ended')

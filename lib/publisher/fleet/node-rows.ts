@@ -108,6 +108,7 @@ function statusRow(
     rates,
     rollout: rollout && { release: toZ32(rollout.release), phase: rollout.phase },
     ...(faults && { faults }),
+    ...(isCurrent && report.pace && { pace: report.pace }),
     // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
     detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
   }

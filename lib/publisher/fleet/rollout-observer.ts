@@ -31,6 +31,9 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { newRun } from '../../core/rollout/progress/context.ts'
 import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
+import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
+import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
+import { findAwaited, requestRates } from './awaited-evidence.ts'
 import { NodePoller } from './node-poller.ts'
 import { combineRates } from './node-rows.ts'
 import {
@@ -232,6 +235,7 @@ export class RolloutObserver {
       isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
       shadows: approvals.shadows,
       canaries: this.#canaries(hex),
+      pending: pendingNodes(pool, hex),
       nodes: countedNodes(nodeRows).map(asLastReported),
       scale: sampleScale(list)
     }
@@ -361,6 +365,15 @@ export class RolloutObserver {
   }
 }
 
+/** The keys of the canaries that have yet to report a result. */
+function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
+  const pending = pool
+    .reporters(hex)
+    .filter((node) => node.arm === 'canary' && node.live.result !== 'fail')
+    .filter((node) => !hasSucceeded(node) && !isWithdrawn(node))
+  return new Set(pending.map(({ key }) => toZ32(key)))
+}
+
 function describeProgress(
   observed: ObservedRollout,
   { facts, view, elapsedMs }: EvaluatedRollout,
@@ -375,7 +388,10 @@ function describeProgress(
     observed.nodes.some(
       (node) => node.release === release && node.reason?.code === analysisCodes.unmeasured
     )
-  const hasTraffic = isUnmeasured ? false : view.good > 0 || null
+  // Older nodes show their traffic only by their results.
+  const seenTraffic = isUnmeasured ? noTraffic : view.good > 0 ? ampleTraffic : null
+  const awaited = findAwaited(observed.nodes, release, observed.pending ?? new Set())
+  const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)
   // Nobody can say when a rollout goes on that waits for the second attempt of a canary.
   const isWaiting = rolledBack.length > 0 && (view.small || view.good === 0)
@@ -393,8 +409,10 @@ function describeProgress(
           state: isWaiting && state !== 'completed' ? 'failing' : state,
           nodes,
           elapsedMs,
-          hasTraffic
+          traffic: requestRates(observed.nodes) ?? seenTraffic,
+          resultsInMs: awaited.leftMs
         })),
+    ...(isOpen && { awaited: awaited.text }),
     nodes,
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),

@@ -43,6 +43,8 @@ export interface ObservedRollout {
   readonly canaries?:
     | { readonly count: number; readonly withdrawn: ReadonlySet<string> }
     | undefined
+  /** The keys of the canaries that have yet to report a result. */
+  readonly pending?: ReadonlySet<string>
   /** The channel's nodes. */
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */

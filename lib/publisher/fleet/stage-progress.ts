@@ -3,8 +3,14 @@ import { formatShare } from '../../core/base/quantities.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
-import { stepDurationsMs } from '../../core/rollout/plan/duration.ts'
-import { smallSteps } from '../../core/rollout/plan/small-steps.ts'
+import {
+  ampleTraffic,
+  noTraffic,
+  preparationMs,
+  stepDurationsMs,
+  stepWidths,
+  type Traffic
+} from '../../core/rollout/plan/duration.ts'
 import type { RolloutState } from './rollout-state.ts'
 import type { RolloutSummary, Stage } from './types.ts'
 import { planRules } from '../../core/evidence/modes.ts'
@@ -14,11 +20,15 @@ interface ProgressInput {
   readonly view: Pick<RolloutView, 'stage' | 'good'>
   readonly state: RolloutState
   readonly nodes: number
-  /** Whether nodes measure traffic, which shortens the steps of a paced plan; null if unknown. */
-  readonly hasTraffic: boolean | null
+  /** It shortens the steps of a paced plan; null if unknown. */
+  readonly traffic: Traffic | null
   /** Time spent so far in the current stage's observation period. */
   readonly elapsedMs: number
+  /** When the nodes that are being measured expect their results, if they can tell. */
+  readonly resultsInMs?: number | null
 }
+
+type KnownInput = ProgressInput & { readonly traffic: Traffic }
 
 interface Steps {
   readonly steps: readonly Omit<Stage, 'state'>[]
@@ -29,13 +39,14 @@ interface Steps {
 export function stageProgress(
   input: ProgressInput
 ): Pick<RolloutSummary, 'stages' | 'leftMs' | 'idleLeftMs'> {
-  if (input.hasTraffic === null) {
-    const idleLeftMs = stageProgress({ ...input, hasTraffic: false }).leftMs
-    return { ...stageProgress({ ...input, hasTraffic: true }), idleLeftMs }
+  const { state, elapsedMs, traffic, resultsInMs = null } = input
+  if (traffic === null) {
+    const idleLeftMs = stageProgress({ ...input, traffic: noTraffic }).leftMs
+    return { ...stageProgress({ ...input, traffic: ampleTraffic }), idleLeftMs }
   }
-  const { state, elapsedMs } = input
-  const { hasStages, progress } = planRules(input.rollout.policy)
-  const { steps, current } = hasStages ? stagedSteps(input) : batchSteps(input)
+  const { policy } = input.rollout
+  const { hasStages, progress, shadowsEarly } = planRules(policy)
+  const { steps, current } = (hasStages ? stagedSteps : batchSteps)({ ...input, traffic })
   const stages = steps.map((step, index): Stage => {
     if (state === 'completed' || index < current) return { ...step, state: 'done' }
     return { ...step, state: index === current ? 'current' : 'pending' }
@@ -46,13 +57,18 @@ export function stageProgress(
     progress === 'by-reports'
       ? elapsedMs > 2 * plannedMs
       : elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
-  if ((state !== 'filling' && state !== 'baking') || isOverdue) return { stages, leftMs: null }
-  const totalMs = steps.slice(current).reduce((sum, { durationMs }) => sum + durationMs, 0)
-  return { stages, leftMs: totalMs - Math.min(elapsedMs, steps[current]?.durationMs ?? 0) }
+  if (state !== 'filling' && state !== 'baking') return { stages, leftMs: null }
+  const laterMs = steps.slice(current + 1).reduce((sum, { durationMs }) => sum + durationMs, 0)
+  if (!hasStages && resultsInMs !== null) return { stages, leftMs: laterMs + resultsInMs }
+  if (isOverdue) return { stages, leftMs: null }
+  // The first node's turn, from which the time counts, follows its download and its shadow run.
+  const isPrepared = shadowsEarly && current === 0 && elapsedMs > 0
+  const spentMs = elapsedMs + (isPrepared ? preparationMs(policy, { isFirst: true }) : 0)
+  return { stages, leftMs: laterMs + Math.max(0, (steps[current]?.durationMs ?? 0) - spentMs) }
 }
 
-function stagedSteps({ rollout, view, hasTraffic }: ProgressInput): Steps {
-  const durations = stepDurationsMs(rollout.policy, { hasTraffic: hasTraffic === true })
+function stagedSteps({ rollout, view, traffic }: KnownInput): Steps {
+  const durations = stepDurationsMs(rollout.policy, { traffic })
   const steps = rollout.stagePlan.list.map(({ reachPpm }, i) => ({
     reach: formatShare(reachPpm),
     durationMs: durations[i] ?? 0
@@ -61,10 +77,10 @@ function stagedSteps({ rollout, view, hasTraffic }: ProgressInput): Steps {
 }
 
 /** A small plan has no signed stages, so its batches are shown instead. */
-function batchSteps({ rollout: { policy }, view, nodes, hasTraffic }: ProgressInput): Steps {
-  const durations = stepDurationsMs(policy, { hasTraffic: hasTraffic === true, nodes })
+function batchSteps({ rollout: { policy }, view, nodes, traffic }: KnownInput): Steps {
+  const durations = stepDurationsMs(policy, { traffic, nodes })
   const ends: number[] = []
-  for (const width of smallSteps(policy, { isMeasured: hasTraffic === true, nodes })) {
+  for (const width of stepWidths(policy, { traffic, nodes })) {
     ends.push((ends.at(-1) ?? 0) + width)
   }
   const steps = ends.map((end, i) => ({

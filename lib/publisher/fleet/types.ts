@@ -4,6 +4,7 @@
  */
 import type { Problem } from '../../core/problems/types.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
+import type { NodePace } from '../../core/records/node-pace.ts'
 
 export type Rates = {
   readonly requests: number
@@ -50,6 +51,8 @@ export type NodeRow = {
   readonly rollout: { readonly release: string; readonly phase: string } | null
   /** What the node finds wrong with itself. Absent if nothing, or if its report is too old. */
   readonly faults?: NodeFaults
+  /** Its traffic, and what its analysis awaits. Absent for older nodes, or if the report is too old. */
+  readonly pace?: NodePace
   /** Faults, reason and rates in one line. */
   readonly detail: string
 }
@@ -85,6 +88,8 @@ export type RolloutSummary = {
   readonly leftMs: number | null
   /** The longer estimate without traffic, until nodes have reported whether they have any. */
   readonly idleLeftMs?: number | null
+  /** The evidence that the rollout is waiting for, by node, if the nodes say so. */
+  readonly awaited?: string
   /** The channel's release that new nodes install, and the number of nodes that run it. */
   readonly inService?: {
     readonly release: string

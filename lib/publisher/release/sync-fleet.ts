@@ -1,11 +1,13 @@
 /** Learns what a draft depends on from peers. */
-import { SECOND } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { ownsFeed } from '../network/local-feeds.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { syncHome } from '../network/sync-home.ts'
 import type { Operation } from '../context.ts'
 import { isOnlySource, type SyncResult } from '../network/sync-need.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
+import { requestRates } from '../fleet/awaited-evidence.ts'
+import { countedNodes } from '../fleet/rollout-state.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { ChannelCount } from '../members/fleet-size.ts'
 import { mergeNodes, readKnownNodes } from '../members/known-nodes.ts'
@@ -14,6 +16,8 @@ import { countInstallations } from '../members/audience.ts'
 
 const COUNT_MS = 10 * SECOND
 const STABLE_MS = 2 * SECOND
+/** A server reports at least every ten minutes. */
+const RECENT_MS = 11 * MINUTE
 
 /**
  * Syncs before a release is drafted. A release may come before the first server, so only a home
@@ -70,6 +74,16 @@ export async function countChannel(
   if (installations !== null)
     return { ...count, nodes: installations, counted: [], missing: [], isIntermittent: true }
   return count.nodes === 0 ? null : count
+}
+
+/** The request rates of a channel's nodes, from the reports at hand; null if one is missing. */
+export function channelTraffic(
+  { publisher, authority, peer }: PeerSession,
+  channel: string
+): readonly number[] | null {
+  const { nodes } = new NodePoller(publisher.clock, authority, peer).read()
+  const recent = nodes.filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
+  return requestRates(countedNodes(recent))
 }
 
 /** As `countInstallations`. Waits for the programs that are online to answer. */

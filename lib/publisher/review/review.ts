@@ -74,6 +74,8 @@ export interface ArtifactReview {
 export interface ReleaseReview extends EarlierReleases {
   /** Set by a caller that has asked the nodes for their versions. */
   readonly areNodesNewEnough?: boolean
+  /** The successful requests a second of each node of the channel, if they are known. */
+  readonly traffic?: readonly number[] | null
   readonly release: Release
   /** Null if there is no source or its recipe is not cached. */
   readonly recipe: Recipe | null

@@ -31,6 +31,8 @@ export interface AppWorld<Server extends Host = Host> {
   onFailure(server: Server, release: string): void
   /** A full disk has kept the release from being downloaded. */
   onBlocked(release: string): void
+  /** Set if the servers do shadow runs, and called when one begins. */
+  readonly onShadow?: ((server: Host, release: string) => void) | undefined
 }
 
 export class App extends FakeDeployer {
@@ -44,6 +46,7 @@ export class App extends FakeDeployer {
   #counters = new Map<object, { series: string; good: number; bad: number }>()
   #countedMs = 0
   #series = 0
+  #cancelShadow = (): void => undefined
   /** When each build with a late crash begins to crash here. */
   readonly #crashesFromMs = new Map<Build, number>()
 
@@ -51,6 +54,7 @@ export class App extends FakeDeployer {
     super(server.disk, [])
     this.#server = server
     this.#world = world
+    if (world.onShadow) this.plan = { shadow: 'prefer' }
   }
 
   boot(clock: Clock): void {
@@ -63,7 +67,9 @@ export class App extends FakeDeployer {
 
   override perform(command: Command): boolean {
     this.count()
+    if (command.tag === 'end-shadow') this.#cancelShadow()
     if (command.tag === 'start') this.#start(command.slot, command.release)
+    else if (command.tag === 'shadow') this.#shadow(command.op, command.release)
     else if (command.tag === 'preflight' && this.isDiskFull) {
       this.#world.onBlocked(command.release)
       this.tell({ tag: 'failed', op: command.op, reason: 'disk' })
@@ -132,6 +138,19 @@ export class App extends FakeDeployer {
         atMs - nowMs,
         () => this.slots[slot] === healthy && this.#exit(slot, release)
       )
+    })
+  }
+
+  /** The jail has no database and no variables, so it shows only the faults of the build itself. */
+  #shadow(op: number, release: string): void {
+    const build = this.#world.buildOf(release)
+    const fails =
+      build.quality === 'crash' || (build.quality === 'partial' && this.#draw(build) < 0.5)
+    this.#world.onShadow?.(this.#server, release)
+    this.#cancelShadow = this.#clock!.after(build.startMs + (fails ? 0 : MINUTE), () => {
+      if (!fails) return this.tell({ tag: 'shadowed', op, shadow: 'pass', egress: 'off' })
+      this.#world.onFailure(this.#server, release)
+      this.tell({ tag: 'failed', op, reason: 'exit' })
     })
   }
 

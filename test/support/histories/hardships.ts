@@ -58,6 +58,8 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly reliesOnGate?: boolean
   /** Whether anyone may join. The checkers' rules assume members, so only a crash fails it. */
   readonly isOpen?: boolean
+  /** Whether servers try each release in a shadow run, which takes a minute. */
+  readonly hasShadows?: boolean
   /** Makes the app stop for each upgrade, under this limit. */
   readonly cluster?: ClusterTerms
   readonly steps: readonly HardStep[]
@@ -132,6 +134,7 @@ export function drawHistory(seed: number): HardHistory {
   const first = steps.findIndex(({ tag }) => tag === 'burst')
   return {
     ...basic,
+    hasShadows: seed % 4 === 2,
     isStar: dice.next() < 0.2,
     hasSmallLimits: first >= 0 || dice.next() < 0.1,
     steps: [

@@ -101,10 +101,22 @@ class World implements ServerWorld, Playable<Server> {
     return { deps: { group: this.#cluster?.portFor(server, process) }, options: {} }
   }
 
+  get onShadow(): ServerWorld['onShadow'] {
+    if (this.#history.hasShadows !== true) return undefined
+    return (server, release) => {
+      this.count('shadow run')
+      this.log(`${server.name} shadows ${this.checker.find(release)!.seq}`)
+    }
+  }
+
   onStart(server: Server, release: string): void {
     this.log(`${server.name} starts ${this.checker.find(release)!.seq}`)
     this.checker.observe()
     this.checker.onStart(server, release)
+    // A pass takes little longer than the time between two checks, so the checker notes its start.
+    this.network.clock.after(this.buildOf(release).startMs + 3 * SECOND, () =>
+      this.checker.observe()
+    )
   }
 
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {

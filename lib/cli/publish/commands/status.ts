@@ -57,6 +57,7 @@ function channelRows(
   const [sentence = '', ...details] = rollout.summary.replace(/\.$/, '').split('; ')
   const isSettled = state === 'completed' && inService?.release === rollout.release
   for (const text of isSettled ? details : [sentence, ...details]) rows.push(['', escapeText(text)])
+  if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
   const isListed = problems.some(
     ({ kind, release }) => kind === 'failed' && release === rollout.release
   )

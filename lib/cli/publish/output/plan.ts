@@ -4,16 +4,24 @@ import { formatDuration } from '../../../core/base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { expectedDuration } from '../../../core/rollout/plan/duration.ts'
+import { durationMs, expectedDuration, type Traffic } from '../../../core/rollout/plan/duration.ts'
 import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
 /** Says how a plan proceeds and how long it is expected to take. */
-export function planSentence(policy: Policy): string {
+export function planSentence(policy: Policy, traffic: Traffic | null = null): string {
+  const pace = isIntermittent(policy) ? ' if each runs twice a day' : ''
+  return `${stepsText(policy)}; about ${durationText(policy, traffic)}${pace}${waitsText(policy)}`
+}
+
+function durationText(policy: Policy, traffic: Traffic | null): string {
   const { withTrafficMs, withoutTrafficMs } = expectedDuration(policy)
   const [busy, idle] = [roughly(withTrafficMs), roughly(withoutTrafficMs)]
-  const duration = busy === idle ? busy : `${busy} with traffic, ${idle} without`
-  const pace = isIntermittent(policy) ? ' if each runs twice a day' : ''
-  return `${stepsText(policy)}; about ${duration}${pace}${waitsText(policy)}`
+  if (busy === idle) return busy
+  if (traffic === null) return `${busy} with traffic, ${idle} without`
+  const expected = roughly(durationMs(policy, traffic))
+  if (expected === idle) return `${idle} with so little traffic, or ${busy} with verify.run`
+  const rate = traffic.reduce((sum, one) => sum + one, 0) / traffic.length
+  return `${expected} at ${pluralize(Number(rate.toPrecision(2)), 'request')} a second on each`
 }
 
 /** The estimate of `planSentence` for the steps that remain; null unless the rollout advances. */

@@ -27,6 +27,7 @@ export function rolloutData(row: ChannelStatus) {
     state: row.state,
     summary: row.summary,
     leftMs: row.progress.leftMs,
+    awaited: row.progress.awaited,
     phase,
     stage,
     stages,

@@ -373,9 +373,12 @@ class ReleaseProgress {
       ? [`  ${releaseName(blocking)} is rolling out; no node has reported on it yet.`]
       : rolloutLines(this.#context, status).slice(1)
     const left = isEarly ? null : timeLeftText(status.progress)
+    const { awaited } = status.progress
+    const evidence = isEarly || awaited === undefined ? [] : [`  ${escapeText(awaited)}`]
     const live = [
       ...this.#problems.lines(problems),
       ...lines,
+      ...evidence,
       `  ${left === null ? '' : `${left}; `}${coverageLine(list)}`
     ]
     if (out.status(live)) {
@@ -383,6 +386,8 @@ class ReleaseProgress {
       return
     }
     this.#problems.print(problems)
+    if (evidence.length > 0 && !out.options.json && this.#changes.isProgressDue(list.atMs))
+      out.note(`${evidence.join('')}${left === null ? '' : `; ${left}`}`)
     const text = [status.state, status.view.failures, ...lines].join()
     const isNew = this.#changes.isNew(status, lines) || out.options.json
     if (!isNew || text === this.#printed) return

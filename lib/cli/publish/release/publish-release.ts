@@ -47,7 +47,7 @@ import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
 import { releaseName, selectUnfinished } from '../../../publisher/release/select.ts'
-import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
+import { syncFleet, channelTraffic, countChannel } from '../../../publisher/release/sync-fleet.ts'
 import {
   labelledReleases,
   resolveReleaseArgument
@@ -377,6 +377,7 @@ async function collectSignatures(
     ...loaded,
     draft: signed(),
     areNodesNewEnough: older === 0,
+    traffic: channelTraffic(session, channel),
     pool: session.peer.pool
   }
   const { sentence } = await showReview(context, input, builds)

@@ -150,13 +150,17 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
   ]
 }
 
-function planRows({ release, previous, last, artifacts }: ReleaseReview): readonly Row[] {
+function planRows(review: ReleaseReview): readonly Row[] {
+  const { release, previous, last, artifacts, traffic } = review
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
   const changes = last === null ? [] : diffPlans(last.body.policy, policy)
   return [
-    main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${planSentence(policy)}`),
+    main(
+      'plan',
+      `${preset}${custom.length > 0 ? ', modified' : ''}: ${planSentence(policy, traffic)}`
+    ),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
     ...(planRules(policy).shortensTimers
       ? [warning('plan fast catches only failures that show within seconds')]

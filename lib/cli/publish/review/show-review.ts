@@ -1,6 +1,7 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
+import type { Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
@@ -56,6 +57,8 @@ export interface ReviewResult {
 export interface ReviewInput extends LoadedDraft {
   /** Whether every node is known to have the version that a release needs. */
   readonly areNodesNewEnough?: boolean
+  /** The successful requests a second of each node of the channel, if they are known. */
+  readonly traffic?: readonly number[] | null
   /** The fleet's evidence, if peers have supplied it. */
   readonly pool?: PoolView
 }
@@ -104,27 +107,16 @@ function isFirstTrust({ body }: Draft): boolean {
 
 async function render(
   context: CommandContext,
-  { publisher, draft, trustState, trust, pool, areNodesNewEnough = false }: ReviewInput,
+  input: ReviewInput,
   builds: readonly OwnBuild[]
 ): Promise<RenderedReview> {
+  const { draft, trustState, trust } = input
   const { out } = context
   const { body } = draft
   const name = escapeText((body.tag === 'trust' ? body.trust : trust)?.name ?? 'an unknown network')
   switch (body.tag) {
-    case 'release': {
-      const { release } = body
-      const remember = !context.dryRun
-      const options = { trustState, trust, pool, builds, localPlatform: thisPlatform(), remember }
-      const review = await reviewRelease(publisher, release, options)
-      const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
-      const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
-      return {
-        data: releaseData(draft, review),
-        lines: releaseLines(out, draft, { ...review, areNodesNewEnough }, publisher.clock.wallMs()),
-        secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
-        sentence: `${subject}, for everyone on "${release.channel}"`
-      }
-    }
+    case 'release':
+      return await showRelease(context, input, { release: body.release, name, builds })
     case 'trust':
       return await showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
     case 'control':
@@ -163,6 +155,28 @@ async function render(
     }
     default:
       return unreachable(body)
+  }
+}
+
+async function showRelease(
+  { out, dryRun }: CommandContext,
+  input: ReviewInput,
+  shown: { readonly release: Release; readonly name: string; readonly builds: readonly OwnBuild[] }
+): Promise<RenderedReview> {
+  const { publisher, draft, trustState, trust, pool } = input
+  const { areNodesNewEnough = false, traffic = null } = input
+  const { release, name, builds } = shown
+  const known = { trustState, trust, pool, builds }
+  const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
+  const review = await reviewRelease(publisher, release, options)
+  const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
+  const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
+  const withFleet = { ...review, areNodesNewEnough, traffic }
+  return {
+    data: releaseData(draft, review),
+    lines: releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
+    secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
+    sentence: `${subject}, for everyone on "${release.channel}"`
   }
 }
 

@@ -25,9 +25,9 @@ import { compareWithBaseline, isMeasurable, measure, watch } from './measuring.t
 import { beginResourceCheck, observeUsage, recordUsage, type Usage } from './resources.ts'
 import { userOutcomes } from './routes.ts'
 import { emptySample, addSamples, type Sample } from './sample.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Observation } from './sequential-test.ts'
-import { minRequests, type Signal } from './signal.ts'
+import type { Signal } from './signal.ts'
 import { signalsOf } from './split.ts'
 import {
   awaitsVerification,

@@ -1,10 +1,10 @@
 /** Decides when an analysis that finds nothing wrong may end before its period does. */
-import type { AnalysisSettings, EarlyResult } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings, type EarlyResult } from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
 import { isRiseUndecided } from './resources.ts'
 import { userOutcomes } from './routes.ts'
 import { isClearlyBeyond, isNearLimit } from './sequential-test.ts'
-import { minBadRequests, minRequests } from './signal.ts'
+import { minBadRequests } from './signal.ts'
 import { overall, signalsOf } from './split.ts'
 import { isVerified } from './verification.ts'
 

@@ -11,8 +11,8 @@ import {
   updateEvidence,
   type Observation
 } from './sequential-test.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { minBadRequests, minRequests, type Signal } from './signal.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minBadRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
 import { lacksControl, maxSplitMs, overall, signalsOf } from './split.ts'
 import { awaitsVerification, isVerified } from './verification.ts'

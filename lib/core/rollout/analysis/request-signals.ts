@@ -17,13 +17,13 @@ import { requestsOf, type Sample } from './sample.ts'
 import { upperBound, type Observation } from './sequential-test.ts'
 import {
   limitBeside,
-  minRequests,
   noObservation,
   tolerated,
   widened,
   type Margins,
   type Signal
 } from './signal.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
 
 export interface RequestMargins {
   readonly errors: Margins

@@ -1,7 +1,7 @@
 /** Sorts a version's routes by what they can say about the next version. */
 import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
 import { addRouteCounts, emptyRoute, requestsOf, type Sample } from './sample.ts'
-import { minRequests } from './signal.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
 
 export type Routes = Sample['routes']
 

@@ -25,7 +25,6 @@ export interface Margins {
 
 export type Counts = Pick<Observation, 'bad' | 'total'>
 
-export const minRequests = 50
 /** Fewer failed or slow requests than this are often chance. */
 export const minBadRequests = 3
 export const noObservation: Observation = { bad: 0, total: 0, limit: 0.5 }

@@ -4,10 +4,9 @@ import type { MetricSpec } from '../plan/gate-extensions.ts'
 import { requestSignals } from './request-signals.ts'
 import { readingsOf, type Sample } from './sample.ts'
 import { upperBound, z99 } from './sequential-test.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import {
   limitBeside,
-  minRequests,
   noObservation,
   tolerated,
   widened,

@@ -7,7 +7,7 @@ import { referenceOf } from './measuring.ts'
 import { figure } from './resources.ts'
 import { isUserRoute, sumRoutes, userOutcomes, wasBroken } from './routes.ts'
 import { emptyRoute, requestsOf, type Sample } from './sample.ts'
-import { minRequests } from './signal.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
 import { describeVerification, verifySignal } from './verification.ts'
 

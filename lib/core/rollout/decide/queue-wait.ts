@@ -1,7 +1,7 @@
 import { toHex } from '../../base/bytes.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
+import { ampleTraffic, minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
 import { formatTimeSpan } from '../approval/authority-checks.ts'
 import type { RolloutMemory, Run } from '../state/memory.ts'
 import { planRules } from '../../evidence/modes.ts'
@@ -32,7 +32,7 @@ function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: n
   if (!planRules(policy).hasStages)
     return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
   const sinceMs = run.staged.bakeMs ?? nowMs
-  const bakes = stepDurationsMs(policy, { hasTraffic: true }).slice(Math.max(0, run.stage - 1))
+  const bakes = stepDurationsMs(policy, { traffic: ampleTraffic }).slice(Math.max(0, run.stage - 1))
   const [first = 0, ...later] = bakes
   return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))
 }

@@ -16,6 +16,9 @@ export interface EarlyResult {
   readonly warmWindows: number
 }
 
+/** With fewer requests, a version is not measured. */
+export const minRequests = 50
+
 /** The period of the default plan. The times below are for it, and scale with another period. */
 const usualPeriodMs = 15 * MINUTE
 

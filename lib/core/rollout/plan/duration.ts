@@ -1,20 +1,32 @@
 /** Estimates how long a plan takes if nothing holds it. */
-import { HOUR, MINUTE } from '../../base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { hasVerify } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings } from './analysis-settings.ts'
+import { isMeasuredAt, nextResult } from './result-time.ts'
 import { smallSteps } from './small-steps.ts'
 import { immediateTimes } from './immediate-plan.ts'
 import { planRules } from '../../evidence/modes.ts'
 
 /** Estimates assume that a program which is rarely online runs twice a day. */
 const betweenRunsMs = 12 * HOUR
+/** What they allow for a download, and for the start of an app, under the default `settle`. */
+const transitMs = 10 * SECOND
+
+/** The successful requests a second of each node, or of nodes that stand for the fleet. */
+export type Traffic = readonly number[]
+
+export const ampleTraffic: Traffic = [Infinity]
+export const noTraffic: Traffic = [0]
+
+interface Fleet {
+  readonly traffic: Traffic
+  readonly nodes?: number
+}
 
 /** The duration of each stage, or of each step of a small plan with `nodes` members. */
-export function stepDurationsMs(
-  policy: Policy,
-  { hasTraffic, nodes = policy.plan.members }: { hasTraffic: boolean; nodes?: number }
-): readonly number[] {
-  const { plan, gate } = policy
+export function stepDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
+  const { plan } = policy
   const rules = planRules(policy)
   if (rules.progress === 'by-reports') {
     return plan.stages.map(({ bakeMs, population }, i, { length }) => {
@@ -23,38 +35,94 @@ export function stepDurationsMs(
     })
   }
   if (rules.skipsBakes) {
-    const halfMs = immediateTimes.spreadMs + immediateTimes.provenMs
-    if (!rules.hasStages) return smallSteps(policy, { isMeasured: false, nodes }).map(() => halfMs)
-    return plan.stages.map((_, i, { length }) => (i === length - 1 ? 2 * halfMs : 0))
+    const { spreadMs, provenMs, firstProvenMs } = immediateTimes
+    const halfMs = spreadMs + provenMs
+    const firstMs = rules.provesFirstNode ? spreadMs + firstProvenMs : halfMs
+    if (!rules.hasStages)
+      return stepWidths(policy, fleet).map((_, i) => (i === 0 ? firstMs : halfMs))
+    const totalMs = 2 * halfMs + (rules.provesFirstNode ? firstMs : 0)
+    return plan.stages.map((_, i, { length }) => (i === length - 1 ? totalMs : 0))
   }
-  const isMeasured = hasTraffic && canShortenWaits(policy)
-  const { firstResults, laterResults, periodMs, followMs } = analysisSettings(policy)
-  const measuredMs = (step: number): number =>
-    gate.settleMs + ((step === 0 ? firstResults : laterResults)[0]?.afterMs ?? periodMs)
-  if (rules.hasStages) {
-    return plan.stages.map(({ bakeMs }, i) => {
-      const isBrief = i > 0 && rules.measuredPassEndsBake && isBriefBake(policy, bakeMs)
-      const reportedMs = isBrief ? gate.settleMs + (gate.checkpointsMs[0] ?? 0) : bakeMs
-      const resultMs = isMeasured ? measuredMs(i) : reportedMs
-      return Math.min(bakeMs, resultMs + (bakeMs * plan.jitter) / 1_000)
-    })
-  }
-  const [, successMs = 15 * MINUTE, closingMs = 0] = gate.checkpointsMs
-  return smallSteps(policy, { isMeasured, nodes }).map((_, i, { length }) => {
-    if (isMeasured) return measuredMs(i)
-    if (rules.successCloses)
-      return gate.settleMs + (i === 0 ? successMs : Math.min(followMs, successMs))
-    return gate.settleMs + (i === length - 1 ? closingMs : successMs)
+  return rules.hasStages ? stageDurationsMs(policy, fleet) : queueDurationsMs(policy, fleet)
+}
+
+/** The number of nodes in each step of a small plan. */
+export function stepWidths(policy: Policy, fleet: Fleet): readonly number[] {
+  const { nodes = policy.plan.members } = fleet
+  return smallSteps(policy, { isMeasured: isMostlyMeasured(policy, fleet), nodes })
+}
+
+/** The time from the release, or from a later node's turn, until the node serves it. */
+export function preparationMs(policy: Policy, { isFirst }: { isFirst: boolean }): number {
+  const { gate, approvals, time } = policy
+  const { shadowsEarly, presenceConfirmsTurn } = planRules(policy)
+  const startMs = Math.min(transitMs, gate.settleMs / 6)
+  const shadowMs = approvals.shadow === 'off' || (shadowsEarly && !isFirst) ? 0 : time.shadowMs
+  if (!presenceConfirmsTurn) return gate.settleMs + shadowMs
+  return (isFirst ? 2 : 1) * startMs + shadowMs
+}
+
+function stageDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
+  const { plan, gate } = policy
+  const isMeasured = isMostlyMeasured(policy, fleet)
+  const turnMs = preparationMs(policy, { isFirst: false })
+  return plan.stages.map(({ bakeMs }, i) => {
+    const isBrief = i > 0 && planRules(policy).measuredPassEndsBake && isBriefBake(policy, bakeMs)
+    const reportedMs = isBrief ? (gate.checkpointsMs[0] ?? 0) : bakeMs
+    // A stage ends without the slowest tenth of its nodes.
+    const resultMs = isMeasured ? quantile(resultTimesMs(policy, fleet, i), 0.9) : reportedMs
+    return Math.min(bakeMs, turnMs + resultMs + (bakeMs * plan.jitter) / 1_000)
   })
+}
+
+function queueDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
+  const [, successMs = 15 * MINUTE, closingMs = 0] = policy.gate.checkpointsMs
+  const { successCloses } = planRules(policy)
+  return stepWidths(policy, fleet).map((width, i, { length }) => {
+    const turnMs = preparationMs(policy, { isFirst: i === 0 })
+    if (!successCloses) return turnMs + (i === length - 1 ? closingMs : successMs)
+    const times = resultTimesMs(policy, fleet, i)
+    // The order is drawn. A step takes as long as the slowest of its nodes.
+    return turnMs + (width === 1 ? mean(times) : quantile(times, width / (width + 1)))
+  })
+}
+
+/** How long each node takes from its handover to its result, if it upgrades in this step. */
+function resultTimesMs(policy: Policy, fleet: Fleet, step: number): readonly number[] {
+  const settings = analysisSettings(policy)
+  const { firstResults, laterResults, idleMs, followMs } = settings
+  const followsMeasured = Math.min(followMs, firstResults[0]?.afterMs ?? followMs)
+  const laterIdleMs = isMostlyMeasured(policy, fleet) ? followsMeasured : followMs
+  return effectiveRates(policy, fleet).map((rate) => {
+    if (!isMeasuredAt(rate, settings)) return step === 0 ? idleMs : laterIdleMs
+    return nextResult(settings, step === 0 ? firstResults : laterResults, { rate }).leftMs
+  })
+}
+
+/** A `verify` command stands in for traffic, and an analysis that is off ignores it. */
+function effectiveRates(policy: Policy, { traffic }: Fleet): Traffic {
+  if (!planRules(policy).hasEarlyResults) return noTraffic
+  if (hasVerify(policy)) return ampleTraffic
+  return analysisSettings(policy).policy === 'off' ? noTraffic : traffic
+}
+
+function isMostlyMeasured(policy: Policy, fleet: Fleet): boolean {
+  const rates = effectiveRates(policy, fleet)
+  const measured = rates.filter((rate) => isMeasuredAt(rate, analysisSettings(policy)))
+  return measured.length > 0 && 2 * measured.length >= rates.length
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, one) => total + one, 0)
+const mean = (values: readonly number[]): number => sum(values) / values.length
+
+function quantile(values: readonly number[], share: number): number {
+  const index = Math.min(values.length - 1, Math.floor(share * values.length))
+  return values.toSorted((a, b) => a - b)[index] ?? 0
 }
 
 /** Whether a bake is over before its nodes can report their second checkpoint. */
 export function isBriefBake({ gate }: Policy, bakeMs: number): boolean {
   return bakeMs <= (gate.checkpointsMs[1] ?? 0)
-}
-
-function canShortenWaits(policy: Policy): boolean {
-  return planRules(policy).hasEarlyResults && analysisSettings(policy).policy !== 'off'
 }
 
 export interface ExpectedDuration {
@@ -63,10 +131,16 @@ export interface ExpectedDuration {
   readonly withoutTrafficMs: number
 }
 
+/** How long a plan takes on nodes with this traffic. */
+export function durationMs(policy: Policy, traffic: Traffic): number {
+  return Math.round(sum(stepDurationsMs(policy, { traffic })))
+}
+
 export function expectedDuration(policy: Policy): ExpectedDuration {
-  const total = (hasTraffic: boolean): number =>
-    Math.round(stepDurationsMs(policy, { hasTraffic }).reduce((sum, ms) => sum + ms, 0))
-  return { withTrafficMs: total(true), withoutTrafficMs: total(false) }
+  return {
+    withTrafficMs: durationMs(policy, ampleTraffic),
+    withoutTrafficMs: durationMs(policy, noTraffic)
+  }
 }
 
 /** The least time that a plan takes, for a node that has not seen any of its reports. */

@@ -35,11 +35,13 @@ export function smallSteps(
   policy: Policy,
   { isMeasured, nodes = policy.plan.members }: { isMeasured: boolean; nodes?: number }
 ): readonly number[] {
+  const { upgradesByHalves, needsFirstSuccess } = planRules(policy)
   const steps: number[] = []
   for (let good = 0; good < nodes;) {
-    const width = planRules(policy).upgradesByHalves
-      ? immediateWidth(nodes)
-      : smallWidth(policy, { good, measured: isMeasured ? good : 0 })
+    const width =
+      upgradesByHalves && (good > 0 || !needsFirstSuccess)
+        ? immediateWidth(nodes)
+        : smallWidth(policy, { good, measured: isMeasured ? good : 0 })
     steps.push(Math.min(width, nodes - good))
     good += width
   }

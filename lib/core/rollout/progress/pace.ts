@@ -28,16 +28,16 @@ export function isFirstNodeDone(context: RolloutContext): boolean {
 
 /**
  * How long a node of a queue that has nothing to measure is observed: the less, the more other nodes
- * have shown. It is the whole period while over a tenth of the upgraded nodes have failed, and while
- * the app's resource use or error output looks higher.
+ * have shown. It is the whole period while over a tenth of the upgraded nodes have failed, while the
+ * app's resource use or error output looks higher, and where a later failure could halt nothing.
  */
 export function idleObservationMs(context: RolloutContext): number {
   const { input, facts } = context
   const { periodMs, idleMs, followMs, firstResults } = analysisSettings(facts.rollout.policy)
   const reporters = input.pool.reporters(facts.hex)
   const failed = reporters.filter(({ live }) => live.tries > 0)
-  if (10 * failed.length > reporters.length || input.node.analysis?.isRising === true)
-    return periodMs
+  const isDoubtful = 10 * failed.length > reporters.length || input.node.analysis?.isRising === true
+  if (isDoubtful || !rulesOf(context).haltsAfterCompletion) return periodMs
   if (!isFirstNodeDone(context)) return idleMs
   const isMeasured = input.pool.aggregate(facts.hex).measured > 0
   return isMeasured ? Math.min(followMs, firstResults[0]?.afterMs ?? followMs) : followMs

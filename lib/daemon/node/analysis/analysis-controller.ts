@@ -1,6 +1,6 @@
 import { toHex } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
+import { HOUR, MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
@@ -28,6 +28,8 @@ import {
   analysisSettings,
   type AnalysisSettings
 } from '../../../core/rollout/plan/analysis-settings.ts'
+import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analysis/progress.ts'
+import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import { awaitsVerification, verifySignal } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
@@ -104,6 +106,19 @@ export class AnalysisController {
   get view(): AnalysisView | null {
     const { attempt } = this.#store.canary
     return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
+  }
+
+  get pace(): NodePace {
+    const { attempt, history } = this.#store.canary
+    const { op, pointer } = this.#deps.executor.state
+    const rate = recentRequestRate(history, this.#deps.ports.clock.wallMs())
+    const requestsPerHour = Math.round((rate * HOUR) / SECOND)
+    if (op?.state === 'migrated' || op?.state === 'shadow')
+      return { requestsPerHour, awaits: { kind: 'shadow', requests: 0, needed: 0, leftMs: null } }
+    const settings =
+      attempt && attempt.release === pointer?.release && this.#settings(attempt.release)
+    const awaits = settings ? awaitedEvidence(attempt.analysis, settings, rate) : null
+    return { requestsPerHour, awaits }
   }
 
   /** An alarm while the node keeps serving a release that regressed. */

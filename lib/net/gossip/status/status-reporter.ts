@@ -116,7 +116,8 @@ export class StatusReporter {
   /** Publishes the status now if it has changed or is due. Returns whether it had changed. */
   async report(): Promise<boolean> {
     const report = await this.#source.read()
-    const body = encodeStatusReport(report)
+    // Its pace differs at every reading, and is no news by itself.
+    const body = encodeStatusReport({ ...report, pace: undefined })
     const isChanged = this.#body === null || !equal(body, this.#body)
     if (this.#isClosed || !(isChanged || this.#isDue)) return false
     this.#isDue = false

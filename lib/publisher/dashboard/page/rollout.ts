@@ -27,6 +27,7 @@ export function rolloutCard(rollout: RolloutSummary): ComponentChild {
     h('p', { class: 'verdict', role: 'status' }, summary),
     ['halted', 'stalled', 'failing'].includes(state) &&
       el('p', 'muted', 'Publish a fix, or end this rollout with ', abort),
+    rollout.awaited !== undefined && el('p', 'muted', rollout.awaited),
     isKnown && stages.length > 0 && el('ol', 'stages', stages.map(stageItem))
   )
 }

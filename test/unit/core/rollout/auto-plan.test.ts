@@ -107,10 +107,10 @@ function quietFleet(options: SimulatedFleetOptions): MeasuringFleet {
 
 test('without traffic, a small plan spends its wait on the first node', (t) => {
   const fleet = quietFleet({ nodes: 5 })
-  fleet.advance(15 * MINUTE)
+  fleet.advance(7 * MINUTE)
   t.is(fleet.upgraded.length, 1)
   const expected = expectedDuration(compilePlan('auto', { nodes: 5 })).withoutTrafficMs / MINUTE
-  t.is(expected, 16 + 2 * 5)
+  t.is(Math.round(expected), 17)
   const minutes = fleet.until('completed')
   t.ok(Math.abs(minutes - expected) < 2, `${minutes} minutes`)
 })
@@ -149,7 +149,7 @@ test('urgent takes two steps on three nodes, also without traffic', (t) => {
   const fleet = new MeasuringFleet({ nodes: 3 }, compilePlan('urgent', { nodes: 3 }))
   fleet.analyse = noTraffic
   const minutes = fleet.until('completed')
-  t.ok(minutes >= 14 && minutes < 18, `${minutes} minutes`)
+  t.ok(minutes >= 8 && minutes < 12, `${minutes} minutes`)
 })
 
 test('a node that is still analysing is not skipped as silent', (t) => {

@@ -51,7 +51,7 @@ test('after a resume, an upgraded node re-enrols unless the release failed on it
   fleet.run(HOUR, () => fleet.running(next) === 1)
   const canary = fleet.nodes.find(({ running }) => toHex(running!) === toHex(next))!
   fleet.control(next, { action: 'resume', resume: 1 })
-  fleet.run(10 * SECOND)
+  fleet.run(SECOND / 2)
   const input = fleet.inputOf(canary)
   const { upgrade } = input.node
   const run = {

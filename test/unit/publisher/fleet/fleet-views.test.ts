@@ -113,7 +113,7 @@ test('before any node has measured traffic, the time left is what the review sai
       view,
       state: 'filling',
       elapsedMs: 0,
-      hasTraffic: null
+      traffic: null
     } as const
     const left = timeLeftText({ ...makeFleet('filling').rollouts[0]!, ...stageProgress(input) })
     t.ok(planSentence(policy).endsWith(left!.replace(' left', '')), left!)
@@ -155,7 +155,7 @@ test('time left counts down through the stages, and is absent during a hold', (t
       nodes,
       state: 'baking',
       elapsedMs: 0,
-      hasTraffic: false,
+      traffic: [0],
       view: { stage: 1, good: 0 }
     } as const
     const start = stageProgress(input)

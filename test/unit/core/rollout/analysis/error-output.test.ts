@@ -47,7 +47,7 @@ test('an outage does not hide a broken worker from the next attempt', (t) => {
 test('beside measured requests, only the output of further processes rolls back', (t) => {
   t.is(upgraded(web()).serve(web(0, 10)).view.state, 'regressed')
   const { state, hold } = upgraded(web()).serve(web(10)).view
-  t.alike([state, hold], ['measuring', 'error output rose from 0 to 60 errors a minute'])
+  t.alike([state, hold], ['passed', 'error output rose from 0 to 60 errors a minute'], 'not before')
 })
 
 test('error output that the signers have accepted neither rolls back nor holds', (t) => {

@@ -24,28 +24,28 @@ const first = { isFirstStage: true, isFirstNode: true }
 
 test('the first node passes a paced plan sooner the more clean traffic it has', (t) => {
   const times = [100, 30, 10, 2, 0].map((count) => minutes(upgraded(first), traffic(count)))
-  t.alike(times, [4, 8, 11, 15, 15])
+  t.alike(times, [2, 4, 7, 7, 7])
   t.is(minutes(upgraded({ isPaced: false })), 15)
-  const probed = { routes: { ...traffic(2).routes, 'GET /healthz': route(100) } }
-  t.is(minutes(upgraded({ ...first, old: probed }), probed), 15, 'health checks do not count')
+  const probed = { routes: { ...traffic(5).routes, 'GET /healthz': route(100) } }
+  t.is(minutes(upgraded({ ...first, old: probed }), probed), 7, 'health checks do not count')
 })
 
 test('after a measured pass, a node needs minutes whatever its traffic', (t) => {
   const results = [100, 10, 1, 0].map((count) => {
     const node = upgraded()
-    return [minutes(node, traffic(count)), node.view.state, node.view.watching].join()
+    return [Math.round(minutes(node, traffic(count))), node.view.state, node.view.watching].join()
   })
   t.alike(results, ['2,passed,true', '3,passed,true', '3,not-measured,true', '3,not-measured,true'])
-  t.ok(minutes(upgraded(), traffic(9, 1)) > 3, 'unless it looks worse')
+  t.not(upgraded().serve(traffic(8, 2)).view.state, 'passed', 'unless it looks worse')
   const strict = upgraded({ plan: { analysis: { policy: 'require' } } })
   t.is(strict.serve(traffic(0), HOUR).view.state, 'measuring', 'or the plan requires data')
 })
 
 test('after successes without traffic, a node that has some is still the first to measure', (t) => {
   const times = [100, 10, 1, 0].map((count) =>
-    minutes(upgraded({ isFirstStage: true }), traffic(count))
+    Math.round(minutes(upgraded({ isFirstStage: true }), traffic(count)))
   )
-  t.alike(times, [4, 11, 15, 3])
+  t.alike(times, [2, 7, 8, 3])
 })
 
 test('a result from little traffic keeps the normal margins for the rest of the period', (t) => {
@@ -73,8 +73,8 @@ test('a late regression is rolled back, retried and then fails the release', (t)
 
 test('the watch lasts an hour, and ignores short outages and mild drift', (t) => {
   const node = upgraded().serve(clean)
-  node.serve(traffic(0, 100), 4 * MINUTE).serve(clean, 10 * MINUTE)
-  node.serve({ routes: { 'GET /': route(100, 70) } }, 45 * MINUTE)
+  node.serve(traffic(0, 100), 4 * MINUTE).serve(clean, 12 * MINUTE)
+  node.serve({ routes: { 'GET /': route(100, 70) } }, 43 * MINUTE)
   t.alike([node.view.state, node.view.watching], ['passed', true])
   t.absent(node.serve(clean, MINUTE).view.watching)
   t.is(node.serve(failing, HOUR).view.state, 'passed')

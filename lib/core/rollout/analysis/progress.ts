@@ -1,0 +1,48 @@
+/** Says what an analysis is waiting for. No decision depends on it. */
+import { MINUTE, SECOND } from '../../base/units.ts'
+import type { AwaitedEvidence, AwaitedKind } from '../../records/node-pace.ts'
+import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { isMeasuredAt, nextResult } from '../plan/result-time.ts'
+import type { Analysis } from './analysis.ts'
+import { blockMs, type History } from './baseline.ts'
+import { earlyResultsOf, isRising } from './early-result.ts'
+import { userOutcomes } from './routes.ts'
+import { awaitsVerification, isVerified } from './verification.ts'
+
+const recentMs = 10 * MINUTE
+
+/** The successful requests of users a second, on any version, during the last few minutes. */
+export function recentRequestRate(history: History, nowMs: number): number {
+  const blocks = history.filter(({ fromMs }) => fromMs > nowMs - recentMs)
+  const good = blocks.reduce((sum, { sample }) => sum + userOutcomes(sample).good, 0)
+  const sinceMs = Math.min(nowMs - blockMs / 4, ...blocks.map(({ fromMs }) => fromMs))
+  return (SECOND * good) / (nowMs - sinceMs)
+}
+
+/** Null if the analysis has measured the version, or has found a regression. */
+export function awaitedEvidence(
+  analysis: Analysis,
+  settings: AnalysisSettings,
+  rate: number
+): AwaitedEvidence | null {
+  const { state, elapsedMs, warmedUpMs, canary } = analysis
+  if (state !== 'measuring' && state !== 'not-measured') return null
+  const requests = Math.round(userOutcomes(canary).good)
+  const untimed = (kind: AwaitedKind): AwaitedEvidence => ({
+    kind,
+    requests,
+    needed: 0,
+    leftMs: null
+  })
+  if (awaitsVerification(analysis)) return untimed('verify')
+  if (isRising(analysis)) return untimed('doubt')
+  const hasPass = isVerified(analysis)
+  if (state === 'not-measured' || !(hasPass || isMeasuredAt(rate, settings))) return untimed('idle')
+  const progress = { rate: hasPass ? Infinity : rate, requests, elapsedMs, warmedUpMs }
+  const next = nextResult(settings, earlyResultsOf(analysis, settings), progress)
+  // It would have passed by now if nothing looked worse.
+  if (next.leftMs <= 0) return untimed('doubt')
+  const needed = hasPass ? 0 : next.needed
+  const kind: AwaitedKind = requests < needed ? 'requests' : 'time'
+  return { kind, requests, needed, leftMs: Math.round(next.leftMs) }
+}

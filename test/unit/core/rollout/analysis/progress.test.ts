@@ -1,0 +1,69 @@
+import test from 'brittle'
+import { HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
+import { recordSample, type History } from '../../../../../lib/core/rollout/analysis/baseline.ts'
+import {
+  awaitedEvidence,
+  recentRequestRate
+} from '../../../../../lib/core/rollout/analysis/progress.ts'
+import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
+import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
+import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
+import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
+
+const settings = analysisSettings(compilePlan('auto', { nodes: 3 }))
+const traffic = (successes: number, failures = 0) => ({
+  routes: { 'GET /': route(successes, 40, { failures }) }
+})
+
+const awaits = (node: AnalysedNode, rate: number) => awaitedEvidence(node.analysis, settings, rate)
+
+function upgraded(perWindow: number, isFirstStage = true): AnalysedNode {
+  const node = new AnalysedNode({ isPaced: true }).serve(traffic(perWindow), HOUR, false)
+  return node.upgrade({ isFirstStage })
+}
+
+test('the time that a node announces is the time that it takes, at any steady traffic', (t) => {
+  const random = new SeededRandom(1)
+  const errors = Array.from({ length: 40 }, () => {
+    const perWindow = Math.ceil(300 ** random.next())
+    const node = upgraded(perWindow, random.next() < 0.5)
+    node.serve(traffic(perWindow), 90 * SECOND * random.next(), false)
+    const dueMs = node.nowMs + awaitedEvidence(node.analysis, settings, perWindow / 10)!.leftMs!
+    node.serve(traffic(perWindow), HOUR, false)
+    // A later node does not wait for the requests that a measurement needs.
+    return node.view.state === 'passed' ? Math.abs(node.nowMs - dueMs) : 0
+  })
+  t.ok(Math.max(...errors) <= settings.windowMs, `off by up to ${Math.max(...errors)} ms`)
+})
+
+test('a node says whether it lacks requests, time or traffic, or has doubts', (t) => {
+  t.alike(awaits(upgraded(80).serve(traffic(80), 80 * SECOND), 8), {
+    kind: 'requests',
+    requests: 640,
+    needed: 1_000,
+    leftMs: 45 * SECOND
+  })
+  t.is(awaits(upgraded(500).serve(traffic(500), MINUTE), 50)?.kind, 'time')
+  t.is(awaits(upgraded(0), 0)?.kind, 'idle')
+  t.is(awaits(upgraded(100).serve(traffic(100)), 10), null)
+  const worse = upgraded(10).serve(traffic(10), 2 * MINUTE)
+  for (let i = 0; i < 14; i++)
+    worse.serve(traffic(9, 1), 10 * SECOND).serve(traffic(10), 50 * SECOND)
+  t.is(awaits(worse, 1)?.kind, 'doubt')
+})
+
+test('the request rate is that of the last minutes, without health checks', (t) => {
+  const routes = { 'GET /': route(300), 'GET /healthz': route(900) }
+  const sample = sampleBetween(null, { http: null, metrics: {}, routes }, 30 * SECOND)
+  let history: History = []
+  const rates = Array.from({ length: 60 }, (_, i) => {
+    history = recordSample(history, i < 30 ? 'old' : 'new', sample, i * 30 * SECOND)
+    return recentRequestRate(history, (i + 0.5) * 30 * SECOND)
+  })
+  t.ok(
+    rates.slice(2).every((rate) => rate > 8 && rate <= 12),
+    rates.join()
+  )
+  t.is(recentRequestRate(history, HOUR), 0)
+})
