@@ -1,4 +1,5 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
+import { isVerifyFinding } from '../rollout/analysis/verification.ts'
 import { isOutputFinding } from '../rollout/analysis/view.ts'
 import { formatShare } from '../base/quantities.ts'
 import { MINUTE, PPM, SECOND } from '../base/units.ts'
@@ -160,7 +161,8 @@ function variablesFault(subject: Subject): Finding | null {
 
 /** A node that cannot roll back is `unhealthy`, with the finding as its reason. */
 function runsRegression({ state, reason }: NodeFacts): boolean {
-  return state === 'unhealthy' && reason?.text.startsWith('regression') === true
+  const text = reason?.text ?? ''
+  return state === 'unhealthy' && (text.startsWith('regression') || isVerifyFinding(text))
 }
 
 /** A node's reason is about its target, which can be older than the rollout that it follows. */
@@ -192,8 +194,9 @@ function regression(subject: Subject): Finding | null {
       ? `rolled back from ${label}, but the previous version is affected too`
       : `rolled back from ${label}${next}`
   const again = `is trying ${label} again after a rollback`
-  const what = isWorse ? `${label} measures worse` : isRunning ? again : rolledBack
   const finding = measured?.finding || (runsRegression(node) ? node.reason?.text : '')
+  const worse = isVerifyFinding(finding ?? '') ? 'fails its test' : 'measures worse'
+  const what = isWorse ? `${label} ${worse}` : isRunning ? again : rolledBack
   const details = [finding, text].filter(Boolean).join('; ')
   return {
     kind: 'regression',

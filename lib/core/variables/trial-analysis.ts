@@ -40,7 +40,8 @@ export function trialSettings(release: AnalysisSettings): AnalysisSettings {
 export function beginTrialAnalysis(
   { history, usage }: Pick<Canary, 'history' | 'usage'>,
   releases: readonly [string, ...string[]],
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  verifies = false
 ): Analysis {
   const [installed] = releases
   const baselines = releases.map((release) => baselineOf(history, release))
@@ -50,6 +51,7 @@ export function beginTrialAnalysis(
   return beginAnalysis(null, baseline, settings, {
     isFirstStage: false,
     isFirstNode: false,
+    verifies,
     output
   })
 }

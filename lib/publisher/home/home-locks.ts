@@ -4,11 +4,16 @@
  */
 import { OtaError } from '../../core/base/errors.ts'
 import { sleep } from '../../core/base/sleep.ts'
-import { SECOND } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import type { Operation, PublisherContext } from '../context.ts'
 import { type FileLock, tryLockFile } from '../../host/system/file-lock.ts'
 
-const WAIT_MS = 30 * SECOND
+/**
+ * A holder first finishes its step, such as building or downloading a large tree, and the commands
+ * that asked earlier then take theirs.
+ */
+const WAIT_MS = 15 * MINUTE
+const QUIET_MS = 5 * SECOND
 const RETRY_MS = 100
 
 /** Returns null if another command holds the lock. */
@@ -28,14 +33,22 @@ export async function isLockWanted(publisher: PublisherContext, name: string): P
   return lock === null
 }
 
+interface LockRequest {
+  readonly signal: AbortSignal
+  /** For a caller that can do without the lock. */
+  readonly waitMs?: number
+  /** Is told why the command waits, if that takes long. */
+  readonly out?: Pick<Operation['out'], 'progress'>
+}
+
 /** Asks the holder to give up the lock, and waits for it. Throws `LOCKED` if it does not. */
 export async function requestHomeLock(
   publisher: PublisherContext,
   name: string,
-  signal: AbortSignal
+  { signal, waitMs = WAIT_MS, out }: LockRequest
 ): Promise<FileLock> {
   const { clock } = publisher
-  const endMs = clock.steadyMs() + WAIT_MS
+  const startMs = clock.steadyMs()
   let request: FileLock | null = null
   try {
     do {
@@ -43,8 +56,10 @@ export async function requestHomeLock(
       const lock = await tryHomeLock(publisher, name)
       if (lock !== null) return lock
       request ??= await tryHomeLock(publisher, `${name}.wanted`)
+      if (clock.steadyMs() >= startMs + QUIET_MS)
+        out?.progress('waiting for another command of this home', '')
       await sleep(clock, RETRY_MS, signal)
-    } while (clock.steadyMs() < endMs)
+    } while (clock.steadyMs() < startMs + waitMs)
   } finally {
     request?.close()
   }

@@ -102,7 +102,7 @@ export class PeerSession {
       if (this.#storeLock !== null) return await work()
       try {
         await this.#disconnect()
-        this.#storeLock = await requestHomeLock(this.publisher, 'store', this.#operation.signal)
+        this.#storeLock = await requestHomeLock(this.publisher, 'store', this.#operation)
         await this.#openStore(mode === 'online' ? this.network : null)
         return await work()
       } finally {
@@ -165,7 +165,7 @@ export class PeerSession {
     if (this.#storeLock !== null) return
     await this.#disconnect()
     this.#storeLock = isStarting
-      ? await requestHomeLock(publisher, 'store', signal)
+      ? await requestHomeLock(publisher, 'store', this.#operation)
       : await tryHomeLock(publisher, 'store')
     if (this.#storeLock === null) return
     await this.#openStore(network)
@@ -213,11 +213,7 @@ export class PeerSession {
     const { publisher } = this
     const endpoint = network === null ? null : await this.#homeEndpoint(network)
     if (endpoint !== null)
-      this.#portLock = await requestHomeLock(
-        publisher,
-        `port-${endpoint.port}`,
-        this.#operation.signal
-      )
+      this.#portLock = await requestHomeLock(publisher, `port-${endpoint.port}`, this.#operation)
     await reloadStatements(publisher, this.authority)
     await this.peer.connect({ network, feeds: true, endpoint })
   }

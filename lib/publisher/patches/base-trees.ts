@@ -13,6 +13,7 @@ import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack/pack.ts'
 import type { PatchBase } from './bases.ts'
 import { recoverRestoredHome } from '../home/restored-home.ts'
+import { SECOND } from '../../core/base/units.ts'
 import { requestHomeLock } from '../home/home-locks.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { cryptBlock } from '../../core/trust/private/core-cipher.ts'
@@ -84,6 +85,9 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: PatchBase
   }
 }
 
+/** Without the store there is only one patch less. */
+const storeWaitMs = 30 * SECOND
+
 /** Opens the publisher's store on first use, unless the caller has it open. */
 class LazyTreeStore {
   readonly #publisher: PublisherContext
@@ -136,7 +140,7 @@ class LazyTreeStore {
     const { ReleaseStore: Opened } = await import('../../net/feed/release-store.ts')
     const store = new Opened(clock, random, noop, { disk, folder: paths.store })
     try {
-      this.#lock = await requestHomeLock(this.#publisher, 'store', signal)
+      this.#lock = await requestHomeLock(this.#publisher, 'store', { signal, waitMs: storeWaitMs })
       await store.ready()
     } catch (error) {
       await store.close()

@@ -13,6 +13,17 @@ import { until } from '../../support/wait.ts'
 
 const options = { skip: cannotRunContainers || !enterOwnNetwork(['mount']), timeout: 240_000 }
 
+test('a verify command runs inside the container, as its user', options, async (t) => {
+  const verify = { run: sh('wget -qO- 127.0.0.1:${PORT}/log; echo $(id -un) $COLOUR; exit 4') }
+  const node = await openNode(t, { i: { verify } })
+  t.is(await node.install('i'), 'installed')
+  const release = 'i'.repeat(52)
+  const { folders, failures } = node.daemon().deployer
+  const result = await folders.verifyCommand.run(release, release, new AbortController().signal)
+  t.is(result?.failure, 'exited with code 4')
+  t.is(failures.all.at(-1)?.output, 'i\nweb blue\n')
+})
+
 test('a volume survives upgrades, a rollback, a crash and a restart', options, async (t) => {
   const node = await openNode(t, {
     i: {},

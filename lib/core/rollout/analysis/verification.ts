@@ -59,6 +59,10 @@ export function verifyOutageMs({ isAmbiguous }: Verification, settings: Analysis
   return Math.min(settings.periodMs, isAmbiguous ? 2 * MINUTE : Infinity)
 }
 
+export function isVerifyFinding(text: string): boolean {
+  return text.startsWith('verify.run ')
+}
+
 /** It fits the 96 bytes that a node's status has for a finding. */
 export function describeVerification({ failure, isAmbiguous }: Verification): string {
   const doubt = isAmbiguous ? ': an outage, or a test that the old version cannot pass' : ''

@@ -94,7 +94,11 @@ export class AnalysisController {
       servingRelease(deps.executor.state)
     )
     this.#verifier = new VerifyRunner(services.verifyCommand, deps.onChange)
-    this.#trials = new TrialAnalyser(ports, this.#traffic)
+    this.#trials = new TrialAnalyser(
+      ports,
+      this.#traffic,
+      new VerifyRunner(services.verifyCommand, deps.onChange)
+    )
   }
 
   /** Set while the running version fails more requests than usual. No decision depends on it. */
@@ -159,6 +163,7 @@ export class AnalysisController {
     this.#isOpen = false
     this.#cancelTimer()
     this.#verifier.follow(null)
+    this.#trials.close()
     await this.#store.save()
   }
 
@@ -200,7 +205,13 @@ export class AnalysisController {
     const previous = this.#deps.executor.state.pointer?.prev?.release
     const subject =
       isCompared && hasValues && settings !== null
-        ? { id: trial.sinceMs, release: trial.release, previous, settings }
+        ? {
+            id: trial.sinceMs,
+            release: trial.release,
+            previous,
+            settings,
+            verifies: this.#verifiesValues(trial.release)
+          }
         : null
     return await this.#trials.follow(subject, this.#store.canary)
   }
@@ -396,6 +407,14 @@ export class AnalysisController {
   #policy(release: string): Policy | null {
     const { trustState } = this.#deps.services.authority
     return findHeldRelease(trustState, fromZ32(release))?.body.policy ?? null
+  }
+
+  /** A command that already fails with the present values says nothing about new ones. */
+  #verifiesValues(release: string): boolean {
+    const { attempt } = this.#store.canary
+    const policy = this.#policy(release)
+    const fails = attempt?.release === release && attempt.analysis.verification?.result === 'failed'
+    return policy !== null && this.#verifies(policy) && !fails
   }
 
   #verifies(policy: Policy): boolean {

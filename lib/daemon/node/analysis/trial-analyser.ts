@@ -2,6 +2,7 @@ import type { TrafficPort } from '../../../core/records/measurement.ts'
 import {
   emptyCanary,
   observeTraffic,
+  observeVerification,
   type Attempt,
   type Canary
 } from '../../../core/rollout/analysis/driver.ts'
@@ -15,6 +16,7 @@ import {
 } from '../../../core/variables/trial-analysis.ts'
 import type { NodePorts } from '../dependencies.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
+import type { VerifyRunner } from './verify-runner.ts'
 
 interface Subject {
   /** Differs between trials. */
@@ -24,7 +26,12 @@ interface Subject {
   readonly previous: string | undefined
   /** Those of the release's plan. */
   readonly settings: AnalysisSettings
+  /** Whether the values must also pass the release's `verify` command. */
+  readonly verifies: boolean
 }
+
+/** Both processes run one release, so no other version's traffic is told apart. */
+const noOtherVersion = 'none'
 
 interface Running {
   readonly attempt: Attempt
@@ -37,9 +44,11 @@ interface Running {
 export class TrialAnalyser {
   readonly #ports: NodePorts
   readonly #traffic: TrafficPort
+  readonly #verifier: VerifyRunner
   #running: Running | null = null
 
-  constructor(ports: NodePorts, traffic: TrafficPort) {
+  constructor(ports: NodePorts, traffic: TrafficPort, verifier: VerifyRunner) {
+    this.#verifier = verifier
     this.#ports = ports
     this.#traffic = traffic
   }
@@ -47,15 +56,20 @@ export class TrialAnalyser {
   /** `subject` is null while there is nothing to compare. `past` yields the baseline. */
   async follow(subject: Subject | null, past: Canary): Promise<TrialOutcome> {
     if (subject === null) {
-      this.#running = null
+      this.close()
       return 'passed'
     }
     const running =
       this.#running?.attempt.id === subject.id ? this.#running : await this.#begin(subject, past)
     const { attempt, settings, sampler } = (this.#running = running)
     const before = trialOutcome(attempt.analysis)
-    if (before !== 'pending' || sampler.ageMs < settings.windowMs) return before
-    const next = observeTraffic(attempt, await sampler.read(), settings)
+    const result = this.#verifier.follow(before === 'pending' ? attempt : null)
+    if (before !== 'pending' || (result === null && sampler.ageMs < settings.windowMs))
+      return before
+    const next =
+      result === null
+        ? observeTraffic(attempt, await sampler.read(), settings)
+        : observeVerification(attempt, result, settings)
     this.#running = { ...running, attempt: next }
     const outcome = trialOutcome(next.analysis)
     if (outcome !== 'pending') {
@@ -65,6 +79,11 @@ export class TrialAnalyser {
     return outcome
   }
 
+  close(): void {
+    this.#running = null
+    this.#verifier.follow(null)
+  }
+
   async #begin({ id, release, previous, ...subject }: Subject, past: Canary): Promise<Running> {
     const settings = trialSettings(subject.settings)
     const store = { canary: emptyCanary }
@@ -72,8 +91,7 @@ export class TrialAnalyser {
     sampler.isRecording = false
     await sampler.read()
     const others = previous === undefined ? [] : [previous]
-    const analysis = beginTrialAnalysis(past, [release, ...others], settings)
-    // Both processes run one release, so no other version's traffic is told apart.
-    return { attempt: { release, previous: '', id, analysis }, settings, sampler }
+    const analysis = beginTrialAnalysis(past, [release, ...others], settings, subject.verifies)
+    return { attempt: { release, previous: noOtherVersion, id, analysis }, settings, sampler }
   }
 }

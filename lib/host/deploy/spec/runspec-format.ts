@@ -76,6 +76,8 @@ const stored = json.struct({
   selected: json.optional(strings),
   /** The release's validation command. It may take `startTimeoutMs`. */
   validate: json.optional(strings),
+  /** The release's `verify` command, whose program the host must have. */
+  verify: json.optional(strings),
   env: json.record(json.string),
   /** The variables in which no placeholder is filled in. */
   literalEnv: json.optional(strings),

@@ -135,6 +135,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     argv: local.command ?? ota.start,
     ...(ota.processes && { processes: processSpecs(ota, local.limits) }),
     ...(ota.validate && { validate: ota.validate.run }),
+    ...(ota.verify && { verify: ota.verify.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
     ...(local.literalEnv && { literalEnv: local.literalEnv }),
     overridden: local.command !== null,

@@ -12,7 +12,11 @@ const never = new AbortController().signal
 const passed = { failure: null, hasOwnCommand: true }
 
 /** Each version answers with its letter. `tests` has the script that each release verifies with. */
-async function openHost(t: TestContext, tests: Record<string, string | null>, timeout = 60) {
+async function openHost(
+  t: TestContext,
+  tests: Record<string, string | null>,
+  { timeout = 60, program = 'node' } = {}
+) {
   const root = await t.tmp()
   const laid = new Map<string, CustomRelease>()
   for (const [letter, script] of Object.entries(tests)) {
@@ -22,7 +26,12 @@ async function openHost(t: TestContext, tests: Record<string, string | null>, ti
     writeFileSync(join(folder, 'server.cjs'), server)
     const start = 'const answer = await (await fetch(process.argv[2])).text();\n'
     if (script !== null) writeFileSync(join(folder, `${letter}.mjs`), start + script)
-    const run = ['node', `${letter}.mjs`, 'http://127.0.0.1:${PORT}/', '{tmp}']
+    const run = [
+      letter === 'b' ? program : 'node',
+      `${letter}.mjs`,
+      'http://127.0.0.1:${PORT}/',
+      '{tmp}'
+    ]
     const ota = {
       ota: 1,
       name: 'app',
@@ -81,7 +90,7 @@ test("an old version without a command is tested with the new release's files", 
 test('a command is killed at its time limit, and when its daemon has ended', async (t) => {
   const hang = `(await import('fs')).writeFileSync(process.argv[3] + '/pid', String(process.pid))
     setInterval(() => {}, 1000)`
-  const late = await openHost(t, { a: hang }, 1)
+  const late = await openHost(t, { a: hang }, { timeout: 1 })
   t.is((await late.verify(a, a))?.failure, 'did not finish within 1 s')
 
   const { host, verify } = await openHost(t, { a: hang })
@@ -91,4 +100,11 @@ test('a command is killed at its time limit, and when its daemon has ended', asy
   await host.start()
   await running
   t.is(startTime(Number(readFileSync(path, 'utf8'))), null)
+})
+
+test('a host that lacks the program does not upgrade, and the release is not blamed', async (t) => {
+  const { host } = await openHost(t, { a: '', b: '' }, { program: 'no-such-program' })
+  void host.daemon.upgradeTo(b)
+  const { quarantine, pointer } = await host.daemon.until((state) => state.quarantine.length > 0)
+  t.alike([quarantine[0]?.why, pointer?.release], ['host', a])
 })

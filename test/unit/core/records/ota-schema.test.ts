@@ -26,6 +26,7 @@ const samples: readonly object[] = [
       report: { start: ['a'], schedule: '0 3 * * *', tz: 'Europe/Berlin' }
     }
   },
+  { ...minimal, verify: { run: ['a'], timeout: 1 } },
   { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
     ota: 1,

@@ -56,7 +56,8 @@ async function findHiddenDependency(
 
 /** What a process needs from the host, where its commands find their programs. */
 function processRequirements(app: Installation): readonly Requirement[] {
-  return [app.spec, ...selectedProcesses(app.spec)].flatMap(({ argv }) => programsOf(app, argv))
+  const commands = [app.spec, ...selectedProcesses(app.spec)].map(({ argv }) => argv)
+  return [...commands, app.spec.verify ?? []].flatMap((argv) => programsOf(app, argv))
 }
 
 async function processSuspects(
