@@ -158,6 +158,7 @@ test("the defaults in ota.schema.json are the validator's", (t) => {
     params: { a: { type: 'list', of: { type: 'boolean' } } },
     'x-upswell-metrics': { http: 'http:/', read: { a: { gauge: 'a' } } },
     release: run,
+    verify: run,
     migrate: run,
     check: run
   }
@@ -191,6 +192,7 @@ test('ota.json fields in ota.schema.json and in the validator', (t) => {
       state: { class: 'snapshot', schema: 2, from: [1] },
       persist: {},
       release: run,
+      verify: run,
       migrate: run,
       check: run
     }

@@ -16,7 +16,7 @@ import { isolationSince } from '../../core/records/image/isolation.ts'
 import { isPlainEnv, needsNewerLauncher } from '../../core/records/ota-json/commands.ts'
 import { processesSince } from '../../core/records/ota-json/process-section.ts'
 import { probeKinds } from '../../core/records/ota-json/probes.ts'
-import { verifySince } from '../../core/records/ota-json/verify-section.ts'
+import { verifySince } from '../../core/records/ota-json/service-sections.ts'
 
 interface Tree {
   readonly folder: string

@@ -25,7 +25,7 @@ export interface VerifyHistory {
   readonly canRollBack: boolean
 }
 
-export function drawVerifyHistory(seed: number): VerifyHistory {
+function drawVerifyHistory(seed: number): VerifyHistory {
   const random = new SeededRandom(seed)
   const pick = <T>(...values: T[]): T => values[Math.floor(random.next() * values.length)]!
   const release = pick('good', 'broken', 'worse')

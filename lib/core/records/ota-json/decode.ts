@@ -15,12 +15,11 @@ import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
 import { readLimits, readProcesses, readStop } from './process-section.ts'
-import { readHandover, readHealth, readListen } from './service-sections.ts'
+import { readHandover, readHealth, readListen, readVerify } from './service-sections.ts'
 import { readCheck, readMigrate, readPersist, readRelease, readState } from './state-sections.ts'
 import type { OtaJson, Responsibility, AssetFolder, Listen } from './types.ts'
 import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
 import { destinationPattern } from './destination.ts'
-import { readVerify } from './verify-section.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
 const DAY_S = 86_400

@@ -1,7 +1,7 @@
-/** Reads the `listen`, `health` and `handover` sections of `ota.json`. Errors are `BAD_TREE`. */
-import { portVariable } from './commands.ts'
+/** Reads the `listen`, `health`, `handover` and `verify` sections of `ota.json`. Errors are `BAD_TREE`. */
+import { portVariable, readStart, type CommandScope } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
-import type { Handover, Listen, OtaJson } from './types.ts'
+import type { Handover, Hook, Listen, OtaJson } from './types.ts'
 import { defaultProbe, readProbe, type ProbeScope } from './probes.ts'
 
 const DAY_S = 86_400
@@ -102,4 +102,17 @@ function readPeers(field: Field): string {
     : Number(bits) <= 128 && URL.canParse(`http://[${address}]`)
   if (isValid || text === 'private') return text
   return field.fail(`expected an IP address, a CIDR block or "private", got "${text}"`)
+}
+
+export const verifySince = '0.22.0'
+
+/** As long as the shortest measurement, so that a slow pass does not delay a rollout. */
+const defaultVerifyMs = 120_000
+
+/** Reads the release's own test of a running version. */
+export function readVerify(field: Field, scope: CommandScope): Hook {
+  if (!field.isObject) field.fail('expected an object', 'for example: { "run": ["./smoke-test"] }')
+  const get = field.object('run', 'timeout')
+  const timeoutMs = get('timeout').or(defaultVerifyMs, (value) => value.seconds(1, 3_600))
+  return { run: readStart(get('run'), scope), timeoutMs }
 }
