@@ -135,7 +135,12 @@ function readOnly(folder: string): Fault {
       sh('mount --rbind "$1" "$1"; mount -o remount,bind,ro "$1"', path)
       const cleanUp = (): void => void spawnSync('umount', ['-l', path])
       if (['tmp', 'versions', 'manifests'].includes(folder)) return { end: cleanUp }
-      return { end: () => machine.run('mount', '-o', 'remount,bind,rw', path), cleanUp }
+      const end = (): void => {
+        machine.run('mount', '-o', 'remount,bind,rw', path)
+        // Also in the test's own namespace, where the end of another fault moves files.
+        sh('mount -o remount,bind,rw "$1"', path)
+      }
+      return { end, cleanUp }
     }
   }
 }
