@@ -38,5 +38,7 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
 })
 
 test('if the first server is busy, another tries the change, and the first follows', async (t) => {
-  t.is((await playBusyVariables(1)).violation, null)
+  const { violation, reached } = await playBusyVariables(1)
+  t.is(violation, null)
+  t.ok(reached.has('a restart is refused'), 'the restart command does not wait for the hook')
 })

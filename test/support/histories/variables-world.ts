@@ -139,7 +139,7 @@ class VariablesWorld implements ServerWorld, VariablesResult {
       exchange: { serve: noop, request: noop, answer: noop },
       limitOf: async () => null,
       hasFailedProbe: () => false,
-      onBlocked: noop,
+      onBlocked: () => void this.reached.add('a restart is refused'),
       isOutdated: () => false
     }
   }

@@ -19,7 +19,7 @@ export interface GroupPort {
   limitOf(release: string): Promise<StopLimit | null>
   /** Whether the latest probe has failed. The app counts as failing only after `health.badFor`. */
   hasFailedProbe(): boolean
-  /** Called while a stop has long been waiting for a repair. `reason` is for the operator. */
+  /** Called while a stop waits for a repair, or a restart for a busy machine. `reason` is for the operator. */
   onBlocked(reason: string): void
   /** Whether a member is known to be too old to answer. */
   isOutdated(key: Bytes): boolean

@@ -167,12 +167,15 @@ export class StopController {
     if (limit !== null) await this.#roster.update()
     // The default limits only the stops that Upswell chooses.
     const isExempt = release === null || (isManual && limit === null)
+    const hook = this.#hook.stateFor(request)
     const next = nextGuardStep(
-      { app: appState(this.#deps.state()), hook: this.#hook.stateFor(request) },
+      { app: appState(this.#deps.state()), hook },
       () => isExempt || this.#request('stop', limit) === null
     )
     if (next === 'ask-hook' || next === 'wait-for-hook') this.#end()
     if (next === 'ask-hook' && request !== null) this.#hook.ask(request)
+    if (next === 'wait-for-hook' && hook === 'busy' && request?.reason === 'restart')
+      this.#deps.port.onBlocked(`the server is ${busyText}`)
     if (next !== 'stop') return false
     this.#hook.onStop()
     // Nothing is awaited between the decision and this, so no answer can go out in between.
