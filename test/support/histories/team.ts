@@ -168,7 +168,8 @@ export class Team {
     if (current === target) return
     const earlier = checker.find(toZ32(target.id))!
     const copies = checker.releases.filter((release) => release.build === earlier.build)
-    const hasRun = copies.some(({ looksGood, servedMs }) => looksGood && servedMs > 0)
+    // `widen --all` can put a release in service that does not look good.
+    const hasRun = copies.some((one) => (one.looksGood || one.isImmediate) && one.servedMs > 0)
     // Without peers, or if the earlier releases are pruned, the command warns instead.
     const warns =
       history.wasServed(target) === null &&
