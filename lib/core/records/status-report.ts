@@ -44,7 +44,11 @@ export function describeReason({ code, text: why, exitCode, signal }: StatusReas
 }
 
 /** The codes with which a node that serves a release qualifies its canary analysis. */
-export const analysisCodes = { hold: 'resources', unmeasured: 'not-measured' } as const
+export const analysisCodes = {
+  hold: 'resources',
+  unmeasured: 'not-measured',
+  verifying: 'verify'
+} as const
 
 export const nodeStates = [
   'running',

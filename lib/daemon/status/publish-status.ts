@@ -154,7 +154,7 @@ function busyState({ faults, undo }: StatusView): ReportedState | null {
   return { state: undo ? 'rolling-back' : 'waiting', reason: plainReason('busy', busyText) }
 }
 
-function activeState({ state, undo }: StatusView): ReportedState | null {
+function activeState({ state, undo, analysis }: StatusView): ReportedState | null {
   if (state === 'stuck') {
     return { state: 'failed', reason: plainReason('TAKE_BACK_FAILED', 'the rollback failed') }
   }
@@ -165,7 +165,8 @@ function activeState({ state, undo }: StatusView): ReportedState | null {
       : { state: 'rolling-back', reason: plainReason(undo.why, text) }
   }
   if (state === 'back') return { state: 'rolling-back', reason: null }
-  if (state === 'trial') return { state: 'trial', reason: null }
+  const failsTest = analysis?.signal === verifySignal && analysis.state === 'regressed'
+  if (state === 'trial') return failsTest ? null : { state: 'trial', reason: null }
   return upgradeStates.has(state) ? { state: 'upgrading', reason: null } : null
 }
 
@@ -227,6 +228,8 @@ function analysisNote({ analysis, running }: StatusView, state: string): StatusR
   if (!analysis || analysis.release !== running?.release) return null
   if (state !== 'running' && state !== 'trial') return null
   if (analysis.hold) return plainReason(analysisCodes.hold, analysis.hold)
+  if (analysis.verify === 'pending')
+    return plainReason(analysisCodes.verifying, 'running verify.run')
   const { unmeasured } = analysis
   return unmeasured ? plainReason(analysisCodes.unmeasured, `not measured: ${unmeasured}`) : null
 }

@@ -3,6 +3,8 @@ import type { Code } from '../../core/base/error-codes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
+import { isVerifyFinding } from '../../core/rollout/analysis/verification.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -74,9 +76,11 @@ export function rolloutVerdict(
 ): RolloutVerdict | null {
   const result = status === undefined ? 'replaced' : rolloutResult(release, status, outcome)
   if (result === null) return null
-  const brief = `release ${releaseName(release)} ${result === 'failed' ? 'failed to install' : `was ${result}`}`
+  const isFailedTest = result === 'failed' && status?.state === 'completed'
+  const failure = isFailedTest ? 'is installed, but fails verify.run' : 'failed to install'
+  const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
   const isShown = status !== undefined && equal(status.release.id, release.id)
-  const summary = isShown && result !== 'announced' ? status.summary : brief
+  const summary = isShown && result !== 'announced' && !isFailedTest ? status.summary : brief
   const isSuccess = result === 'completed' || result === 'announced'
   const lacking = isSuccess && status ? findLacking(release, status) : []
   if (result !== 'stalled')
@@ -127,6 +131,7 @@ function rolloutResult(
     if (order === 0) return outcome
     return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
+  if (state === 'completed' && status.releases?.length === 1) return firstInstallResult(status)
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
     return state
   if (state === 'ended') return 'replaced'
@@ -139,6 +144,13 @@ function rolloutResult(
     state === 'installing' ||
     countedNodes(status.nodeRows).every((node) => node.release === null || node.state === 'offline')
   return isFirstInstall && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+}
+
+/** A first release is installed without a rollout, so only the nodes' status shows its `verify` command. */
+function firstInstallResult({ nodeRows }: Status): RolloutResult | null {
+  const online = countedNodes(nodeRows).filter(({ state }) => state !== 'offline')
+  if (online.some(({ reason }) => isVerifyFinding(reason?.text ?? ''))) return 'failed'
+  return online.some(({ reason }) => reason?.code === analysisCodes.verifying) ? null : 'completed'
 }
 
 function stallCode(status: Status | undefined): Code {

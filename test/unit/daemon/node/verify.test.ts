@@ -17,7 +17,12 @@ const planOf = (file: object): Policy => readPolicyFile(file, { nodes: 1 }).poli
 const idle = { slot: 'a', isRouted: true, http: null, unmeasured: 'no-proxy', metrics: {} } as const
 
 /** Installs a first release. `fails` is asked at the end of each run, with the tested release's number. */
-async function openNode(t: TestContext, fails: (seq: number) => boolean, runMs = SECOND) {
+async function openNode(
+  t: TestContext,
+  fails: (seq: number) => boolean,
+  runMs = SECOND,
+  firstMs = 20 * MINUTE
+) {
   const names: string[] = []
   const runs: { seq: number; signal: AbortSignal }[] = []
   const seqOf = (name: string | null): number => names.indexOf(name ?? '') + 1
@@ -55,7 +60,7 @@ async function openNode(t: TestContext, fails: (seq: number) => boolean, runMs =
   await harness.deliver(network.first)
   await publish()
   await harness.node.attach()
-  await advance(harness, 20 * MINUTE)
+  await advance(harness, firstMs)
   const status = async () => await harness.node.status()
   return {
     runs,
@@ -144,6 +149,14 @@ test('a first install that fails keeps serving, says so, and is tested again', a
   isDown = false
   await node.run(5 * MINUTE)
   t.is((await node.report()).state, 'running')
+})
+
+test('a first install reports its command while it is still on trial', async (t) => {
+  const node = await openNode(t, () => true, 20 * SECOND, 0)
+  await node.untilRun(1)
+  t.is((await node.report()).reason?.code, 'verify')
+  await node.run(25 * SECOND)
+  t.alike([(await node.status()).state, (await node.report()).state], ['trial', 'unhealthy'])
 })
 
 test('a hotfix succeeds only once it has passed', async (t) => {

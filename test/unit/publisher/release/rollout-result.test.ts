@@ -37,6 +37,17 @@ test('a stall is returned with its reason once it has lasted', (t) => {
   t.ok(message.startsWith('it cannot run on ') && !message.includes('\u001B'), message)
 })
 
+const codeWith = (code: string, text: string) => {
+  const nodeRows = [makeRow('a', { reason: { code, text, exitCode: null, signal: null } })]
+  return verdict({ state: 'completed', releases: [release], nodeRows })?.code
+}
+
+test('a first release waits for its verify command, and fails with it', (t) => {
+  t.is(codeWith('verify', 'running verify.run'), undefined)
+  t.is(codeWith('HEALTH_FAILED', 'verify.run exited with code 1'), 'HEALTH_FAILED')
+  t.is(codeWith('not-measured', 'not measured: too little traffic'), null)
+})
+
 test('a failed approval has its own code', (t) => {
   const endorsement = { given: false, text: '' }
   t.is(verdict({ approvals: { ...approvals, endorsement } })?.code, 'NOT_ENDORSED')
