@@ -1,10 +1,6 @@
 /** Generates the reference pages from the definitions in the source. Run it with `npm run docs`. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
-import { nodeProgram } from '../lib/cli/node/program.ts'
-import { publishProgram } from '../lib/cli/publish/program.ts'
-import { commandPage, overviewPage, wrapHelp } from '../lib/cli/shared/help.ts'
-import type { Program } from '../lib/cli/shared/program.ts'
 import { EXIT } from '../lib/core/base/error-codes.ts'
 import * as limits from '../lib/core/base/limits.ts'
 import { GIB, HOUR, KIB, MIB, MINUTE, SECOND } from '../lib/core/base/units.ts'
@@ -12,25 +8,11 @@ import { compilePlan, presets, type Preset } from '../lib/core/rollout/plan/pres
 import { readEnv } from '../lib/host/config/layers.ts'
 import { schema as configSchema } from '../lib/host/config/schema.ts'
 import { duration, size } from '../lib/host/config/value-schemas.ts'
+import { commandReference } from './command-reference.ts'
+import { block, code, described, table, type Row } from './markdown.ts'
 
-type Row = readonly string[]
-
-const code = (text: string): string => `\`${text}\``
-const block = (language: string, text: string): string =>
-  `\`\`\`${language}\n${text.trim()}\n\`\`\``
 const count = (value: number): string => (value < 1 ? `${value}` : value.toLocaleString('en'))
 const unique = (texts: Row): Row => [...new Set(texts)].filter((text) => text !== '')
-
-function table(head: Row, rows: readonly Row[]): string {
-  return [head, head.map(() => '---'), ...rows]
-    .map((row) => `| ${row.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
-    .join('\n')
-}
-
-function described(name: string, description = ''): string {
-  if (description.trim() === '') throw new Error(`${name} has no description`)
-  return description
-}
 
 /** Writes a number in the largest unit that divides it. */
 function inUnits(value: number, units: Readonly<Record<string, number>>): string {
@@ -78,24 +60,6 @@ function inputLimits(path: string): Row {
     })
     return table(['What', 'Limit'], rows)
   })
-}
-
-const help = (text: string): string => block('text', wrapHelp(text, 100))
-
-function commandsOf({ name, overview, flags, commands, aliases = {} }: Program): Row {
-  const aliasRows = Object.entries(aliases).map(([alias, words]) =>
-    [alias, words.join(' ')].map(code)
-  )
-  return [
-    `## ${name}`,
-    help(overviewPage(overview, flags)),
-    ...(aliasRows.length > 0 ? [table(['Alias', 'Command'], aliasRows)] : []),
-    ...commands.flatMap((command) => {
-      described(command.name, command.description)
-      for (const [flag, spec] of Object.entries(command.flags ?? {})) described(flag, spec.help)
-      return [`### ${name} ${command.name}`, help(commandPage(name, command))]
-    })
-  ]
 }
 
 /** The parts of a valibot schema that the page shows. */
@@ -314,11 +278,9 @@ function otaJson(path: string): Row {
   return [...schemaIntroduction(root), ...schemaSections(root)]
 }
 
-const commands = (): Row => [nodeProgram(), publishProgram()].flatMap(commandsOf)
-
 /** Each page's path, title, source and content. */
 const pages = [
-  ['docs/reference/commands.md', 'Commands', 'lib/cli', commands],
+  ['docs/reference/commands.md', 'Commands', 'lib/cli', commandReference],
   ['docs/reference/configuration.md', 'Configuration', 'lib/host/config/schema.ts', configuration],
   ['docs/reference/exit-codes.md', 'Error codes', 'lib/core/base/error-codes.ts', exitCodes],
   ['docs/reference/input-limits.md', 'Input limits', 'lib/core/base/limits.ts', inputLimits],
@@ -340,7 +302,8 @@ export function generatePages(): ReadonlyMap<string, string> {
             )
       )
       const note = `_Generated from ${code(source)} by \`npm run docs\`. Do not edit._`
-      return [path, `${unique([`# ${title}`, note, ...linked]).join('\n\n')}\n`]
+      const blocks = [`# ${title}`, note, ...linked].filter((text) => text !== '')
+      return [path, `${blocks.join('\n\n')}\n`]
     })
   )
 }
