@@ -14,7 +14,7 @@ export function run(program: string, args: readonly string[], cwd?: string): str
   const env = { ...process.env, LC_ALL: 'C' }
   const ended = spawnSync(program, args, { cwd, env, encoding: 'utf8', maxBuffer: 1 << 28 })
   if (ended.error !== undefined) {
-    throw new PackageError(`${program} cannot be run; see "Packages" in CONTRIBUTING.md`, {
+    throw new PackageError(`${program} cannot be run; see scripts/package/README.md`, {
       cause: ended.error
     })
   }

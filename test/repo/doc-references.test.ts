@@ -51,7 +51,7 @@ function linksOf(page: string): readonly string[] {
   return [...readProse(page).matchAll(/\]\((?!https?:)([^)]+)\)/g)].map(([, link = '']) => link)
 }
 
-const pages = [...manualPages(), ...pagesIn('test')]
+const pages = [...manualPages(), ...pagesIn('test', 'scripts')]
 
 test('relative links and anchors in the documentation resolve', (t) => {
   const links = pages.flatMap((page) => linksOf(page).map((link) => [page, link] as const))
@@ -86,7 +86,7 @@ test('spec/README.md lists every specification', (t) => {
 test('the paths that the READMEs of lib name exist', (t) => {
   // These exist only at run time.
   const stored = new Set(['cache/', 'layers/', 'laid/', 'locks/', 'build/test-logs/'])
-  const paths = [...pagesIn('lib'), 'CONTRIBUTING.md'].flatMap((page) =>
+  const paths = [...pagesIn('lib'), 'CONTRIBUTING.md', 'test/README.md'].flatMap((page) =>
     [...readProse(page).matchAll(/`([\w/-]+(?:\/|\.ts))`/g)].map(([, path = '']) => [page, path])
   )
   t.ok(paths.length >= 50, `${paths.length} paths`)
