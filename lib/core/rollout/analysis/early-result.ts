@@ -9,7 +9,7 @@ import { overall, signalsOf } from './split.ts'
 import { isVerified } from './verification.ts'
 
 /** Whether even the whole period would bring too few requests for a measurement. */
-export function isIdle({ elapsedMs, canary }: Analysis, { periodMs }: AnalysisSettings): boolean {
+function isIdle({ elapsedMs, canary }: Analysis, { periodMs }: AnalysisSettings): boolean {
   const { good, bad } = userOutcomes(canary)
   return (good + bad) * periodMs < minRequests * elapsedMs && canary.metrics.size === 0
 }

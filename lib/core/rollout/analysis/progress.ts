@@ -1,8 +1,7 @@
 /** Says what an analysis is waiting for. No decision depends on it. */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { AwaitedEvidence, AwaitedKind } from '../../records/node-pace.ts'
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { isMeasuredAt, nextResult } from '../plan/result-time.ts'
+import { isMeasuredAt, nextResult, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
 import { blockMs, type History } from './baseline.ts'
 import { earlyResultsOf, isRising } from './early-result.ts'
