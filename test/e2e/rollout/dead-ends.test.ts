@@ -90,7 +90,7 @@ test('a node retired during a small plan is named and does not block the next re
   const release = fleet.publish()
   fleet.starts(release, HOUR)
   // The other two start together once the first has succeeded.
-  fleet.run(14 * MINUTE)
+  fleet.run(6 * MINUTE)
   const last = fleet.nodes.find(({ attempts }) => attempts.length === 0)!
   retire([last])
   const next = fleet.publish()
@@ -233,7 +233,7 @@ for (const nodes of [2, 3, 20]) {
     const fleet = new Fleet({ nodes })
     const release = fleet.publish()
     fleet.starts(release, HOUR)
-    fleet.run(14 * MINUTE)
+    fleet.run(6 * MINUTE)
     const canary = fleet.tried(release)[0]!
     // It cannot roll back, so it never retries.
     canary.health = { loopedMs: fleet.nowMs, isBad: true }
