@@ -44,7 +44,7 @@ const overriddenText = "no app has changed: every server's own settings override
 const causes: Readonly<Record<TrialReport['cause'], string>> = {
   start: 'the app did not start or take over',
   health: 'the app exited or became unhealthy',
-  errors: 'the app failed or delayed more requests, or printed more errors',
+  errors: 'the app failed or delayed more requests, printed more errors, or failed verify.run',
   fleet: 'it has failed before',
   none: 'it failed'
 }

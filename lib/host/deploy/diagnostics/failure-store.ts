@@ -98,8 +98,10 @@ export class FailureStore {
     await this.#recording
   }
 
-  clear(release: string): void {
-    const others = this.#failures.filter((failure) => failure.release !== release)
+  clear(release: string, source?: Failure['source']): void {
+    const others = this.#failures.filter(
+      (failure) => failure.release !== release || failure.source !== (source ?? failure.source)
+    )
     if (others.length < this.#failures.length) this.#save(others)
   }
 

@@ -59,6 +59,7 @@ export class VerifyCommand implements VerifyPort {
       if (signal.aborted) return null
       if (end.exit === 0 && !end.timedOut) {
         this.#deps.log('verify-passed', { release: test.release, against: target })
+        if (target === release) this.#deps.failures.clear(release, 'hook')
         return { failure: null, hasOwnCommand }
       }
       // A process that was stopped or replaced meanwhile has not been tested.

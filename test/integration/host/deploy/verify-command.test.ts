@@ -108,3 +108,12 @@ test('a host that lacks the program does not upgrade, and the release is not bla
   const { quarantine, pointer } = await host.daemon.until((state) => state.quarantine.length > 0)
   t.alike([quarantine[0]?.why, pointer?.release], ['host', a])
 })
+
+test('a pass removes the record of an earlier failure', async (t) => {
+  const once = `const fs = await import('fs'), mark = process.argv[3] + '/ran'
+    if (!fs.existsSync(mark)) { fs.writeFileSync(mark, ''); process.exit(1) }`
+  const { host, verify } = await openHost(t, { a: once })
+  const { failures } = host.daemon.deployer
+  t.alike([(await verify(a, a))?.failure, failures.all.length], ['exited with code 1', 1])
+  t.alike([await verify(a, a), failures.all], [passed, []])
+})
