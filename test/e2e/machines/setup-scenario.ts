@@ -103,7 +103,7 @@ ${site?.text}
     await follow(machine, 'Remove a server')
     log('setup can be repeated, also without the invite, and the service can be removed')
 
-    await follow(machine, 'Web and worker')
+    await follow(machine, 'Several apps on one server')
     const web = await machine.untilStatus('ota-node status --service demo', 'the node', () => true)
     assert.deepEqual([web.running?.label, web.app?.restarts], ['1.0.0', 0])
     log('web and worker run on one machine, and the worker is upgraded alone')
