@@ -48,7 +48,7 @@ export function nodeProgram(
     version: VERSION,
     overview,
     summary,
-    flags: { service: option('NAME', 'the installed service, if this machine has several') },
+    flags: { service: option('NAME', 'the service of the node, if this server has several nodes') },
     commands: [
       linuxOnly(setupCommand, platform),
       ...commands.map((command) => withService(command, services)),
@@ -63,7 +63,7 @@ const summary = `Usage: ota-node COMMAND [FLAG]...
 Runs an app, keeps it up to date, and rolls back failed upgrades.
 
 Daily commands
-  setup INVITE             make this machine a node, or change its settings
+  setup INVITE             set up a node on this server, or change its settings
   status                   show what runs here, and any problem
   logs [-f]                show the app's output
   exec COMMAND             run a console or a script as the app runs
@@ -86,7 +86,7 @@ const overview = `Usage: ota-node COMMAND [FLAG]...
 Runs an app, keeps it up to date, and rolls back failed upgrades.
 
 Set up
-  setup INVITE             make this machine a node, as a systemd service
+  setup INVITE             set up a node on this server, as a systemd service
   run                      run a node in the foreground
   join JOIN|INVITE         only configure a home
   seed                     serve releases to peers without the app
@@ -105,7 +105,7 @@ Inspect
   metrics                  print Prometheus metrics
 
 Control upgrades
-  hold, unhold             suspend or resume upgrades
+  hold, unhold             put this node on hold, or end the hold
   pin, unpin RELEASE       accept only this release
   skip, unskip RELEASE     skip one release
   apply [RELEASE]          approve a release; --now: install immediately

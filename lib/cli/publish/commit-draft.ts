@@ -100,7 +100,7 @@ function noteRekey({ out }: CommandContext, trustState: TrustState): void {
   const [newest] = heldRecords(trustState).filter(({ isInForce }) => isInForce)
   if (newest?.head.trustVersion === trustState.trust?.body.version) return
   if (newest === undefined && heldRecords(trustState).length > 0)
-    out.note('new machines can read no release until an enroller runs: ota-publish rekey')
+    out.note('new nodes can read no release until an enroller runs: ota-publish rekey')
   else if (newest === undefined)
     out.note('next, an enroller passes every invite file in use to: ota-publish rekey INVITE...', [
       'rekey'
@@ -136,7 +136,7 @@ function report(
   }
   const where =
     whole === 0
-      ? 'only this machine has it: keep `ota-publish seed` running until nodes hold it'
+      ? 'only this machine has it: keep `ota-publish seed` running until nodes have it'
       : `${pluralize(whole, 'other machine')} received it`
   const text = `committed ${draftName({ ...draft, id })}; ${where}`
   context.out.result('commit', data, context.out.completeHints(text))

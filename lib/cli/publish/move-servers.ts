@@ -138,7 +138,7 @@ async function createLike(
     path,
     await makeInvite(publisher, authority.trustState, { key, options })
   )
-  const text = `${wroteMessage(context, path)}  ${pluralize(old.slots, 'slot')}; new machines need this file from now on`
+  const text = `${wroteMessage(context, path)}  ${pluralize(old.slots, 'slot')}; new nodes need this file from now on`
   context.out.result('invite', { slots: old.slots, invite: path }, text)
   return await readLiveInvite(publisher, authority.trustState, path)
 }
@@ -182,7 +182,7 @@ async function moveAll(
     )
   }
   const wait = {
-    what: 'waiting for the servers to reconnect',
+    what: 'waiting for the nodes to reconnect',
     withinMs: timeoutMs ?? returnMs,
     isDone: () => awaited().length === 0
   }
@@ -197,7 +197,7 @@ async function moveAll(
   for (const [move, reason] of failures) out.warn(`${labelOf(move)}: ${escapeText(reason)}`)
   throw new OtaError(
     'TIMEOUT',
-    `nothing was revoked: ${pluralize(failures.size, 'server')} did not move`,
+    `nothing was revoked: ${pluralize(failures.size, 'node')} did not move`,
     {
       hint: 'repeat this command, or first run there: ota-node reset-identity --keep-key --invite FILE'
     }

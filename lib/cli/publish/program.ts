@@ -36,18 +36,18 @@ export function publishProgram(): Program {
 /** Printed by `ota-publish help`. It must fit on one screen. */
 const summary = `Usage: ota-publish COMMAND [FLAG]...
 
-Ships signed releases of a program to every machine that runs it.
+Ships signed releases of a program to every node that runs it.
 
 Daily commands
   init                        once: create a network, with a key and an invite
   release DIR                 pack, sign and publish a new version
   status                      show what is in service and what is rolling out
-  nodes                       list the servers; dashboard: as a live web page
-  env set NAME                set a secret or other variable on every server
+  nodes                       list the nodes; dashboard: as a live web page
+  env set NAME                set a secret or other variable on every node
   logs [NODE] [-f]            show the app's output
   rollback                    publish the previous version again
   abort RELEASE               end a rollout and roll its nodes back
-  revoke NODE                 remove a server
+  revoke NODE                 remove a node from the network
 
 More help
   ota-publish help COMMAND    a command's flags and examples
@@ -61,7 +61,7 @@ Example:
 /** The list of commands printed by `ota-publish help --all`. */
 const overview = `Usage: ota-publish COMMAND [FLAG]...
 
-Ships new versions of a program, signed by k of n people, to every machine that runs it.
+Ships new versions of a program, signed by k of n people, to every node that runs it.
 
 Setup
   keys new                 create a signing key; also keys list, card, export, import
@@ -89,13 +89,13 @@ Single steps and progress
   nodes, dashboard         show every node, as a table or a live web page
   why NODE                 show a node's last failures with their output
 
-Servers
+Running app
   env set NAME             set a variable; also env import, unset, undo, ls
   logs [NODE]              show the app's output
-  restart [NODE]           hand over to a fresh process, one server at a time
+  restart [NODE]           hand over to a fresh process, one node at a time
 
 Rollout control
-  brake RELEASE            hold a rollout for up to a day, with one key
+  brake RELEASE            block a rollout for up to a day, with one key
   pause, resume RELEASE    pause or resume a rollout
   abort RELEASE            end a rollout permanently and roll nodes back
   widen RELEASE            advance a rollout to a later stage

@@ -68,7 +68,7 @@ export async function withRemoteNodes<T>(
         const nodes = (): readonly NodeRow[] =>
           named.length > 0 ? named : observer.nodes.read().nodes.filter(isMeant)
         if (nodes().length === 0)
-          throw new OtaError('NO_PEERS', 'no server is online', { hint: 'see: ota-publish nodes' })
+          throw new OtaError('NO_PEERS', 'no node is online', { hint: 'see: ota-publish nodes' })
         const link = { ...publisher, network: authority.trustState.network, peer, key }
         return await work({ link, nodes, trustState: () => authority.trustState })
       }

@@ -142,12 +142,12 @@ export async function findDeparted(
   const doubt = `this home has not seen ${names} for ${span}, but they may have been online while it was not`
   if (gone.length > 0) {
     if (watched === null)
-      context.out.warn('these machines may have been online while this home was not')
+      context.out.warn('these nodes may have been online while this home was not')
     if (unsure.length > 0) context.out.warn(doubt)
     return { targets: groupByInvite(gone.map((invite) => ({ invite, slot: null }))), nodes: [] }
   }
   if (unsure.length === 0) {
-    const message = `this home knows of no machine with an invite of its own that has been gone for ${span}`
+    const message = `this home knows of no node with an invite of its own that has been gone for ${span}`
     throw new OtaError('NOTHING_TO_DO', message)
   }
   const days = Math.floor(Math.max(...unsure.map(silentMs)) / DAY)

@@ -7,7 +7,7 @@ export function successText(view: { readonly good: number; readonly unmeasured?:
 const stateNames: Readonly<Record<string, string>> = {
   filling: 'rolling out',
   baking: 'observing',
-  hold: 'on hold',
+  hold: 'blocked',
   'pending-halt': 'halting'
 }
 

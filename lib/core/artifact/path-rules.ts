@@ -33,7 +33,7 @@ export function tooDeep(path: string): OtaError {
 }
 
 export function fileTooLarge(path: string): OtaError {
-  const hint = 'split a large file, or let the app download it'
+  const hint = 'divide a large file, or let the app download it'
   return badPath(path, `is larger than ${fileBytesMax / GIB} GiB`, hint)
 }
 

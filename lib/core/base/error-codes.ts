@@ -14,7 +14,7 @@ export const EXIT = {
   USAGE: 2, // Invalid command or flag. See `help COMMAND`.
   CONFIG_INVALID: 2, // Invalid configuration or home.
   HOST_UNSUPPORTED: 2, // Node, a library or a tool is unsuitable.
-  POLICY_INVALID: 2, // Invalid plan field. Nodes hold the release.
+  POLICY_INVALID: 2, // Invalid plan field. Nodes do not install the release.
   SPLIT_QUORUM: 2, // Disjoint groups could both sign. Raise the threshold or pass `--allow-split`.
   CONTROL_OUT_OF_BOUNDS: 3, // A widen names a stage that the plan does not allow.
   DRAW_INVALID: 3, // A draw value does not match its Merkle root.
@@ -61,7 +61,7 @@ export const EXIT = {
   BUILD_MISMATCH: 15, // Your build differs from the release. Do not sign it.
   DEPENDENCY_DRIFT: 15, // A dependency differs from the recipe.
   NOT_ELIGIBLE: 16, // This node does not meet the release's requirements.
-  HELD: 17, // Held by the operator or the gate. See `why`.
+  HELD: 17, // The node is on hold, or the gate blocks the rollout. See `why`.
   PAUSED: 17, // The signers paused the release.
   HALTED: 17, // The release was halted or aborted.
   QUEUED: 17, // An earlier rollout must end first.

@@ -20,7 +20,7 @@ const REASONS = {
   'shadow-write': ['own', 'it tried to write the live state', 'SHADOW_WRITE'],
   params: ['own', 'it rejected its parameters', 'HEALTH_FAILED'],
   'over-limit': ['own', 'it exceeded its limits', 'HEALTH_FAILED'],
-  pause: ['own', 'service was interrupted for too long', 'HEALTH_FAILED'],
+  pause: ['own', 'the app was unavailable for too long', 'HEALTH_FAILED'],
   'tree-rule': ['own', 'it contains files that are not allowed in a release', 'BAD_TREE'],
   unreproducible: ['own', 'its source does not reproduce the signed build', 'BUILD_MISMATCH'],
   'rehearsal-loop': [
@@ -52,7 +52,7 @@ const REASONS = {
   aborted: ['fleet', 'its signers aborted it', 'HALTED'],
   floor: ['fleet', 'it is below a version floor'],
   'suspected-regression': [null, 'it measured worse than the previous version'],
-  held: [null, 'it was held', 'HELD'],
+  held: [null, 'it was blocked', 'HELD'],
   superseded: [null, 'a newer release superseded it', 'HELD'],
   'no-source': [null, 'no source has its content', 'HELD'],
   'fetch-budget': [null, 'it exceeded the download budget', 'HELD'],

@@ -35,7 +35,7 @@ const variablesTexts = new Map([
     'this node cannot decrypt them: it is revoked, or its invite is for another channel'
   ],
   ['incomplete', 'a change is missing, or no current signer has signed it'],
-  ['lapsed', 'a removed signer set a value that new servers cannot get; import all variables again']
+  ['lapsed', 'a removed signer set a value that new nodes cannot get; import all variables again']
 ])
 
 export function describeVariables(state: string): string {

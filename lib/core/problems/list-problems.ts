@@ -35,8 +35,8 @@ function trustProblems({ version, leftMs }: TrustFacts): readonly Problem[] {
   const time = formatDuration(Math.abs(leftMs))
   const text =
     leftMs > 0
-      ? `trust ${version} expires in ${time}; no server can then be added or upgraded`
-      : `trust ${version} expired ${time} ago, so no server can be added or upgraded`
+      ? `trust ${version} expires in ${time}; no node can then be added or upgraded`
+      : `trust ${version} expired ${time} ago, so no node can be added or upgraded`
   const severity = leftMs > 0 ? 'warning' : 'critical'
   const figure = { value: Math.round(leftMs / SECOND), unit: 'seconds' } as const
   const remedies = [{ purpose: 'to renew it', command: 'ota-publish trust propose' }]

@@ -28,11 +28,11 @@ export function describeProcessFault({ state, dueMs, exit }: ProcessFault): stri
   const texts = new Map([
     ['crashing', 'keeps crashing'],
     ['failed', `failed ${run}`],
-    ['missed', `missed ${run}, since no server could start it in time`],
+    ['missed', `missed ${run}, since no node could start it in time`],
     ['skipped', `missed ${run}, since the run before it had not ended`],
-    ['lost', `did not finish ${run}, since its server stopped`],
-    ['unassigned', 'runs on no server'],
-    ['unknown', "does not exist, but this server's [app] processes names it"]
+    ['lost', `did not finish ${run}, since its node stopped`],
+    ['unassigned', 'runs on no node'],
+    ['unknown', "does not exist, but this node's [app] processes names it"]
   ])
   return `${texts.get(state) ?? `has a fault (${state})`}${exit === '' ? '' : `: it ${exit}`}`
 }

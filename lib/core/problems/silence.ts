@@ -72,7 +72,7 @@ export function unheardFleet({ nodes, peers, runsForMs }: MonitorFacts): readonl
       channel: null,
       node: null,
       release: null,
-      text: `no server has answered for ${roughly(silentMs)}${missing}: ${cause}`,
+      text: `no node has answered for ${roughly(silentMs)}${missing}: ${cause}`,
       figure: { value: Math.round(silentMs / SECOND), unit: 'seconds' },
       remedies: [{ purpose: 'to ask them, from another machine', command: 'ota-publish nodes' }]
     }

@@ -177,7 +177,7 @@ export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   }
   if (view === null) return finding('slot', 'ok', 'no slot: open network, or no invite')
   const name = `slot ${view.slot} of its invite`
-  if (view.state === 'held') return finding('slot', 'ok', `${name} is held only by this node`)
+  if (view.state === 'held') return finding('slot', 'ok', `${name} is claimed only by this node`)
   if (view.state === 'doubled') {
     const remedy = 'run on the newer node: ota-node reset-identity --keep-key --invite FILE'
     return finding('slot', 'fail', `${name} is claimed by another node too`, remedy)

@@ -55,7 +55,7 @@ function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
 
 const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {
   restart: 'it worked before the node restarted, so something that it needs may be late',
-  dependency: 'it cannot reach a service that it needs',
+  dependency: 'it cannot reach a dependency',
   host: 'the fault is on this machine',
   shared: 'the previous version fails too',
   untestable: 'the previous version cannot be tested on the migrated state'

@@ -159,7 +159,7 @@ export class ProcessCoordinator {
     })
     if ((election.role === 'holding') !== (before.role === 'holding')) {
       const verb = election.role === 'holding' ? 'now runs' : 'no longer runs'
-      log('process-moved', { process: name, text: `this server ${verb} process "${name}"` })
+      log('process-moved', { process: name, text: `this node ${verb} process "${name}"` })
     }
     if (isInRelease || this.#isRunning(name)) this.#elections.set(name, election)
     else this.#elections.delete(name)

@@ -80,7 +80,7 @@ const app = v.strictObject({
   allowContainer: v.optional(v.array(trimmedString), []),
   // Loopback ports of the host that an isolated container may reach, besides the release's.
   hostPorts: v.optional(v.array(integer(1, 65_535)), []),
-  // The release's processes that this server runs, where `web` is that of `start`. Empty means all.
+  // The release's processes that this node runs, where `web` is that of `start`. Empty means all.
   processes: v.optional(v.array(processName), []),
   umask: orNull(umask), // Three octal digits. Unset means 022.
   env: v.optional(environment, {}), // Extra environment variables. Placeholders are filled in.

@@ -12,7 +12,7 @@ import type { CheckResult } from './types.ts'
 const plainReasons: Partial<Record<Condition['id'], string>> = {
   place: 'the rollout has not reached this installation yet',
   shadow: 'the release is being tested on other installations first',
-  gate: 'the rollout is on hold',
+  gate: 'the rollout is blocked for now',
   jitter: 'the release will be available here within a short time'
 }
 

@@ -165,7 +165,7 @@ function widenStage({ id, body }: KnownRelease, stage: WidenTarget): number {
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
       `${what} ${reason}: there is no stage to widen to`,
-      { hint: hasStages ? finish : `to let a held rollout go on, leave out --to; ${finish}` }
+      { hint: hasStages ? finish : `to let a blocked rollout go on, leave out --to; ${finish}` }
     )
   }
   if (stage === 0) {

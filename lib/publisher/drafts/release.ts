@@ -172,7 +172,7 @@ function drawSignerKeys(trustState: TrustState, labels: readonly string[]): read
 function refuseStopLimit(all: readonly OtaJson[]): void {
   if (all.every(({ handover }) => handover.maxUnavailable === undefined)) return
   throw new OtaError('USAGE', 'handover.maxUnavailable cannot be kept in an open network', {
-    hint: 'remove it from ota.json, or use a network whose servers join with an invite'
+    hint: 'remove it from ota.json, or use a network whose nodes join with an invite'
   })
 }
 

@@ -273,7 +273,7 @@ const activities = {
   filling: 'is rolling out',
   baking: 'is under observation',
   installing: 'is being installed',
-  hold: 'is on hold',
+  hold: 'is blocked',
   failing: 'is failing',
   'pending-halt': 'is about to be halted',
   stalled: 'has stalled',

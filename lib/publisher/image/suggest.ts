@@ -57,7 +57,7 @@ export function suggestForImage(
   const otherPorts = document.config.ExposedPorts.filter((text) => !ports.includes(tcpPort(text)))
   const notes = [
     ...notesOf(config, ports),
-    'To let it reach a service on the node, such as a database at host.docker.internal:5432, list the port in "image.hostPorts".',
+    'To let it reach a port of the server, such as a database at host.docker.internal:5432, list the port in "image.hostPorts".',
     otherPorts.length > 0 &&
       `Nodes publish only TCP ports, at most ${maxListen}: nothing reaches ${escapeText(otherPorts.join(', '))}.`,
     hasAssets && publicAssetsNote,

@@ -64,7 +64,7 @@ export function planTree(
       if (size > fileBytesMax) {
         throw badImage(
           `${showPath(name)} is larger than ${fileBytesMax / GIB} GiB`,
-          'split it, or remove it from the image'
+          'divide it, or remove it from the image'
         )
       }
       const storedAs = names.assign(name)

@@ -54,7 +54,7 @@ export function slotsToRevoke(
   trustState: Revokes
 ): NodeSlots {
   if (node.slots.length === 0) {
-    throw new OtaError('USAGE', `node ${nodeLabel(node)} holds no slot of an invite`, {
+    throw new OtaError('USAGE', `node ${nodeLabel(node)} has no slot of an invite`, {
       hint: 'it joined without one, or it is already revoked'
     })
   }

@@ -266,7 +266,7 @@ export function warnOfTrustChange(operation: Operation, trustState: TrustState, 
   warnOfEnrolChanges(operation, trustState, next)
   for (const channel of new Set(lapsingChanges(trustState, next).map(({ body }) => body.channel))) {
     operation.out.warn(
-      `the variables of ${channel} lose their quorum: servers keep them, but new servers start no app until you import all of them again`
+      `the variables of ${channel} lose their quorum: nodes keep them, but new nodes start no app until you import all of them again`
     )
   }
   for (const { id, body } of lapsingEras(trustState, next)) {

@@ -56,7 +56,7 @@ function warnOfEndedInvites(
   // Another home may have issued invites that are unknown here.
   const other = kept.length > 0 ? 'with any other invite of' : 'invited by'
   const which = ending.length > 0 ? `of ${nameInvites(operation, ending)} by` : other
-  out.warn(`machines ${which} ${escapeText(label)} ${effect} until they join with a new invite`)
+  out.warn(`nodes ${which} ${escapeText(label)} ${effect} until they join with a new invite`)
 }
 
 function warnOfReading(operation: Out, trustState: TrustState, next: Trust, member: Member): void {

@@ -288,7 +288,7 @@ function warnOfUnreportedRollout({ out }: Operation, release: Release): void {
   if (reportersOf(release)?.length !== 0) return
   const spread = formatDuration(unreportedSpreadMs(release.policy))
   out.warn(
-    `no server is known to report, so a failure may not halt this release: servers that have only a mirror each install it within ${spread}, or at once with --nodes 1`
+    `no node is known to report, so a failure may not halt this release: nodes that have only a mirror each install it within ${spread}, or at once with --nodes 1`
   )
 }
 

@@ -26,7 +26,7 @@ export function whyWidenMovesNothing(
   if (outcome === 'halted') return `the rollout is halted; to try it again, ${run('resume')}`
   if (facts.paused) return `the rollout is paused; to continue it, ${run('resume')}`
   if (fleet.pool.brakes(facts.hex, fleet.nowMs).live.length > 0)
-    return `a brake holds the rollout; to lift it, ${run('resume')}`
+    return `a brake blocks the rollout; to lift it, ${run('resume')}`
   const { rules } = facts.rollout
   if (rules.admitsEveryNode) return 'every node may already upgrade'
   const canaries = fleet.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
@@ -39,7 +39,7 @@ export function whyWidenMovesNothing(
   if (facts.widenTo >= stage) return `the rollout is already widened that far; ${finish}`
   if (canaries.some(({ live }) => live.tries > 0 || markOf(live) === 'held')) return null
   if (!rules.hasStages)
-    return `the rollout goes node by node, and nothing is known to hold it; ${finish}`
+    return `the rollout goes node by node, and nothing is known to block it; ${finish}`
   // An intermittent plan fills a stage with nodes from later ones.
   const isReached =
     rules.progress === 'by-reports'

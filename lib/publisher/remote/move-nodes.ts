@@ -52,7 +52,7 @@ export function assignSlots(
     if (kept.has(move)) return move
     while (next < slots && !take(next)) next++
     if (next < slots) return { ...move, slot: next }
-    throw new OtaError('USAGE', `the new invite has too few free slots for ${moves.length} servers`)
+    throw new OtaError('USAGE', `the new invite has too few free slots for ${moves.length} nodes`)
   })
 }
 

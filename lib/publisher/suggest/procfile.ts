@@ -68,7 +68,7 @@ function furtherProcesses(
     const isSingle = schedulerName.test(name) || schedulerCommand.test(line)
     const own = Object.keys(env).length > 0 && { env }
     processes.set(name, { start, ...own, ...(isSingle && { servers: 'one' }) })
-    if (isSingle) notes.push(`"${name}" seems to schedule jobs, so it runs on one server only.`)
+    if (isSingle) notes.push(`"${name}" seems to schedule jobs, so it runs on one node only.`)
   }
   if (processes.size === 0) return { notes }
   const stopNote =

@@ -93,7 +93,7 @@ function checkLimits(
     const hint =
       assignments.length > 1
         ? 'import them in several parts'
-        : "put it in a file in the servers' config folder"
+        : "put it in a file in the nodes' config folder"
     throw new OtaError(
       'OVER_LIMIT',
       `the change has ${formatSize(bytes)}, at most ${formatSize(room)}`,

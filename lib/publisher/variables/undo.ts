@@ -19,7 +19,7 @@ export function changeToUndo(fleet: FleetView, channel: string): JudgedChange {
   const names = last.known.body.edits.map(({ name }) => name).join(', ')
   throw new OtaError(
     'NOTHING_TO_DO',
-    `the last change, of ${names}, has failed, so the servers have the previous values already`
+    `the last change, of ${names}, has failed, so the nodes have the previous values already`
   )
 }
 

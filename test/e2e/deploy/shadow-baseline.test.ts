@@ -53,7 +53,7 @@ test(
     const { fixture, from } = await install(await t.tmp(), retries, retries, { startTimeout: 600 })
     const { report } = await fixture.shadow('next', { from })
     t.is(report?.inconclusive, true)
-    t.is(report?.why[0], 'the app needs a service outside the jail, such as its database')
+    t.is(report?.why[0], 'the app has a dependency outside the jail, such as its database')
   }
 )
 

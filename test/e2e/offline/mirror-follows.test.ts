@@ -74,7 +74,7 @@ test('a mirror carries the verdict of the fleet', { timeout: 600_000 }, async (t
   await says('status', /running +1\.0\.0/)
   await stopFar()
   await release('1.1.0', '--alone')
-  t.ok((await exportMirror()).includes('servers that have only this mirror wait'))
+  t.ok((await exportMirror()).includes('nodes that have only this mirror wait'))
   stopFar = start('far', ...far)
   await says('why', /waiting for the mirror/)
   await stopFar()

@@ -30,7 +30,7 @@ a failed shadow run or hook, see ota-node why.`,
       },
       lines: { ...option('COUNT', 'start with the last COUNT lines; default 100'), short: 'n' },
       process: option('NAME', 'only the output of this process; "web" is that of "start"'),
-      events: toggle("print a service's events as JSON lines instead")
+      events: toggle("print the node's events as JSON lines instead")
     },
     examples: ['-n 20'],
     run: async (context) => (await import('../commands/logs.ts')).logs(context)
@@ -68,7 +68,7 @@ export const controlCommands: readonly Command[] = [
 target, isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0,
 or the code of the most severe condition: app stopped by an era (40), operator action required
 (22), app unhealthy (20), a problem with the trust (12), no recent beacon (13), a problem with the
-disk (30), held or halted (17). On a machine with several services, it shows all of them.`,
+disk (30), on hold or halted (17). On a server with several nodes, it shows all of them.`,
     run: async (context) => (await import('../commands/control.ts')).status(context)
   },
   {
@@ -85,7 +85,7 @@ signers' random values from which that position is computed.`,
     description: 'Asks peers for updates now. Exits with 4 if there is nothing new.'
   }),
   daemonCommand('hold', {
-    description: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
+    description: `Puts this node on hold: it starts no upgrade until the given time, or until unhold. The hold survives restarts. The
 app keeps running, and an upgrade already on trial finishes normally.`,
     example: '--until 6h --reason "trade show"',
     flags: {

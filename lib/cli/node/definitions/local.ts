@@ -89,7 +89,7 @@ peers. A seeder runs no app.`,
 export const setupCommand: Command = {
   name: 'setup',
   synopsis: ['INVITE|JOIN', '--service NAME'],
-  description: `Makes this machine a node. Creates a user for the app, a home in
+  description: `Sets up a node on this server. Creates a user for the app, a home in
 /var/lib/upswell and a systemd service. Then starts the service and waits until the app serves. If
 the app does not start, prints the cause. The command needs root and asks no questions. The invite
 is not copied.

@@ -64,8 +64,8 @@ const processStates: Readonly<Record<ProcessRow['state'], string>> = {
   running: 'running',
   starting: 'waiting to start',
   failing: 'keeps crashing',
-  scheduled: 'scheduled on this server',
-  elsewhere: 'on another server',
+  scheduled: 'scheduled on this node',
+  elsewhere: 'on another node',
   off: 'left out by [app] processes'
 }
 

@@ -64,7 +64,7 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
     sign: (now) => signBrake(publisher, trustState, { release, request }, { key, nowMs: now })
   })
   const pending = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
-  const text = `brake ${out.id(id)} by ${label}: ${subject} is on hold for ${forText}${pending}`
+  const text = `brake ${out.id(id)} by ${label}: ${subject} is blocked for ${forText}${pending}`
   return out.conclude('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
 }
 

@@ -90,7 +90,7 @@ export async function listVariables(context: CommandContext): Promise<CommandRes
     out.warn(`the last change, of ${failed.join(', ')}, has failed and is not in force`)
   if (!channelChanges(fleet.trustState, channel).isComplete)
     out.warn(
-      'a change is missing or has lost its quorum, so new servers start no app; import all variables again'
+      'a change is missing or has lost its quorum, so new nodes start no app; import all variables again'
     )
   const rows = variables.map(({ name, setMs, signers, state }) => [
     name,
@@ -213,7 +213,7 @@ function deliveryNotes(
   if (!hasReleases)
     notes.push(
       servers === null
-        ? `  this home knows of no release on ${channel}; servers get the change from "release" or "seed"`
+        ? `  this home knows of no release on ${channel}; nodes get the change from "release" or "seed"`
         : `  nothing is released on ${channel} yet; its first release starts with it`
     )
   return notes

@@ -66,9 +66,9 @@ function noteMissingOutcomes({ out }: CommandContext, storage: BundleStorage): v
     const otherwise =
       body.policy.plan.nodes <= 1
         ? `otherwise they install it within ${limit}, even if it has failed`
-        : 'if no server can report, release with --nodes 1'
+        : 'if no node can report, release with --nodes 1'
     out.warn(
-      `servers that have only this mirror wait until it says that the fleet has completed ${releaseName(facts.known)}: then run ota-publish status and export again; ${otherwise}`
+      `nodes that have only this mirror wait until it says that the fleet has completed ${releaseName(facts.known)}: then run ota-publish status and export again; ${otherwise}`
     )
   }
 }

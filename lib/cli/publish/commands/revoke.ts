@@ -164,7 +164,7 @@ async function warnOfSpentInvites(
     const revoked = revokedSlotsOf(trustState, invite)?.length ?? 0
     if (total === 1 || revoked < 0.75 * total) continue
     out.warn(
-      `${revoked} of the ${total} slots of invite ${out.id(invite)} are revoked; for new machines, run: ota-publish invite --slots 65535`
+      `${revoked} of the ${total} slots of invite ${out.id(invite)} are revoked; for new nodes, run: ota-publish invite --slots 65535`
     )
   }
 }

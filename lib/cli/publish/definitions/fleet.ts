@@ -91,7 +91,7 @@ a name or key that "nodes" shows. The node encrypts its answer for the signers, 
 signing key. Exits with 16 if the node does not share its failures, and with 75 if the node does
 not answer.`,
     flags: {
-      channel: option('C', 'only this service of a server that has several'),
+      channel: option('C', 'only the node of this channel, on a server that has several'),
       ...keyFlags,
       ...networkFlags
     },

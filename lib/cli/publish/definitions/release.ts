@@ -67,7 +67,7 @@ const draftFlags = {
     nodes: option(
       'N',
       `fleet size; default the count from the last online command, or else the size the last release
-      was planned for. With 1, servers that only have a mirror install the release at once`
+      was planned for. With 1, nodes that only have a mirror install the release at once`
     ),
     floor: option('RELEASE|self', 'the oldest release that nodes may run'),
     draw: option('LABEL,...', 'signers whose one-time values randomise the rollout order'),

@@ -7,7 +7,7 @@ const channel = option('C', 'the channel; default stable')
 const changeFlags = {
   channel,
   wait: toggle(
-    "exit with the servers' verdict: 0 every server that is online has it for good, 20 the app fails with it, 75 no result within --timeout"
+    "exit with the nodes' verdict: 0 every node that is online has it for good, 20 the app fails with it, 75 no result within --timeout"
   ),
   force: toggle(
     'apply it without a trial, even if the app then fails more requests or prints errors'
@@ -17,8 +17,8 @@ const changeFlags = {
 }
 const changeHelp = `
 
-One server tries the change first. If the app fails with the new values, every
-server keeps the previous values. Needs a private network and the release quorum.${decisionHelp}`
+One node tries the change first. If the app fails with the new values, every
+node keeps the previous values. Needs a private network and the release quorum.${decisionHelp}`
 
 export const remoteCommands: readonly Command[] = [
   {
@@ -69,17 +69,17 @@ new change.${changeHelp}`,
   {
     name: 'logs',
     synopsis: ['[NODE]'],
-    description: `Prints the app's output on one server or on all, oldest first. Needs a signer's
-key. Exits 16 if no server shares its output, and 75 if none answers.`,
+    description: `Prints the app's output on one node or on all, oldest first. Needs a signer's
+key. Exits 16 if no node shares its output, and 75 if none answers.`,
     flags: {
       follow: { ...toggle('keep printing new output'), short: 'f' },
       lines: {
-        ...option('COUNT', 'start with the last COUNT lines of each server; default 100'),
+        ...option('COUNT', 'start with the last COUNT lines of each node; default 100'),
         short: 'n'
       },
       since: option('D', 'start with the lines of the last D, such as 10m'),
       process: option('NAME', 'only the output of this process; "web" is that of "start"'),
-      channel: option('C', 'only servers of this channel'),
+      channel: option('C', 'only nodes of this channel'),
       ...keyFlags,
       ...networkFlags
     },
@@ -90,10 +90,10 @@ key. Exits 16 if no server shares its output, and 75 if none answers.`,
   {
     name: 'restart',
     synopsis: ['[NODE]...'],
-    description: `Hands the app over to a fresh process on these servers, or on all, one at a
-time. Needs one release or root key. If the new process fails on a server, the remaining servers
+    description: `Hands the app over to a fresh process on these nodes, or on all, one at a
+time. Needs one release or root key. If the new process fails on a node, the remaining nodes
 are not restarted, and the command exits with 20.`,
-    flags: { channel: option('C', 'only servers of this channel'), ...keyFlags, ...networkFlags },
+    flags: { channel: option('C', 'only nodes of this channel'), ...keyFlags, ...networkFlags },
     examples: ['web-2'],
     args: { min: 0, max: 1_024, what: 'the names or keys of nodes' },
     run: async (context) => (await import('../commands/restart.ts')).restart(context)

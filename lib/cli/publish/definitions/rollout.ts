@@ -72,7 +72,7 @@ and its nodes keep running their app. A new release opens the channel again.${de
     name: 'widen',
     synopsis: ['RELEASE [--to STAGE | --all]'],
     description: `Advances a rollout to a later stage of its plan. Also continues a rollout that
-is held because the release uses more resources, or halted because a worker prints more errors. With
+is blocked because the release uses more resources, or halted because a worker prints more errors. With
 --all, every node upgrades now. Requires a quorum. Never overrides another halt, a brake or a pause.${decisionHelp}`,
     flags: {
       to: option(
@@ -93,7 +93,7 @@ is held because the release uses more resources, or halted because a worker prin
   {
     name: 'brake',
     synopsis: ['RELEASE --reason TEXT'],
-    description: `Holds a rollout immediately with one brake key: nodes do not start, widen or
+    description: `Blocks a rollout immediately with one brake key: nodes do not start, widen or
 roll back the release. When the brake expires, the current stage's observation period starts
 again. Each key may have one active brake per release and issue three per epoch.`,
     flags: {

@@ -51,7 +51,7 @@ with the public key, which you send to whoever adds you to a network.
 
 Each signer has a feed, a log of published statements. The feed's own key cannot authorize
 anything, and is stored unencrypted in the home with mode 0600. With --sign-with, the signing key
-stays in the external program, and the key file holds only the secret that randomises the rollout
+stays in the external program, and the key file contains only the secret that randomises the rollout
 order.`,
     flags: {
       label: option('L', `the key's name: 1 to 32 lower-case letters, digits, dots or hyphens`),
@@ -200,7 +200,7 @@ there and pass the signatures to "trust commit".${decisionHelp}`,
   },
   {
     name: 'invite',
-    description: `Writes an invite, a secret file with which machines join the network. Needs a
+    description: `Writes an invite, a secret file with which nodes join the network. Needs a
 key with the role enrol. The invite contains the addresses saved by "init", unless others are
 given.`,
     flags: {
@@ -251,11 +251,11 @@ expired.`,
     flags: {
       'move-to': option(
         'FILE',
-        "first move the invite's servers to this invite, which is created if it does not exist"
+        "first move the invite's nodes to this invite, which is created if it does not exist"
       ),
       departed: option(
         'DURATION',
-        'revoke the single-slot invites of machines that peers have not heard for this long'
+        'revoke the single-slot invites of nodes that peers have not heard for this long'
       ),
       ...decisionFlags
     },

@@ -53,7 +53,7 @@ export async function installMonitor(
     })
   } else out.warn('without --webhook URL, the monitor tells nobody of a problem')
   if (!(await prepareMonitorHome(home)))
-    out.warn("without --invite FILE, the monitor sees no server's name in a private network")
+    out.warn("without --invite FILE, the monitor sees no node's name in a private network")
   await ensureUser(user)
   await disk.makeFolder(dirname(envFile), 0o755)
   const certificates = await saveAuthorities(context, home)

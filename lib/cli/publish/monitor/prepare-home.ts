@@ -85,6 +85,6 @@ async function findNetwork(
   const earlier = isOnly ? await readJoin(openContext(join(monitorsFolder, only), {})) : null
   if (earlier !== null) return { join: earlier, addresses: null }
   throw new OtaError('USAGE', 'the monitor needs a network to follow', {
-    hint: 'pass the file with which servers join: --invite FILE'
+    hint: 'pass the file with which nodes join: --invite FILE'
   })
 }

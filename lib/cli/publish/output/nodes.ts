@@ -62,7 +62,7 @@ export function countLine({ nodes, sample, total }: NodeList, shown: readonly No
   const all = sample
     ? `a random sample of ${nodes.length} of about ${total} nodes`
     : servers < nodes.length
-      ? `${nodes.length} services on ${pluralize(servers, 'server')}`
+      ? `${nodes.length} nodes on ${pluralize(servers, 'server')}`
       : pluralize(nodes.length, 'node')
   const counts = [...new Set(shown.map(({ state }) => state))].map(
     (state) => `${shown.filter((node) => node.state === state).length} ${escapeText(state)}`

@@ -64,7 +64,7 @@ function lastReasons({ moments }: SimulationResult): readonly string[] {
 
 /** Legend for the E column. */
 export const evidenceText =
-  'E: strength of the evidence that the release is worse than tolerated; 10 holds, 100 halts'
+  'E: strength of the evidence that the release is worse than tolerated; 10 blocks, 100 halts'
 
 /** Reports the first shadow results unless all passed. */
 export function shadowLines({ shadows }: SimulationResult): readonly string[] {

@@ -40,7 +40,7 @@ const pollMs = SECOND / 2
 /** How long the servers may take to receive a signed verdict. */
 const deliveryMs = MINUTE
 const shownMax = 8
-const overriddenText = "no app has changed: every server's own settings override these names"
+const overriddenText = "no app has changed: every node's own settings override these names"
 const causes: Readonly<Record<TrialReport['cause'], string>> = {
   start: 'the app did not start or take over',
   health: 'the app exited or became unhealthy',
@@ -145,7 +145,7 @@ export async function followChange(
     const text = progressText(progress, servers)
     if (isLate) {
       throw new OtaError('TIMEOUT', `the change has no result yet: ${text}`, {
-        hint: 'the servers go on without this command; see: ota-publish env ls'
+        hint: 'the nodes go on without this command; see: ota-publish env ls'
       })
     }
     if (text !== said) out.note((said = text))
@@ -164,7 +164,7 @@ function look({ id, channel, reader, home, observation }: Following) {
   const lost = lostNames(changes, own, (body) => openValues(fleet.trustState, body, reader))
   if (lost.length > 0) {
     throw new OtaError('EQUIVOCATION', `another change has set ${lost.join(', ')} meanwhile`, {
-      hint: 'the servers get the values of that change; to replace them, repeat this command'
+      hint: 'the nodes get the values of that change; to replace them, repeat this command'
     })
   }
   const servers = channelServers(home, observation, channel)
@@ -180,7 +180,7 @@ async function confirm(following: Following, verdict: Verdict): Promise<void> {
   const fleet = fleetView(home, observation)
   const draft = draftConfirmation(fleet, channel, new Map([[changeRef({ id }), verdict]]))
   const entries = await attempt(() => sign(draft))
-  const unsafe = 'a server that returns within ten minutes can still overturn it'
+  const unsafe = 'a node that returns within ten minutes can still overturn it'
   if (isOtaError(entries))
     return context.out.warn(`the verdict is not signed, so ${unsafe}: ${entries.message}`)
   const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
@@ -198,13 +198,9 @@ async function confirm(following: Following, verdict: Verdict): Promise<void> {
     if (!isOver) continue
     refuseLacking(home, progress, servers)
     if (isHeld && progress.state === 'waiting') return
-    throw new OtaError(
-      'TIMEOUT',
-      'the change has passed, but not every server has confirmed that',
-      {
-        hint: 'keep the previous values valid until "ota-publish status" lists no problem'
-      }
-    )
+    throw new OtaError('TIMEOUT', 'the change has passed, but not every node has confirmed that', {
+      hint: 'keep the previous values valid until "ota-publish status" lists no problem'
+    })
   }
 }
 
@@ -217,10 +213,10 @@ function progressText(
   { current }: ChannelServers
 ): string {
   if (state === 'reverting')
-    return 'the app fails with the change; servers are returning to the previous values'
-  if (current.length === 0) return `no server with ${variablesSince} or newer is running the app`
+    return 'the app fails with the change; nodes are returning to the previous values'
+  if (current.length === 0) return `no node with ${variablesSince} or newer is running the app`
   const now = trying.length === 0 ? '' : `; ${listFirst(trying, shownMax)} trying it`
-  return `${applied.length} of ${pluralize(current.length, 'server')} have the change${now}`
+  return `${applied.length} of ${pluralize(current.length, 'node')} have the change${now}`
 }
 
 function failure(
@@ -234,7 +230,7 @@ function failure(
   const where = failed.map(({ key, cause }) => `on ${nameOf(key)}, ${causes[cause]}`).join('; ')
   const kept =
     applied.length === 0
-      ? 'every server has the previous values'
+      ? 'every node has the previous values'
       : `${applied.join(', ')} could not go back yet`
   const force = failed.some(({ cause }) => cause === 'errors')
     ? '; if that is expected, repeat this command with --force'
@@ -253,7 +249,7 @@ function refuseLacking(
   // An older server also says so if its own settings have the same values.
   if (state === 'overridden' && current.every((server) => knowsConfirmations(home, server))) {
     throw new OtaError('HEALTH_FAILED', overriddenText, {
-      hint: "the change is published, and applies once you remove the names from a server's settings"
+      hint: "the change is published, and applies once you remove the names from a node's settings"
     })
   }
   if (state !== 'partly-applied') return
@@ -262,7 +258,7 @@ function refuseLacking(
   )
   throw new OtaError(
     'HEALTH_FAILED',
-    `${pluralize(stuck.length, 'server')} did not take the change; ${listFirst(reasons, shownMax)}`,
+    `${pluralize(stuck.length, 'node')} did not take the change; ${listFirst(reasons, shownMax)}`,
     { hint: 'see: ota-publish status' }
   )
 }
@@ -276,13 +272,13 @@ function conclude(
     if (names.length > 0) out.warn(`${text}: ${listFirst(names, shownMax)}`)
   }
   if (state === 'overridden') out.warn(overriddenText)
-  else warn(overriding, 'these servers keep the values of their own settings')
+  else warn(overriding, 'these nodes keep the values of their own settings')
   warn(offline, 'offline, and will take it on their return')
   warn(older, 'too old to get it')
   return out.conclude(
     'env',
     { state, applied, stuck, offline, older, overriding },
-    state === 'applied' ? `applied on ${pluralize(applied.length, 'server')}` : []
+    state === 'applied' ? `applied on ${pluralize(applied.length, 'node')}` : []
   )
 }
 

@@ -94,7 +94,7 @@ export function parseAssignments(
   for (const { name, value, line, expands } of variables) {
     const warn = (text: string): void => out.warn(located({ line, text }))
     if (isReservedEnv(name)) {
-      warn(`${name} is left out, because the name is reserved for the server`)
+      warn(`${name} is left out, because the name is reserved for the node`)
       continue
     }
     const problem = textProblem(value, name)

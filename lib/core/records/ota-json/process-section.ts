@@ -48,7 +48,7 @@ function readProcess(name: string, field: Field, isImage: boolean): FurtherProce
   else if (count > 1) get('count').fail('cannot be used with "schedule"')
   const user = get('user').or(null, readUser)
   if (user !== null && !isImage) {
-    get('user').fail('needs "image"', "a folder's processes run as the server's [app] user")
+    get('user').fail('needs "image"', "a folder's processes run as the node's [app] user")
   }
   return {
     name,

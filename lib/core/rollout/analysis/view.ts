@@ -81,7 +81,7 @@ function verifyText({ state, attempt, confirmations }: Analysis, failed: Verific
 }
 
 function passedText({ resources, output }: Analysis): string {
-  if (resources?.hold) return 'on hold'
+  if (resources?.hold) return 'blocks the rollout'
   const isRising = resources?.isRising === true || (output?.rises ?? 0) > 0
   return isRising ? 'CPU time or error output has risen: checking again' : 'passed'
 }

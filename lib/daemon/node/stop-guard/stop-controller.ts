@@ -175,7 +175,7 @@ export class StopController {
     if (next === 'ask-hook' || next === 'wait-for-hook') this.#end()
     if (next === 'ask-hook' && request !== null) this.#hook.ask(request)
     if (next === 'wait-for-hook' && hook === 'busy' && request?.reason === 'restart')
-      this.#deps.port.onBlocked(`the server is ${busyText}`)
+      this.#deps.port.onBlocked(`the node is ${busyText}`)
     if (next !== 'stop') return false
     this.#hook.onStop()
     // Nothing is awaited between the decision and this, so no answer can go out in between.

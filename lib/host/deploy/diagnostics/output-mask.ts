@@ -33,7 +33,7 @@ const regressionFile = 'daemon/regression'
 const outputFiles = [...sentLogFiles, 'daemon/failures.json', regressionFile]
 
 const withheldNote =
-  'upswell: earlier output is not sent, because it may hold values that this server no longer knows; "ota-node logs" on the server shows it'
+  'upswell: earlier output is not sent, because it may contain values that this node no longer knows; "ota-node logs" on the server shows it'
 
 const secretFormat = json.struct({
   fingerprints: json.array(fingerprintFormat),

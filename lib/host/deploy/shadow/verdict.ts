@@ -36,7 +36,7 @@ export interface ShadowRules {
   readonly baseline?: JailRunResult
 }
 
-const needsService = 'the app needs a service outside the jail, such as its database'
+const needsService = 'the app has a dependency outside the jail, such as its database'
 
 /**
  * Derives the shadow and egress verdicts. A write to the live state outranks undeclared

@@ -398,7 +398,7 @@ function overBudgetError(limit: number, stored: number): OtaError {
   const message = `fetch budget exceeded: the release has used ${stored} of ${limit} bytes`
   return new OtaError('HELD', message, {
     facts: { have: stored, need: limit },
-    hint: 'its download routes are inconsistent; it is held until a newer release'
+    hint: 'its download routes are inconsistent; it is blocked until a newer release'
   })
 }
 

@@ -359,7 +359,7 @@ function checkMembership(bytes: Bytes, trustState: TrustState | null): CheckResu
   const verified = verifyMembership(trustState, membership, issuedMs)
   if (verified.tag === 'refused')
     return { what, id: node, code: verified.code, reason: verified.message }
-  return { what, id: node, code: null, reason: `node ${toShortZ32(node)} holds slot ${slot}` }
+  return { what, id: node, code: null, reason: `node ${toShortZ32(node)} has slot ${slot}` }
 }
 
 /** The role required to sign each kind of evidence. */

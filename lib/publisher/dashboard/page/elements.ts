@@ -15,7 +15,7 @@ const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
 const stateNames = new Map([
   ['filling', 'rolling out'],
   ['baking', 'observing'],
-  ['hold', 'on hold'],
+  ['hold', 'blocked'],
   ['pending-halt', 'halting'],
   ['rolling-back', 'rolling back']
 ])

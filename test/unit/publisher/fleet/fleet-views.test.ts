@@ -94,10 +94,10 @@ test('a rollout that is failing or blocked is not said to be rolling out', (t) =
   const view = { ...emptyView, phase: 'filling', small: true } as const
   t.ok(describe({ nodes: [crashed, makeRow('d')] }).startsWith('v2 is failing'))
   t.ok(describe({ nodes: [crashed, done], view: { ...view, good: 1 } }).includes('rolling out'))
-  t.ok(describe({ isSuspended: true }).startsWith('v2 is on hold'))
+  t.ok(describe({ isSuspended: true }).startsWith('v2 is blocked'))
   t.is(
     describe({ nodes: [held] }),
-    'v2 is on hold and runs on 0 of 1 node; it waits for b: held by its operator.'
+    'v2 is blocked and runs on 0 of 1 node; it waits for b: held by its operator.'
   )
   t.ok(describe({ nodes: [held, done], view: { ...view, canaries: 1 } }).includes('rolling out'))
 })

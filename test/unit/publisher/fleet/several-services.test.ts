@@ -43,7 +43,7 @@ test("a server's name means all its services, or that of one channel", async (t)
 })
 
 test('a server with three services counts once', (t) => {
-  t.ok(countLine(makeFleet('baking', rows), rows).startsWith('4 services on 2 servers:'))
+  t.ok(countLine(makeFleet('baking', rows), rows).startsWith('4 nodes on 2 servers:'))
 })
 
 test('a problem names its channel and its process', (t) => {
