@@ -47,7 +47,7 @@ export interface FrameHandlers {
   readonly data: DataConnections
   readonly status: StatusGossip
   readonly names: NameGossip
-  readonly failures: FailureExchange
+  readonly failures: FailureExchange['relay']
   readonly remote: RemoteExchange
 }
 

@@ -438,7 +438,7 @@ export class GossipNetwork extends Resource {
       broadcast,
       status: this.status,
       names: this.names,
-      failures: this.failures,
+      failures: this.failures.relay,
       remote: this.remote,
       antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
       versions: new VersionExchange(context, options),

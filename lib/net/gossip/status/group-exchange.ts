@@ -12,13 +12,14 @@ import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { verify } from '../../../core/trust/keys.ts'
 import type { GossipContext } from '../context.ts'
 import { RequestRelay } from './request-relay.ts'
+import { signedRequestRules } from './signed-requests.ts'
 
 export type GroupExchange = RequestRelay<GroupRequest, GroupAnswer>
 
 /** A request has no date: an answer to a replayed one quotes an id that nobody waits for. */
 export function createGroupExchange(context: GossipContext): GroupExchange {
-  const { network, pool } = context
-  return new RequestRelay(context, {
+  const { clock, network, pool } = context
+  const rules = signedRequestRules<GroupRequest, GroupAnswer>(context, {
     feature: HELLO_FEATURE.group,
     // Half of a large channel may ask at once.
     rate: { burst: 256, perSecond: 64 },
@@ -35,4 +36,5 @@ export function createGroupExchange(context: GossipContext): GroupExchange {
     },
     sendAnswer: (peer, answer) => peer.send(FRAME.groupAnswer, groupAnswerFrame.encode(answer))
   })
+  return new RequestRelay(clock, rules)
 }

@@ -15,6 +15,7 @@ import type { GossipContext } from '../context.ts'
 import type { Peer } from '../peer.ts'
 import { createGroupExchange, type GroupExchange } from './group-exchange.ts'
 import { RequestRelay, type RelayRules } from './request-relay.ts'
+import { signedRequestRules } from './signed-requests.ts'
 
 /** The error that a node's clock may have. */
 const requestAgeMaxMs = HOUR
@@ -25,7 +26,7 @@ export class RemoteExchange extends RequestRelay<RemoteRequest, RemoteAnswer> {
   readonly group: GroupExchange
 
   constructor(context: GossipContext) {
-    super(context, signerRules(context))
+    super(context.clock, signerRules(context))
     this.group = createGroupExchange(context)
   }
 
@@ -53,7 +54,7 @@ function isFresh(clock: GossipContext['clock'], { issuedMs }: RemoteRequest): bo
 
 function signerRules(context: GossipContext): RelayRules<RemoteRequest, RemoteAnswer> {
   const { authority, clock, network } = context
-  return {
+  return signedRequestRules(context, {
     feature: HELLO_FEATURE.remote,
     // A relay remembers more requests than this lets through in their lifetime, so none counts twice.
     rate: { burst: 32, perSecond: 2 },
@@ -70,5 +71,5 @@ function signerRules(context: GossipContext): RelayRules<RemoteRequest, RemoteAn
       for (const peer of peers) if (peer.hasFeature(feature)) peer.send(FRAME.remoteRequest, frame)
     },
     sendAnswer: (peer, answer) => peer.send(FRAME.remoteAnswer, remoteAnswerFrame.encode(answer))
-  }
+  })
 }

@@ -1,70 +1,65 @@
-/** Floods signed requests, and routes the nodes' answers back. See spec/node-status.md. */
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { OtaError } from '../../../core/base/errors.ts'
-import { KIB, MIB, SECOND } from '../../../core/base/units.ts'
+/** Floods requests, and routes the nodes' answers back. See spec/node-status.md. */
 import { evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Peer } from '../peer.ts'
 import { TokenBucket } from '../token-bucket.ts'
 
-/** Answers follow the path of a request for this long. */
-export const routeMs = 40 * SECOND
-const seenMax = 16_384
-const answerBudget = { bytes: 4 * MIB, perSecond: 256 * KIB }
-/** A small answer costs a signature check too. */
-const answerCostMin = KIB
+export interface Rate {
+  readonly burst: number
+  readonly perSecond: number
+}
 
 /** What distinguishes one kind of request. */
 export interface RelayRules<Request, Answer> {
   /** The bit of `HELLO_FEATURE` that a peer needs. */
   readonly feature: number
-  /** The limit on requests, for each peer and for all together. */
-  readonly rate: { readonly burst: number; readonly perSecond: number }
-  readonly routesMax: number
-  /** A request that its sender may not make is only ignored, since trusts can differ. */
-  isPermitted(request: Request): boolean
-  verifyRequest(request: Request): boolean
-  verifyAnswer(answer: Answer): boolean
-  sizeOf(answer: Answer): number
+  /** The limits on requests, for each peer and for all together. */
+  readonly rates: Readonly<Record<'peer' | 'total', Rate>>
+  /** How many requests are remembered, so that a repeated one is ignored. */
+  readonly seenMax: number
+  /** How many requests can await answers, and for how long. */
+  readonly routes: { readonly max: number; readonly lastsMs: number }
+  /** Whether a route closes after its first answer. */
+  readonly hasOneAnswer: boolean
+  /** A request and its answers have the same name. */
+  nameOf(message: Request | Answer): string
+  /** False ignores the request. Throws `BAD_SIGNATURE`. */
+  admitRequest(request: Request): boolean
+  /** False drops the answer. Throws `BAD_SIGNATURE`, because relays verify what they send. */
+  admitAnswer(answer: Answer): boolean
+  /** Whether a request is for this node alone, and so is not passed on. */
+  endsHere?(request: Request): boolean
   sendRequest(peers: readonly Peer[], request: Request): void
   sendAnswer(peer: Peer, answer: Answer): void
 }
 
 interface Route<Answer> {
-  readonly untilMs: number
+  untilMs: number
   readonly receive: (answer: Answer) => void
 }
 
-/** Every relay verifies both directions, and stores nothing. Answers beyond a fixed rate are dropped. */
-export class RequestRelay<
-  Request extends { readonly id: Bytes },
-  Answer extends { readonly id: Bytes; readonly node: Bytes }
-> {
-  readonly #context: GossipContext
+/** Answers follow the path of their request. A relay stores none. */
+export class RequestRelay<Request, Answer> {
+  readonly #clock: GossipContext['clock']
   readonly #rules: RelayRules<Request, Answer>
   readonly #links = new Map<Peer, TokenBucket>()
-  readonly #seen = new Map<string, true>()
+  readonly #seen = new Set<string>()
   readonly #routes = new Map<string, Route<Answer>>()
   readonly #limit: TokenBucket
-  /** Anyone can invent nodes that are no members, so those have a budget of their own. */
-  readonly #budgets: Readonly<Record<'members' | 'others', TokenBucket>>
   #serve: ((request: Request) => void) | null = null
 
-  constructor(context: GossipContext, rules: RelayRules<Request, Answer>) {
-    const budget = (): TokenBucket =>
-      new TokenBucket(context.clock, answerBudget.bytes, answerBudget.perSecond)
-    this.#context = context
+  constructor(clock: GossipContext['clock'], rules: RelayRules<Request, Answer>) {
+    this.#clock = clock
     this.#rules = rules
-    this.#limit = this.#requestLimit()
-    this.#budgets = { members: budget(), others: budget() }
+    this.#limit = this.#bucket(rules.rates.total)
   }
 
-  /** `handle` gets every verified request once, also those for other nodes. */
+  /** `handle` gets every admitted request once, also those for other nodes. */
   serve(handle: (request: Request) => void): void {
     this.#serve = handle
   }
 
-  /** Sends a signed request. `receive` gets the verified answers. */
+  /** Sends a request. `receive` gets the verified answers. */
   request(request: Request, receive: (answer: Answer) => void): void {
     this.#open(request, receive)
     this.#flood(request, null)
@@ -72,11 +67,13 @@ export class RequestRelay<
 
   /** Sends one of this node's signed answers. */
   answer(answer: Answer): void {
-    this.#routeOf(answer)?.receive(answer)
+    const route = this.#routeOf(answer)
+    if (route !== null) this.#deliver(route, answer)
   }
 
   joined(peer: Peer): void {
-    if (peer.hasFeature(this.#rules.feature)) this.#links.set(peer, this.#requestLimit())
+    const { feature, rates } = this.#rules
+    if (peer.hasFeature(feature)) this.#links.set(peer, this.#bucket(rates.peer))
   }
 
   left(peer: Peer): void {
@@ -91,47 +88,42 @@ export class RequestRelay<
   /** Throws `BAD_SIGNATURE`. */
   handleRequest(peer: Peer, request: Request): void {
     const rules = this.#rules
-    if (this.#seen.has(toHex(request.id)) || this.#links.get(peer)?.take() !== true) return
-    if (!rules.isPermitted(request)) return
-    if (!rules.verifyRequest(request))
-      throw new OtaError('BAD_SIGNATURE', 'invalid signature on a request')
-    if (!this.#limit.take()) return
+    if (this.#seen.has(rules.nameOf(request)) || this.#links.get(peer)?.take() !== true) return
+    if (!rules.admitRequest(request) || !this.#limit.take()) return
     this.#open(request, (answer) => {
       if (peer.ready) rules.sendAnswer(peer, answer)
     })
-    this.#flood(request, peer)
+    if (rules.endsHere?.(request) !== true) this.#flood(request, peer)
     this.#serve?.(request)
   }
 
-  /** Throws `BAD_SIGNATURE`, because relays verify what they send. */
+  /** Throws `BAD_SIGNATURE`. */
   handleAnswer(answer: Answer): void {
-    const { pool } = this.#context
     const route = this.#routeOf(answer)
-    if (route === null) return
-    const budget = this.#budgets[pool.memberOf?.(answer.node) === null ? 'others' : 'members']
-    const cost = Math.max(answerCostMin, this.#rules.sizeOf(answer))
-    if (budget.waitMs(cost) > 0) return
-    if (!this.#rules.verifyAnswer(answer))
-      throw new OtaError('BAD_SIGNATURE', 'invalid signature on an answer')
-    budget.take(cost)
+    if (route !== null && this.#rules.admitAnswer(answer)) this.#deliver(route, answer)
+  }
+
+  #bucket({ burst, perSecond }: Rate): TokenBucket {
+    return new TokenBucket(this.#clock, burst, perSecond)
+  }
+
+  #routeOf(answer: Answer): Route<Answer> | null {
+    const route = this.#routes.get(this.#rules.nameOf(answer))
+    return route !== undefined && this.#clock.steadyMs() < route.untilMs ? route : null
+  }
+
+  #deliver(route: Route<Answer>, answer: Answer): void {
+    if (this.#rules.hasOneAnswer) route.untilMs = -Infinity
     route.receive(answer)
   }
 
-  #requestLimit(): TokenBucket {
-    const { burst, perSecond } = this.#rules.rate
-    return new TokenBucket(this.#context.clock, burst, perSecond)
-  }
-
-  #routeOf({ id }: Answer): Route<Answer> | null {
-    const route = this.#routes.get(toHex(id))
-    return route !== undefined && this.#context.clock.steadyMs() < route.untilMs ? route : null
-  }
-
-  #open({ id }: Request, receive: (answer: Answer) => void): void {
-    this.#seen.set(toHex(id), true)
-    this.#routes.set(toHex(id), { untilMs: this.#context.clock.steadyMs() + routeMs, receive })
+  #open(request: Request, receive: (answer: Answer) => void): void {
+    const { routes, seenMax } = this.#rules
+    const name = this.#rules.nameOf(request)
+    this.#seen.add(name)
+    this.#routes.set(name, { untilMs: this.#clock.steadyMs() + routes.lastsMs, receive })
     evictOldest(this.#seen, seenMax)
-    evictOldest(this.#routes, this.#rules.routesMax)
+    evictOldest(this.#routes, routes.max)
   }
 
   #flood(request: Request, from: Peer | null): void {
