@@ -1,9 +1,9 @@
 /** Rules for quarantining a release on this node and for lifting the quarantine. */
+import { backoffMs } from '../base/backoff.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
 import { isLasting, type Reason } from './failure-reasons.ts'
-import { backoffMs } from './restart-backoff.ts'
 import type { Quarantine, CutoverState } from './state.ts'
 
 /** Automatic retry delays for `host` failures. After the last, the operator must act. */

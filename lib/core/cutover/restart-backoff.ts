@@ -1,4 +1,5 @@
-/** Restart backoff and crash loop detection. The launcher loads this file, so it has no imports. */
+/** Restart backoff and crash loop detection. */
+import type { Backoff } from '../base/backoff.ts'
 
 /** Three exits within this time are a crash loop. */
 const crashWindowMs = 60_000
@@ -6,12 +7,7 @@ const crashesMax = 3
 /** A process that exits sooner has done no work, whatever its exit code. */
 export const shortestRunMs = 3_000
 
-/** Minimum and maximum delay before a restart. */
-export interface Backoff {
-  readonly leastMs: number
-  readonly mostMs: number
-}
-
+/** The delay before a restart: 1, 2, 4 … 60 s. */
 export const defaultBackoff: Backoff = { leastMs: 1_000, mostMs: 60_000 }
 
 /** Drops the exits older than a minute. Setting the clock back drops none. */
@@ -33,10 +29,4 @@ export function isCleanExit(code: number | null, ranMs: number): boolean {
 
 export function isCrashLoop(exits: readonly number[]): boolean {
   return exits.length >= crashesMax
-}
-
-/** Delay before restart number `count` (from 1): 1, 2, 4 … 60 s by default. */
-export function backoffMs(count: number, backoff: Backoff = defaultBackoff): number {
-  const doublings = Math.min(Math.max(0, count - 1), 16)
-  return Math.min(backoff.mostMs, backoff.leastMs * 2 ** doublings)
 }

@@ -3,6 +3,7 @@
  * its verdict. Until that is final, all leave the change again if half of those that tried it have
  * failed. See spec/variables.md.
  */
+import { backoffMs } from '../base/backoff.ts'
 import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { advanceTrial, vote } from './advance-trial.ts'
 import type { ChangeFacts, Step, VariablesInput, VariablesState, Vote } from './state.ts'
@@ -33,7 +34,7 @@ const delays = {
 }
 /** A server repeats that it is trying a change, and others wait while they hear that. */
 const trying = { everyMs: 30 * SECOND, lastsMs: 150 * SECOND }
-const firstRetryMs = 5 * MINUTE
+const retryBackoff = { leastMs: 5 * MINUTE, mostMs: DAY, factor: 4 }
 /** A release may need a variable that was set just before it, so its upgrade waits this long. */
 const upgradeWaitMs = 3 * MINUTE
 /** Live servers repeat a final verdict until it has this many reports. */
@@ -344,8 +345,7 @@ function refusalOf(
   set: VariableSet
 ): 'failed' | 'restart' | null {
   if (rejected === null || !haveSameValues(rejected.set.variables, set.variables)) return null
-  const delayMs =
-    app.health === 'healthy' ? Math.min(DAY, firstRetryMs * 4 ** (rejected.tries - 1)) : MINUTE
+  const delayMs = app.health === 'healthy' ? backoffMs(rejected.tries, retryBackoff) : MINUTE
   return nowMs < rejected.atMs + delayMs ? rejected.why : null
 }
 

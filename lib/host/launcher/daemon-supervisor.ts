@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { backoffMs, recordExit, defaultBackoff } from '../../core/cutover/restart-backoff.ts'
+import { backoffMs } from '../../core/base/backoff.ts'
+import { recordExit, defaultBackoff } from '../../core/cutover/restart-backoff.ts'
 import type { LaunchConfig } from './types.ts'
 import { runningNode } from './running-node.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'

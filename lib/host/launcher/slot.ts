@@ -1,9 +1,10 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { backoffMs } from '../../core/base/backoff.ts'
 import { errorCode } from '../../core/base/errors.ts'
 import {
-  backoffMs,
+  defaultBackoff,
   isCleanExit,
   recentExits,
   recordExit
@@ -409,7 +410,10 @@ export class AppSlot {
 
   #scheduleRestart(): void {
     this.#markWaiting()
-    this.#timer = setTimeout(() => void this.#respawn(), backoffMs(this.#exits.length))
+    this.#timer = setTimeout(
+      () => void this.#respawn(),
+      backoffMs(this.#exits.length, defaultBackoff)
+    )
   }
 
   /** No caller awaits a restart, so errors become events. */

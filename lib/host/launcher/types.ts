@@ -1,5 +1,5 @@
 /** The launcher's configuration and the types of its protocol with the daemon. */
-import type { Backoff } from '../../core/cutover/restart-backoff.ts'
+import type { Backoff } from '../../core/base/backoff.ts'
 import type {
   OutcomeTotals,
   OutputCounts,

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { sleep } from '../../core/base/sleep.ts'
@@ -46,8 +47,8 @@ const pollMs = 50
 const quietMs = 300
 /** Bounds each wait, since a peer may never agree and a busy network is never quiet. */
 const stepMsMax = 3 * SECOND
-/** Longer than the time that gossip allows a round's pushes to arrive. */
-const roundsMsMax = 6 * SECOND
+/** Together, the waits are longer than the time that gossip allows a round's pushes to arrive. */
+const roundBackoff = { leastMs: 200, mostMs: 3_200 }
 
 /** One period online: reports the shared state to the fleet and applies the fleet's decisions. */
 export class Session extends Resource implements OnlineSession {
@@ -383,10 +384,11 @@ async function syncWithPeers(
   unsubscribe()
   const sinceMs = Math.floor(clock.steadyMs())
   // Peers limit the rate of rounds, so back off.
-  for (let waitMs = 200; !signal.aborted; waitMs *= 2) {
+  for (let round = 1; !signal.aborted; round++) {
+    const waitMs = backoffMs(round, roundBackoff)
     gossip.startSyncRound()
     if (await waitUntil(clock, () => gossip.settled(sinceMs), signal, waitMs)) return true
-    if (2 * waitMs > roundsMsMax) return !signal.aborted
+    if (waitMs === roundBackoff.mostMs) return !signal.aborted
   }
   return false
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../core/base/backoff.ts'
 import { isPeerFault } from '../../core/authority/peer-fault.ts'
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
@@ -507,5 +508,5 @@ class StatementRequester {
 
 /** The retry delay after `count` peers have been asked. */
 function retryDelayMs(count: number): number {
-  return Math.min(maxRetryMs, initialRetryMs * 2 ** (count - 1))
+  return backoffMs(count, { leastMs: initialRetryMs, mostMs: maxRetryMs })
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { backoffMs } from '../../core/base/backoff.ts'
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage } from '../../core/base/errors.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
@@ -10,7 +11,7 @@ import type { FleetEvent } from './events.ts'
 import { formatOfRefusal, formatOfUrl, type WebhookFormat } from './webhook-formats.ts'
 import { postEvent, type WebhookResponse, type WebhookTarget } from './webhook-request.ts'
 
-const retryMaxMs = 5 * MINUTE
+const retryBackoff = { leastMs: SECOND, mostMs: 5 * MINUTE }
 const storedIdsMax = 1_000
 /** Slack allows one message a second, and the other services more. */
 const chatIntervalMs = SECOND
@@ -84,10 +85,11 @@ export class Webhook {
   /** Backs off outside the queue, so that an event that is always refused delays no other. */
   async #deliver(event: FleetEvent): Promise<void> {
     const { clock, disk } = this.#deps
-    for (let delayMs = SECOND; ; delayMs = Math.min(retryMaxMs, 2 * delayMs)) {
+    for (let tries = 1; ; tries++) {
       const outcome = await this.#try(event)
       if (outcome === 'delivered') break
       if (outcome === 'stopped') return
+      const delayMs = backoffMs(tries, retryBackoff)
       this.#warn(`failed: ${outcome.failure}; retrying in ${formatDuration(delayMs)}`)
       await sleep(clock, delayMs, this.#closing.signal)
     }

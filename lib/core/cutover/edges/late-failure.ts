@@ -4,10 +4,11 @@
  * rollout has completed gets more benefit of the doubt: the node rolls back only if the release
  * fails again right after that test has passed, and otherwise just restarts the app.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
 import { quarantineKind } from '../failure-reasons.ts'
-import { backoffMs, isCrashLoop } from '../restart-backoff.ts'
+import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState, LateFailure } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { failureReason } from './failure-reason.ts'

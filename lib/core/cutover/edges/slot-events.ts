@@ -1,7 +1,8 @@
+import { backoffMs } from '../../base/backoff.ts'
 import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
 import { isRepairable } from '../failure-reasons.ts'
-import { backoffMs, recentExits, recordExit } from '../restart-backoff.ts'
+import { defaultBackoff, recentExits, recordExit } from '../restart-backoff.ts'
 import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
@@ -58,7 +59,7 @@ function superviseLiveSlot(step: StepBuilder, name: SlotName, event: SlotEvent):
   const restarts = event.tag === 'exited' && event.restarting
   const current = step.state.slots[name]
   if (!restarts && current?.status === 'down') {
-    step.set({ restartAt: step.nowMs + backoffMs(current.exits.length) })
+    step.set({ restartAt: step.nowMs + backoffMs(current.exits.length, defaultBackoff) })
   }
 }
 

@@ -1,7 +1,7 @@
 /** Transitions that download and stage a release, and that abandon it before the pointer flips. */
+import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
-import { backoffMs } from '../restart-backoff.ts'
 import { isQuarantined } from '../quarantine.ts'
 import { quarantineKind, type Reason } from '../failure-reasons.ts'
 import type { HandoverPlan } from '../state.ts'

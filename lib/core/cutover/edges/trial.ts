@@ -1,8 +1,9 @@
 /** Transitions of the trial, in which the new version serves but is not yet committed. */
+import { backoffMs } from '../../base/backoff.ts'
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { Event, SlotEvent } from '../events.ts'
-import { backoffMs, isCrashLoop } from '../restart-backoff.ts'
+import { defaultBackoff, isCrashLoop } from '../restart-backoff.ts'
 import type { Op, SlotName } from '../state.ts'
 import { beginRollback, rollbackTargetForOp } from './rollback.ts'
 import { failureReason } from './failure-reason.ts'
@@ -190,7 +191,7 @@ function onExit(step: StepBuilder, fault?: Reason): void {
   if (shouldFailFast(step, op)) beginRollback(step, 31, fault ?? 'exit')
   else if (isCrashLoop(exits)) beginRollback(step, 31, fault ?? 'crash-loop')
   else if (fault !== undefined && op.boots >= bootsMax) beginRollback(step, 31, fault)
-  else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length)) })
+  else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length), defaultBackoff) })
 }
 
 /** The launcher switches to a standby at any exit, so the trial continues without one. */
@@ -199,7 +200,7 @@ function onPlannedExit(step: StepBuilder, op: Op): void {
     step.route(null)
     endWarmPeriod(step)
   }
-  step.set({ restartAt: step.nowMs + backoffMs(1) })
+  step.set({ restartAt: step.nowMs + backoffMs(1, defaultBackoff) })
 }
 
 /** True if a standby exists, or if retrying would prolong a service gap that a rollback can end. */

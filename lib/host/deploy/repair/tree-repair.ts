@@ -1,10 +1,11 @@
 import { join } from 'node:path'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE } from '../../../core/base/units.ts'
-import { backoffMs } from '../../../core/cutover/restart-backoff.ts'
+import { defaultBackoff } from '../../../core/cutover/restart-backoff.ts'
 import type { InstalledFiles } from './installed-files.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
@@ -107,7 +108,7 @@ export class TreeRepair {
         if (signal.aborted) continue
         if (!isOtaError(error)) throw error
         log('tree-not-repaired', { release, code: error.code, message: error.message })
-        await sleep(this.#deps.clock, backoffMs(failures), signal)
+        await sleep(this.#deps.clock, backoffMs(failures, defaultBackoff), signal)
       }
     }
     return false

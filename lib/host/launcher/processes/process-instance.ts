@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { noop } from '../../../core/base/noop.ts'
-import { backoffMs, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
+import { defaultBackoff, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit, ProcessView } from '../types.ts'
 import { runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
 
@@ -83,7 +84,9 @@ export class ProcessInstance {
       this.#onExit(await runProcess(host, { ...this.options, stop, onStarted }))
       if (this.options.dueMs !== null) break
       // An abort only ends the wait.
-      await sleep(backoffMs(this.#crashesInRow), undefined, { signal: stop }).catch(noop)
+      await sleep(backoffMs(this.#crashesInRow, defaultBackoff), undefined, { signal: stop }).catch(
+        noop
+      )
     }
     this.#hasEnded = true
   }

@@ -1,5 +1,6 @@
 import type Hypercore from 'hypercore'
 import type { HypercorePeer } from 'hypercore'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { fetchPeersMax } from '../../../core/base/limits.ts'
 import type { Clock } from '../../../core/base/ports.ts'
@@ -357,7 +358,7 @@ function ancestorId(block: number, level: number): number {
 }
 
 /** Minimum time before a request counts as late. */
-const minHedgeDelayMs = 2 * SECOND
+const hedgeBackoff = { leastMs: 2 * SECOND, mostMs: Infinity }
 /** A request is late after this multiple of the peer's usual response time. */
 const lateFactor = 3
 /** Moving a request may transfer the block twice, so it must save at least this much. */
@@ -380,7 +381,7 @@ export function decideHedge(
   isEndgame: boolean
 ): 'duplicate' | 'move' | 'no' {
   const usualMs = pending.answerMs ?? 0
-  const lateMs = Math.max(minHedgeDelayMs * 2 ** pending.tries, lateFactor * usualMs)
+  const lateMs = Math.max(backoffMs(pending.tries + 1, hedgeBackoff), lateFactor * usualMs)
   if (pending.elapsedMs >= lateMs) return 'duplicate'
   const isClearlyFaster =
     idlePeer.answerMs !== null && idlePeer.answerMs + minSavingMs < usualMs - pending.elapsedMs

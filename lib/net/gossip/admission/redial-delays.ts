@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { Clock, Random } from '../../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -33,7 +34,10 @@ export class RedialDelays {
   add(key: Bytes, { reason, retryAfterS }: Pick<Bye, 'reason' | 'retryAfterS'>): void {
     if (retryAfterS === 0) return
     const askedMs = reason === BYE.members ? firstMembershipDelayMs : retryAfterS * SECOND
-    const delayMs = Math.min(delayMaxMs, Math.max(askedMs, 2 * (this.#recent(key)?.delayMs ?? 0)))
+    // Each refusal can ask for another delay, so the backoff continues from the last one.
+    const lastMs = this.#recent(key)?.delayMs ?? 0
+    const nextMs = backoffMs(2, { leastMs: lastMs, mostMs: delayMaxMs })
+    const delayMs = Math.max(nextMs, Math.min(askedMs, delayMaxMs))
     const untilMs = this.#clock.steadyMs() + delayMs * (1 + jitter * this.#random.next())
     this.#refusals.delete(toHex(key))
     this.#refusals.set(toHex(key), { delayMs, untilMs })

@@ -1,4 +1,5 @@
 import ipaddr from 'ipaddr.js'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -32,8 +33,7 @@ export const maxConfirmed = 64
 export const maxClaimed = 128
 /** A claim is dropped after this many failed dials. A confirmed address is retried indefinitely. */
 const claimAttempts = 3
-const firstRetryMs = 2 * SECOND
-const maxRetryMs = 10 * MINUTE
+const retryBackoff = { leastMs: 2 * SECOND, mostMs: 10 * MINUTE, factor: 1.5 }
 
 export interface AddressExchangeOptions {
   readonly peers: () => readonly Peer[]
@@ -320,7 +320,7 @@ export class AddressBook {
     if (entry === undefined) return
     const failures = wasStable ? 1 : entry.failures + 1
     if (map === this.#claimed && failures >= claimAttempts) return void map.delete(name)
-    const dueMs = nowMs + Math.min(maxRetryMs, firstRetryMs * 1.5 ** (failures - 1))
+    const dueMs = nowMs + backoffMs(failures, retryBackoff)
     // A lost peer may be on the other side of a partition.
     map.set(name, { ...entry, failures, dueMs, isUrgent: entry.isUrgent || wasStable })
   }

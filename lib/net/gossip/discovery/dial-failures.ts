@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { evictOldest } from '../collections.ts'
@@ -57,8 +58,10 @@ export class DialFailures {
   mayDial(key: Bytes, isAlone: () => boolean): boolean {
     const failure = this.#recent(toHex(key))
     if (failure === null || failure.count === 0) return true
-    const maxMs = isAlone() ? aloneDelayMaxMs : delayMaxMs
-    return this.#nowMs() >= failure.atMs + Math.min(maxMs, firstDelayMs * 2 ** (failure.count - 1))
+    const mostMs = isAlone() ? aloneDelayMaxMs : delayMaxMs
+    return (
+      this.#nowMs() >= failure.atMs + backoffMs(failure.count, { leastMs: firstDelayMs, mostMs })
+    )
   }
 
   #recent(name: string): Failure | null {

@@ -1,5 +1,6 @@
 import { createSocket, type Socket } from 'node:dgram'
 import ipaddr from 'ipaddr.js'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { concat, copy, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
@@ -16,8 +17,8 @@ const defaultPorts = [49_737, 49_738, 49_739, 49_740, 49_741]
 const portsMax = 16
 /** Known addresses get this long to connect first. */
 const firstDelayMs = SECOND
-const delayMaxMs = MINUTE
 const listenMs = 2 * SECOND
+const searchBackoff = { leastMs: 2 * listenMs, mostMs: MINUTE }
 const answersMax = 16
 
 /** A dht-rpc request with a target, an empty id and address, and the command 4096. */
@@ -61,7 +62,7 @@ export class LanSearch {
   }
 
   peerLeft(): void {
-    if (this.#isRunning) this.#schedule(firstDelayMs)
+    if (this.#isRunning) this.#schedule(0)
   }
 
   close(): void {
@@ -70,10 +71,11 @@ export class LanSearch {
     this.#stopListening()
   }
 
-  #schedule(delayMs: number): void {
+  #schedule(searches: number): void {
+    const delayMs = searches === 0 ? firstDelayMs : backoffMs(searches, searchBackoff)
     this.#timers.once('search', delayMs, () => {
       if (!this.#options.needsPeers()) return
-      this.#schedule(Math.min(delayMaxMs, 2 * Math.max(delayMs, listenMs)))
+      this.#schedule(searches + 1)
       try {
         this.#broadcast()
       } catch (error) {

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { TimerGroup } from '../timer-group.ts'
@@ -155,12 +156,13 @@ export class LookupRetry {
     this.#timers.close()
   }
 
-  #schedule(delayMs: number): void {
+  #schedule(leastMs: number, count = 1): void {
+    const delayMs = backoffMs(count, { leastMs, mostMs: delayMaxMs })
     this.#delayMs = delayMs
     this.#timers.once('lookup', this.#context.scaled(delayMs), () => {
       this.#delayMs = null
       this.#swarm.lookUp()
-      if (this.#swarm.peerCount() < enoughPeers) this.#schedule(Math.min(delayMaxMs, 2 * delayMs))
+      if (this.#swarm.peerCount() < enoughPeers) this.#schedule(leastMs, count + 1)
     })
   }
 }

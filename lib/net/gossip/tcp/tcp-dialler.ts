@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage, OtaError } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -9,8 +10,7 @@ import { TimerGroup } from '../timer-group.ts'
 import type { NoiseStream } from './noise-stream.ts'
 
 const connectMs = 10 * SECOND
-const firstRetryMs = SECOND
-const retryMaxMs = 30 * SECOND
+const retryBackoff = { leastMs: SECOND, mostMs: 30 * SECOND }
 /** A connection that ends sooner counts as a failed dial. One that hangs ends within a minute. */
 const stableAfterMs = 2 * MINUTE
 
@@ -95,9 +95,9 @@ export class TcpDialler {
 
   #scheduleRetry(target: Target): void {
     if (!this.#isRunning) return
-    const backoffMs = Math.min(retryMaxMs, firstRetryMs * 2 ** target.failures)
     target.failures += 1
-    const spreadMs = backoffMs * (1 - this.#context.random.next() / 2)
+    const spreadMs =
+      backoffMs(target.failures, retryBackoff) * (1 - this.#context.random.next() / 2)
     const delayMs = Math.max(spreadMs, this.#deps.redialDelayMs(target.peer.key))
     this.#timers.once(target.address, delayMs, () => void this.#dial(target).catch(inBackground))
   }
