@@ -1,10 +1,9 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { RelayConnection, type RelayTarget, type UpstreamAddress } from './relay-connection.ts'
-import type { DrainTimeouts } from './drain-timeouts.ts'
 import { rawOfServer, type RawSocket } from './raw-socket.ts'
 import { splitAddress } from './listening-sockets.ts'
-import { busyCloseMs, drainLeftMs } from './stall-limits.ts'
+import { busyCloseMs, drainLeftMs, type DrainTimeouts } from './drain-timeouts.ts'
 
 /** How long a connection waits for the app, which may be starting. */
 const findMs = 30_000

@@ -4,7 +4,7 @@ import * as net from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
 import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
-import { drainLeftMs } from '../../../../lib/host/launcher/stall-limits.ts'
+import { drainLeftMs } from '../../../../lib/host/launcher/drain-timeouts.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import {
   holdFor,
