@@ -11,7 +11,7 @@ import { probeCapabilities, type Capabilities } from '../../host/deploy/host-cap
 import { runningPid } from '../../host/launcher/pid-files.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
-import { readCgroup, readLimit } from '../../host/system/proc.ts'
+import { managesCgroup, readLimit } from '../../host/system/proc.ts'
 import { runners } from '../../host/deploy/runners/registry.ts'
 import { readInstallation, type Site } from '../../host/deploy/spec/installation.ts'
 import type { Finding } from '../../host/deploy/diagnostics/finding.ts'
@@ -153,11 +153,6 @@ async function inspectSystemd(home: string): Promise<MachineFacts['systemd']> {
 
 function escapeRegExp(text: string): string {
   return text.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&')
-}
-
-/** A launcher that manages a cgroup for its app runs in the leaf group `upswell`. */
-export function managesCgroup(pid: number | null): boolean {
-  return pid !== null && /.\/upswell$/.test(readCgroup(pid) ?? '')
 }
 
 function readOpenFileLimit(pid: number | null): number | null {

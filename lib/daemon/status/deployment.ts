@@ -2,7 +2,7 @@
 import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
-import { managesCgroup } from '../doctor/inspect-machine.ts'
+import { managesCgroup } from '../../host/system/proc.ts'
 import { enforceable, limitsWarning } from '../../host/container/cgroups.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { Home } from '../../host/deploy/home/home.ts'

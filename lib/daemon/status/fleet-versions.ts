@@ -4,7 +4,15 @@ import type { FleetSummary, FleetGroup, Share } from '../../core/evidence/census
 import { censusPlatforms } from '../../core/rollout/reporting/census.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import type { ControlDeps } from '../control/deps.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+
+interface FleetSources {
+  readonly pool: Pool
+  readonly authority: Pick<Authority, 'trustState'>
+  readonly clock: Clock
+}
 
 /** A labelled share of the fleet. Shares and their 95 % margins of error are in ppm. */
 export interface LabelledShare {
@@ -31,7 +39,7 @@ const waitNames: Readonly<Record<number, string>> = {
 }
 
 /** Summarises the census records this node holds. */
-export function fleetView({ pool, authority, clock }: ControlDeps): FleetView {
+export function fleetView({ pool, authority, clock }: FleetSources): FleetView {
   return labelFleet(pool.fleet(clock.wallMs()), authority.trustState)
 }
 

@@ -1,6 +1,7 @@
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import type { ControlDeps } from '../control/deps.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 
 /** A newer release that, according to peers, the fleet has finished rolling out. */
 export interface BehindView {
@@ -12,8 +13,13 @@ export interface BehindView {
   readonly by: number
 }
 
+interface Sources {
+  readonly gossip: Pick<GossipNetwork, 'behind'>
+  readonly authority: Pick<Authority, 'trustState'>
+}
+
 /** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
-export function findNewerFleetRelease({ gossip, authority }: ControlDeps): BehindView | null {
+export function findNewerFleetRelease({ gossip, authority }: Sources): BehindView | null {
   const claim = gossip.behind()
   const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
   if (claim === null || known === null) return null

@@ -154,6 +154,11 @@ export function readCgroup(pid: Pid): string | null {
   return /^0::(\/.*)$/m.exec(readProc(`${pid}/cgroup`))?.[1] ?? null
 }
 
+/** A launcher that manages a cgroup for its app runs in the leaf group `upswell`. */
+export function managesCgroup(pid: number | null): boolean {
+  return pid !== null && /.\/upswell$/.test(readCgroup(pid) ?? '')
+}
+
 export function readWrittenBytes(pid: Pid): number {
   return Number(field(readProc(`${pid}/io`), 'write_bytes'))
 }
