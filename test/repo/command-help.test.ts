@@ -4,7 +4,7 @@ import test from 'brittle'
 import { nodeProgram } from '../../lib/cli/node/program.ts'
 import { publishProgram } from '../../lib/cli/publish/program.ts'
 import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
-import { commandPage, wrapHelp } from '../../lib/cli/shared/help.ts'
+import { commandPage, dailyPage, wrapHelp } from '../../lib/cli/shared/help.ts'
 import type { Program } from '../../lib/cli/shared/program.ts'
 import { manualPages } from '../support/docs/pages.ts'
 import { readCode, sourceFiles } from '../support/sources.ts'
@@ -62,6 +62,18 @@ test('a help page lists every flag of its command, and uses no other', (t) => {
         name
       )
     }
+  }
+})
+
+test('a daily help page fits on one screen, and leads to the other flags', (t) => {
+  const shortened = programs[1]!.commands.filter(({ dailyFlags }) => dailyFlags !== undefined)
+  t.ok(shortened.some(({ name }) => name === 'release'))
+  for (const command of shortened) {
+    const page = dailyPage('ota-publish', command)
+    const listed = [...page.matchAll(/^ {2}(?:-\w, )?--([a-z-]+)/gm)].map(([, flag]) => flag)
+    t.alike(listed, command.dailyFlags, command.name)
+    t.ok(page.endsWith(`ota-publish ${command.name} --help --all\n`))
+    t.ok(wrapHelp(page, 100).split('\n').length <= 30, command.name)
   }
 })
 

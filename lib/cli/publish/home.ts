@@ -2,6 +2,7 @@
 import { attempt, isOtaError } from '../../core/base/errors.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
+import type { OlderNodesCheck } from '../../publisher/fleet/node-versions.ts'
 import type { SyncResult } from '../../publisher/network/sync-need.ts'
 import { requireAuthority, type PublisherHome } from '../../publisher/trust-store.ts'
 import type { CommandContext } from '../shared/program.ts'
@@ -10,6 +11,8 @@ import { chooseReach, warnOffline, type ViewRequest } from './sync-request.ts'
 
 export interface SyncedHome extends PublisherHome {
   readonly sync: SyncResult
+  /** Set if the nodes were asked. */
+  readonly hasOlderNodes?: OlderNodesCheck
 }
 
 /** Does not sync. Throws `TRUST_GAP` if the home has joined no network. */
@@ -37,9 +40,17 @@ export async function syncOpenHome(
   }
   // Imported lazily because it loads the network stack.
   const { withSyncedView } = await import('./synced-view.ts')
-  return await withSyncedView(context, home, request, ({ result }) =>
-    Promise.resolve({ ...home, sync: result })
-  )
+  return await withSyncedView(context, home, request, async ({ result: sync, observer, peer }) => {
+    if (sync !== 'synced' || request.needsFleet !== true) return { ...home, sync }
+    const { olderNodesCheck } = await import('../../publisher/fleet/node-versions.ts')
+    const statuses = peer.gossip?.names.list() ?? []
+    const hasOlderNodes = olderNodesCheck(
+      home.authority.trustState,
+      observer.nodes.read(),
+      statuses
+    )
+    return { ...home, sync, hasOlderNodes }
+  })
 }
 
 /**

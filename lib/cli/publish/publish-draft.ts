@@ -48,7 +48,7 @@ export interface Decision {
   readonly staysOffline?: boolean
   /** Runs once the draft is published. `sign` uses the keys that signed it, which are still open. */
   readonly afterPublish?: (sign: (draft: Draft) => Promise<readonly Entry[]>) => Promise<void>
-  /** Printed once the request is written. */
+  /** Describes the draft. */
   readonly result: {
     readonly tag: string
     readonly data: Readonly<Record<string, OutputValue>>
@@ -68,57 +68,83 @@ interface SigningJob {
 const passphraseWaitMs = 20 * SECOND
 const confirmationWaitMs = MINUTE
 
-/** Writes and describes a draft's request, and then publishes the draft if it should. */
+/**
+ * Describes a draft, and signs it if a flag asks for that, or if a person at a terminal has the keys
+ * and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in the first case. The request
+ * is written unless this command can publish the draft by itself.
+ */
 export async function decide(
   context: CommandContext,
   publisher: PublisherContext,
   decision: Decision
 ): Promise<CommandResult> {
-  const { draft, file, result } = decision
-  const path = context.flags.text('output') ?? file
-  await writeRequest(context, publisher, path, draft)
-  const data = { ...result.data, request: path }
-  context.out.result(result.tag, data, result.text)
-  if (draft.body.tag === 'trust')
-    for (const warning of trustWarnings(draft.body.trust)) context.out.warn(warning)
-  return { data: { ...data, published: await publishDraft(context, publisher, decision, path) } }
-}
-
-/**
- * Returns whether the draft is now published. It is signed if a flag asks for that, or if a person
- * at a terminal has the keys and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in
- * the first case.
- */
-async function publishDraft(
-  context: CommandContext,
-  publisher: PublisherContext,
-  { draft, subject, sync, staysOffline = false, afterPublish }: Decision,
-  path: string
-): Promise<boolean> {
-  const { flags, out, terminal } = context
+  const { flags, out } = context
+  const { draft, file, result, subject, sync, staysOffline = false, afterPublish } = decision
   const wait = staysOffline ? 'alone' : readSeedCount(context, 1)
   const loaded = await loadTrusts(publisher, draft)
-  if (draft.body.tag === 'trust' && loaded.trustState !== null)
-    warnOfTrustChange(context, loaded.trustState, draft.body.trust)
   const jobs = await planSigning(context, loaded)
   const others = jobs.find((job) => job.others !== null)?.others ?? null
-  out.note(wroteMessage(context, path))
-  if (context.dryRun) return false
+  const canSign = needsOnlyPassphrases(jobs)
+  const isAsked = isAskedToPublish(context)
+  const mayPrompt =
+    canSign && hasTerminal(context) && (await context.terminal.isInBackground?.()) !== true
+  const needsFile = flags.has('output') || others !== null || !(isAsked || mayPrompt)
+  // The JSON result has always named a request that exists, so the home keeps the last one.
+  const isInHome = !needsFile && out.options.json
+  const path = isInHome ? `${publisher.paths.home}/last-request` : (flags.text('output') ?? file)
+  if (needsFile || isInHome) await writeRequest(context, publisher, path, draft)
+  const data = { ...result.data, request: path }
+  out.result(result.tag, data, result.text)
+  warnOfTrust(context, loaded)
+  if (needsFile) out.note(wroteMessage(context, path))
+  if (context.dryRun) return { data: { ...data, published: false } }
   const signing = { loaded, jobs, others, subject, path, wait, sync, afterPublish }
-  if (isAskedToPublish(context)) return await signAndPublish(context, signing)
-  const canSign = others === null && !jobs.some(({ keys }) => keys.some((key) => key.isExternal))
-  if (canSign && hasTerminal(context) && (await terminal.isInBackground?.()) !== true) {
-    const timed = withTimedFirstPrompt(context)
-    try {
-      return await signAndPublish(timed.context, signing)
-    } catch (error) {
-      if (timed.isAnswered() || !isOtaError(error, 'TIMEOUT')) throw error
-    }
+  const published = isAsked
+    ? await signAndPublish(context, signing)
+    : mayPrompt && (await publishIfAnswered(context, signing))
+  if (published) return { data: { ...data, published } }
+  if (!needsFile) {
+    await writeRequest(context, publisher, path, draft)
+    out.note(wroteMessage(context, path))
   }
   out.warn(`nothing is published yet; ${nextSteps(path, others)}`, others === null ? [] : ['sign'])
   if (canSign && !flags.has('output'))
     out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
-  return false
+  return { data: { ...data, published } }
+}
+
+/** Whether the keys of this home are enough for a draft, and need only their passphrases. */
+export async function canSignAlone(
+  context: CommandContext,
+  publisher: PublisherContext,
+  draft: Draft
+): Promise<boolean> {
+  return needsOnlyPassphrases(await planSigning(context, await loadTrusts(publisher, draft)))
+}
+
+function needsOnlyPassphrases(jobs: readonly SigningJob[]): boolean {
+  return jobs.every(({ keys, others }) => others === null && !keys.some((key) => key.isExternal))
+}
+
+/** A weakness that the current trust has too is repeated only with `--long` or `--json`. */
+function warnOfTrust(context: CommandContext, { draft: { body }, trustState }: LoadedDraft): void {
+  if (body.tag !== 'trust') return
+  const { long, json } = context.out.options
+  const current = long || json ? undefined : trustState?.trust?.body
+  const known = current === undefined ? [] : trustWarnings(current)
+  for (const text of trustWarnings(body.trust)) if (!known.includes(text)) context.out.warn(text)
+  if (trustState !== null) warnOfTrustChange(context, trustState, body.trust)
+}
+
+/** False if nobody answers the first prompt. */
+async function publishIfAnswered(context: CommandContext, signing: Signing): Promise<boolean> {
+  const timed = withTimedFirstPrompt(context)
+  try {
+    return await signAndPublish(timed.context, signing)
+  } catch (error) {
+    if (timed.isAnswered() || !isOtaError(error, 'TIMEOUT')) throw error
+    return false
+  }
 }
 
 /** The first prompt throws `TIMEOUT` unless somebody starts to answer it. */

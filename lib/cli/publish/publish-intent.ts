@@ -7,7 +7,7 @@ import type { SyncRequest } from './sync-request.ts'
 const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
 
 export function isAskedToPublish({ flags }: CommandContext): boolean {
-  return publishingFlags.some((name) => flags.has(name))
+  return publishingFlags.some((name) => flags.isGiven(name))
 }
 
 /** Whether the command may find a person who wants it to publish. */

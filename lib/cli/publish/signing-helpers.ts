@@ -24,8 +24,8 @@ export async function confirmSigning({ confirm }: CommandContext, question: stri
 
 /** Returns `alone`, or the number of peers that must replicate the statement. */
 export function readSeedCount({ flags }: CommandContext, fallback: number): 'alone' | number {
-  const seeds = flags.count('seeds', 1, 64)
-  if (!flags.has('alone')) return seeds ?? fallback
+  const seeds = flags.isGiven('seeds') ? flags.count('seeds', 1, 64) : null
+  if (!flags.isGiven('alone')) return seeds ?? fallback
   if (seeds === null) return 'alone'
   throw new OtaError('USAGE', '--alone and --seeds are mutually exclusive')
 }

@@ -10,6 +10,8 @@ export interface CommandHelp {
   /** Paragraphs, separated by blank lines. */
   readonly description: string
   readonly flags?: FlagTable
+  /** The flags that help shows without `--all`. Defaults to all of them. */
+  readonly dailyFlags?: readonly string[]
   /** The arguments of each example. Defaults to one example without arguments. */
   readonly examples?: readonly string[]
 }
@@ -35,6 +37,24 @@ export function commandPage(program: string, command: CommandHelp): string {
     blocks.push(['Example:', ...examples.map((args) => `  $ ${line(args)}`)].join('\n'))
   }
   return `${blocks.join('\n\n')}\n`
+}
+
+/** The page without `--all`: the first form and paragraph, and the daily flags. */
+export function dailyPage(program: string, command: CommandHelp): string {
+  const { name, synopsis = [''], description, flags = {}, dailyFlags, examples = [''] } = command
+  if (dailyFlags === undefined) return commandPage(program, command)
+  const daily = dailyFlags.flatMap((flag): [string, FlagSpec][] => {
+    const spec = flags[flag]
+    return spec === undefined ? [] : [[flag, { ...spec, section: 'Flags' }]]
+  })
+  const page = commandPage(program, {
+    name,
+    synopsis: synopsis.slice(0, 1),
+    description: description.split('\n\n')[0] ?? '',
+    flags: Object.fromEntries(daily),
+    examples: examples.slice(0, 1)
+  })
+  return `${page}\nFor the other forms and flags, run: ${program} ${name} --help --all\n`
 }
 
 /** Returns a program's overview, followed by the flags that every command takes. */

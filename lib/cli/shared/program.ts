@@ -4,7 +4,7 @@ import { EXIT, type Code } from '../../core/base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../core/base/errors.ts'
 import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
-import { commandPage, overviewPage, wrapHelp, type CommandHelp } from './help.ts'
+import { commandPage, dailyPage, overviewPage, wrapHelp, type CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
 import { Output, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
@@ -209,7 +209,8 @@ function helpText(program: Program, words: readonly string[]): string {
   const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
   const isGroup = topic.length === 1 && group.length > 0
   const commands = isGroup ? group : [findCommand(program, topic).command]
-  return commands.map((command) => commandPage(program.name, command)).join('\n')
+  const page = words.includes('--all') ? commandPage : dailyPage
+  return commands.map((command) => page(program.name, command)).join('\n')
 }
 
 function createContext(

@@ -1,16 +1,26 @@
-/** `ota.json` is published as strict JSON, which nodes of every version accept. */
+/** `ota.json` is published in full and as strict JSON, which nodes of every version accept. */
 import { fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import { detectEncoding } from '../base/user-text.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
-import { withoutEditorForms } from '../records/ota-json/editor-forms.ts'
+import {
+  blankComments,
+  expandShortForm,
+  withoutEditorForms
+} from '../records/ota-json/editor-forms.ts'
+import { parseJson } from '../records/ota-json/strict-json.ts'
 
-/** Returns `bytes` itself if there is nothing to remove, or if the file is invalid. */
+/** The full text of a file in the short form; null for any other file. */
+export function expandedOtaJson(bytes: Bytes): string | null {
+  return orNull(() => expandShortForm(parseJson(bytes, 'ota.json', blankComments)), 'BAD_TREE')
+}
+
+/** Returns `bytes` itself if there is nothing to change, or if the file is invalid. */
 export function plainOtaJson(bytes: Bytes): Bytes {
   const text = new TextDecoder(detectEncoding(bytes)).decode(bytes)
-  const plain = withoutEditorForms(text)
+  const plain = expandedOtaJson(bytes) ?? withoutEditorForms(text)
   if (plain === text) return bytes
   // Whoever decodes the file reports the error, with a position in the user's text.
   return orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null ? bytes : fromText(plain)

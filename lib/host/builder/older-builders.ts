@@ -1,11 +1,16 @@
-/** Nodes older than 0.4.0 pack their own build without normalising it. */
+/** Finds what makes an older node pack its own build to another tree. */
 import type { Manifest } from '../../core/artifact/manifest.ts'
-import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
+import { expandedOtaJson, plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { otaJsonBytesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeLossy } from '../../core/base/user-text.ts'
 
-/** Returns a path that gives such a node another tree than `manifest`, or null. */
+export async function hasShortOtaJson(disk: Disk, folder: string): Promise<boolean> {
+  const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
+  return bytes !== null && expandedOtaJson(bytes) !== null
+}
+
+/** Returns a path that nodes before 0.4.0 would not normalise as `manifest` does, or null. */
 export async function findNormalisedPath(
   disk: Disk,
   folder: string,

@@ -14,6 +14,8 @@ import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 import { NodePoller } from './node-poller.ts'
+import type { NodeList } from './types.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 
 const sharesFailuresSince = '0.6.0'
 
@@ -35,6 +37,25 @@ export function isNewEnough(
     running?.body.policy.targeting.requires.daemon
   ]
   return bounds.some((bound) => bound !== undefined && covers(bound, version))
+}
+
+/** Whether any node may be older than a version; null if the fleet is not known. */
+export type OlderNodesCheck = (version: string) => boolean | null
+
+/** Answers from the nodes' present reports, also after the connection has closed. */
+export function olderNodesCheck(
+  trustState: TrustState,
+  { nodes: all, sample }: NodeList,
+  statuses: readonly Pick<KnownStatus, 'key' | 'report'>[]
+): OlderNodesCheck {
+  // Peers list a server for a week after it is gone.
+  const nodes = all.filter(({ ageMs }) => ageMs < DAY)
+  return (version) => {
+    const newer = statuses.filter(({ report }) => isNewEnough(trustState, report, version))
+    const keys = new Set(newer.map(({ key }) => toZ32(key)))
+    if (nodes.some(({ key }) => !keys.has(key))) return true
+    return nodes.length === 0 || sample ? null : false
+  }
 }
 
 /** Counts the channel's nodes that may be older than `version`; null if the fleet is not known. */

@@ -25,6 +25,8 @@ export interface EarlierReleases {
   readonly last: KnownRelease | null
   /** One with a higher version that nodes run or are about to. Null for a rollback. */
   readonly higher: KnownRelease | null
+  /** Set for a rollback of a release whose rollout is over, so that it ends none. */
+  readonly undoesCompleted?: boolean
 }
 
 /** `pool` defaults to the evidence that the home has stored. */
@@ -45,7 +47,11 @@ export async function findEarlierReleases(
     ({ id, body }) => isLowerVersion(release.label, body.label) && !(ended && equal(ended, id))
   )
   const isRollback = ended !== null && hasCarried(trustState, release)
-  return { previous, last, higher: isRollback ? null : (higher ?? null) }
+  if (!isRollback) return { previous, last, higher: higher ?? null }
+  const undoesCompleted = channelReleases(trustState, release.channel).some(
+    (facts) => equal(facts.known.id, ended) && outcomeOf('known', fleet, facts) === 'completed'
+  )
+  return { previous, last, higher: null, undoesCompleted }
 }
 
 /**

@@ -71,7 +71,8 @@ test('every documented ota.json and plan is valid', (t) => {
     for (const part of readExamples(page)) {
       if (part.tag !== 'block' || part.language !== 'json') continue
       const value = JSON.parse(part.text) as object
-      if ('ota' in value) decodeOtaJson(fromText(part.text))
+      if ('ota' in value || ('name' in value && 'health' in value))
+        decodeOtaJson(fromText(part.text))
       else if ('policy' in value) readPolicyFile(value, { nodes: 5_000 })
       else continue
       checked += 1

@@ -136,7 +136,10 @@ async function change(
   const draft = draftChange(current, { channel, isForced: flags.has('force') }, assignments, reader)
   if (draft.body.tag !== 'variables')
     throw new OtaError('INTERNAL', 'expected a change of variables')
-  const { data, lines } = describeChange(out, draft.body.variables, authority.trustState)
+  // If the servers are known, the notes below name those that are too old.
+  const hasOlderNodes = (): false | null => (servers === null ? null : false)
+  const { variables } = draft.body
+  const { data, lines } = describeChange(out, variables, authority.trustState, hasOlderNodes)
   warnOfExposure(context, authority.trustState)
   const otherChannels = warnOfOtherChannels(out, current, channel, data.set)
   // Before the first release there may be no peer, and the change then travels with that release.

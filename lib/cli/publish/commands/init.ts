@@ -42,28 +42,41 @@ const MEMBERS_MAX = 64
 const MULTI_SIGNER_FLAGS =
   'card root release brake beacon draw builder attest enroller output'.split(' ')
 const EXPIRES_MS = 365 * DAY
+const SLOTS_MAX = 65_535
 
-/**
- * `init`: drafts the first trust, which all its keys must sign. `--solo` also signs and commits.
- */
+/** Without any flag about signers, there is one signer. */
+function isSolo({ flags }: CommandContext): boolean {
+  return flags.has('solo') || !MULTI_SIGNER_FLAGS.some((name) => flags.has(name))
+}
+
+/** Such a network is private and gets an invite. `--solo` keeps its released defaults: neither. */
+function hasUsualDefaults(context: CommandContext): boolean {
+  return isSolo(context) && !context.flags.has('solo') && !context.flags.has('open')
+}
+
+function isPrivateAsked(context: CommandContext): boolean {
+  return context.flags.has('private') || hasUsualDefaults(context)
+}
+
+/** `init`: drafts the first trust, which all its keys must sign. A sole signer also commits it. */
 export async function init(context: CommandContext): Promise<CommandResult> {
   advertisedAddress(readAddressFlags(context))
   checkText('--name', nameCodec, context.flags.text('name'))
   if (context.flags.has('private') && context.flags.has('open'))
     throw new OtaError('USAGE', '--open and --private are mutually exclusive')
-  return context.flags.has('solo') ? await initSolo(context) : await initMultiSigner(context)
+  return isSolo(context) ? await initSolo(context) : await initMultiSigner(context)
 }
 
 async function initMultiSigner(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const publisher = createPublisherContext(context)
   for (const name of ['key', 'passphrase-fd', 'sign-with', 'slots']) {
-    if (flags.has(name)) throw new OtaError('USAGE', `--${name} requires --solo`)
+    if (flags.has(name)) throw new OtaError('USAGE', `--${name} is only for a single signer`)
   }
   const cards = await readCards(publisher, flags.list('card'))
   if (cards.length === 0) {
     throw new DelegatingError('USAGE', 'init needs a --card for every signer', {
-      hint: 'each signer runs: ota-publish keys new --label NAME; for a single signer, use --solo',
+      hint: 'each signer runs: ota-publish keys new --label NAME; a single signer needs only --name',
       forOthers: ['keys new']
     })
   }
@@ -98,7 +111,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
   try {
     const { label, drawRoot, feed } = key
     const reader =
-      flags.has('private') && !context.dryRun ? await externalReaderKey(key) : undefined
+      isPrivateAsked(context) && !context.dryRun ? await externalReaderKey(key) : undefined
     const card: Card = {
       label,
       key: key.key,
@@ -124,7 +137,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
     const result = await commitDraft(context, publisher, commit)
     out.note(`back up ${publisher.paths.keys} and the passphrase: nothing can replace this key`)
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
-    else if (flags.has('private')) {
+    else if (isPrivateAsked(context)) {
       const { writeKeyRecord } = await import('../../../publisher/private/key-record.ts')
       await writeKeyRecord(publisher, await requireAuthority(publisher), key, {})
     }
@@ -148,10 +161,11 @@ interface FirstInvite {
 }
 
 async function plannedInvite(
-  { flags }: CommandContext,
+  context: CommandContext,
   { disk }: PublisherContext
 ): Promise<FirstInvite | null> {
-  const slots = flags.count('slots', 1, 65_535)
+  const { flags } = context
+  const slots = flags.count('slots', 1, SLOTS_MAX) ?? (hasUsualDefaults(context) ? SLOTS_MAX : null)
   const path = `${flags.required('name')}.invite`
   if (slots === null) return null
   if (flags.has('open')) throw new OtaError('USAGE', '--open and --slots are mutually exclusive')
@@ -186,7 +200,7 @@ async function soloKey(context: CommandContext, publisher: PublisherContext): Pr
   const label = requested ?? keys[0]?.label ?? 'me'
   const existing = keys.find((key) => key.label === label)
   if (existing === undefined) return await newSoloKey(context, publisher, label)
-  if (context.flags.has('private') && context.flags.has('sign-with') && !existing.isExternal)
+  if (isPrivateAsked(context) && context.flags.has('sign-with') && !existing.isExternal)
     throw new OtaError('USAGE', `key "${label}" decrypts with its passphrase: omit --sign-with`)
   return await openRoleKey(context, publisher, existing)
 }
@@ -240,7 +254,7 @@ function draftTrust(context: CommandContext, publisher: PublisherContext, signer
     attest: flags.count('attest', 0, MEMBERS_MAX),
     membership: isOpen ? 'open' : 'enrolled',
     access: flags.choice('access', ['any', 'members']) ?? 'any',
-    isPrivate: flags.has('private'),
+    isPrivate: isPrivateAsked(context),
     expiresMs: flags.duration('expires') ?? EXPIRES_MS,
     allowSplit: flags.has('allow-split'),
     nowMs: publisher.clock.wallMs()
@@ -252,10 +266,9 @@ function reportTrust(context: CommandContext, draft: Draft) {
   if (body.tag !== 'trust') return {}
   const lines = explainTrust(body.trust)
   const data = { network: id, trust: id, name: body.trust.name, text: lines.join('; ') }
-  // `--solo` has already printed its warning.
-  const isSolo = context.flags.has('solo')
-  context.out.result('init', data, isSolo ? null : lines)
-  if (!isSolo) for (const warning of trustWarnings(body.trust)) context.out.warn(warning)
+  // A sole signer has been warned already.
+  context.out.result('init', data, isSolo(context) ? null : lines)
+  if (!isSolo(context)) for (const warning of trustWarnings(body.trust)) context.out.warn(warning)
   return data
 }
 

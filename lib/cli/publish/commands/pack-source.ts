@@ -22,7 +22,8 @@ import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
 import type { Manifest } from '../../../core/artifact/manifest.ts'
 import { needsUpswell } from '../../../core/base/package-version.ts'
-import { findNormalisedPath } from '../../../host/builder/older-builders.ts'
+import { shortFormSince } from '../../../core/records/ota-json/editor-forms.ts'
+import { findNormalisedPath, hasShortOtaJson } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
@@ -204,9 +205,13 @@ async function warnOfOlderBuilders(
   folder: string,
   manifest: Manifest
 ): Promise<void> {
-  const path = await findNormalisedPath(disk, folder, manifest)
+  const isShort = await hasShortOtaJson(disk, folder)
+  const path = isShort ? 'ota.json' : await findNormalisedPath(disk, folder, manifest)
   if (path === null) return
-  const needs = needsUpswell(`because of ${escapeText(path)}, building this source`, '0.4.0')
+  const needs = needsUpswell(
+    `because of ${escapeText(path)}, building this source`,
+    isShort ? shortFormSince : '0.4.0'
+  )
   out.warn(`${needs}: an older node that gets another tree keeps its current release`)
 }
 

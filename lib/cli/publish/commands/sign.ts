@@ -23,7 +23,7 @@ import type { SyncResult } from '../../../publisher/network/sync-need.ts'
 import { syncOpenHome } from '../home.ts'
 import type { ViewRequest } from '../sync-request.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { showReview } from '../review/show-review.ts'
+import { showReview, type ReviewInput } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
@@ -200,14 +200,18 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
 async function loadDraft(
   context: CommandContext,
   options: Omit<ViewRequest, 'subject'> = {}
-): Promise<LoadedDraft & { readonly sync: SyncResult }> {
+): Promise<ReviewInput & { readonly sync: SyncResult }> {
   const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
   const request = { subject: 'statements', ...options } as const
   const home = authority && (await syncOpenHome(context, { publisher, authority }, request))
   const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
-  return { ...(await loadTrusts(publisher, draft, trustState)), sync: home?.sync ?? 'offline' }
+  return {
+    ...(await loadTrusts(publisher, draft, trustState)),
+    ...(home?.hasOlderNodes && { hasOlderNodes: home.hasOlderNodes }),
+    sync: home?.sync ?? 'offline'
+  }
 }
 
 /** `sync` is null if the commit's own sync is enough, so that mistakes are reported at once. */

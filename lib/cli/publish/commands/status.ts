@@ -70,5 +70,7 @@ function channelRows(
 }
 
 function nameOf({ label, release }: Pick<RolloutSummary, 'label' | 'release'>): string {
-  return `${escapeText(label)}  ${release.slice(0, 8)}`
+  // A release without a version is labelled by its id.
+  const id = release.slice(0, 8)
+  return label === id ? id : `${escapeText(label)}  ${id}`
 }

@@ -21,7 +21,7 @@ import { draftName } from '../../../publisher/drafts/request.ts'
 import { formatJoin } from '../../../core/trust/join-string.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { roleName, trustChanges, trustLines } from '../review/trust.ts'
+import { roleName, trustChanges, trustEffects, trustLines } from '../review/trust.ts'
 import { saveProposedTrust } from '../../../publisher/home/proposed-trust.ts'
 import { warnOfExpiry } from '../../../publisher/home/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
@@ -55,9 +55,11 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
 
 /** `trust propose`: drafts the next trust, which the root keys of both trusts must sign. */
 export async function trustPropose(context: CommandContext): Promise<CommandResult> {
-  const home = await openSyncedHome(context, syncBeforeDecision(context, 'trust'))
-  const { publisher } = home
   const { flags } = context
+  // Only a private trust needs a certain version on the nodes.
+  const request = { ...syncBeforeDecision(context, 'trust'), needsFleet: flags.has('private') }
+  const home = await openSyncedHome(context, request)
+  const { publisher } = home
   const add = []
   for (const text of flags.list('add')) add.push(await readNewMember(publisher, text))
   const drop = flags.list('drop').map((text) => {
@@ -103,7 +105,7 @@ type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate
 
 async function writeTrustDraft(
   context: CommandContext,
-  { publisher, authority: { trustState }, sync }: SyncedHome,
+  { publisher, authority: { trustState }, sync, hasOlderNodes }: SyncedHome,
   edits: TrustEdits
 ): Promise<CommandResult> {
   const { flags, out } = context
@@ -123,7 +125,10 @@ async function writeTrustDraft(
   const next = request.body.trust
   if (!context.dryRun) await saveProposedTrust(publisher, next)
   const data = { trust: request.id, version: next.version, ...diffRoleMembers(before, next) }
-  const text = [...trustChanges(out, before, next), ...explainTrust(next)]
+  const text = [
+    ...trustChanges(out, before, next, hasOlderNodes),
+    ...trustEffects(out, before, next)
+  ]
   // Imported lazily because it loads the network stack.
   const { decide } = await import('../publish-draft.ts')
   if (

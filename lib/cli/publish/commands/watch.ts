@@ -197,6 +197,15 @@ export async function offerAbort(
     nowMs: publisher.clock.wallMs()
   })
   const path = `abort-${out.id(release.id)}.req`
+  const { canSignAlone, decide } = await import('../publish-draft.ts')
+  if (await canSignAlone(context, publisher, draft)) {
+    const result = { tag: 'abort', data: {}, text: [] }
+    const decision = { draft, file: path, subject: `the abort of ${subject}`, result }
+    const decided = await attempt(() => decide(context, publisher, { ...decision, sync: 'synced' }))
+    // Keep watching.
+    if (isOtaError(decided)) out.warn(`${decided.message}; to try again: ${abortCommand(row)}`)
+    return
+  }
   await writeRequest(context, publisher, path, draft)
   out.note(wroteMessage(context, path))
   const files = await signLocally(context, path)

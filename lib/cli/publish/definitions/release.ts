@@ -137,6 +137,7 @@ an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`
       now: nowFlag,
       ...publishFlags
     },
+    dailyFlags: ['wait', 'now', 'channel', 'plan', 'label', 'platform', 'passphrase-fd'],
     examples: ['build --plan fast --wait', 'docker-daemon:shop:1.4 --wait'],
     args: { min: 1, max: 256, what: 'a folder' },
     run: async (context) => (await import('../commands/release.ts')).release(context)
@@ -152,6 +153,7 @@ channel. It needs the usual signatures and continues like "release".`,
       ...republishFlags,
       channel: option('C', 'the same as --to')
     },
+    dailyFlags: ['to', 'wait', 'now', 'plan', 'passphrase-fd'],
     examples: ['staging --to stable'],
     args: { min: 1, max: 1, what: 'a release or channel' },
     run: async (context) => (await import('../commands/promote-rollback.ts')).promote(context)
@@ -174,6 +176,7 @@ roll back a state migration, use "abort".`,
       ),
       ...republishFlags
     },
+    dailyFlags: ['to', 'wait', 'channel', 'passphrase-fd'],
     examples: ['--wait'],
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('../commands/promote-rollback.ts')).rollback(context)

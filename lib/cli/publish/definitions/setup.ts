@@ -105,12 +105,11 @@ journal are not included, so sign with the key on one machine only.`,
   },
   {
     name: 'init',
-    synopsis: [
-      '--name NAME --card CARD... (--enroller CARD... | --open)',
-      '--name NAME --solo [--slots N | --open]'
-    ],
-    description: `Creates a network. With --solo you are the only signer, and the network is ready
-at once. Otherwise the command writes a request for the first trust, which is the list of the
+    synopsis: ['--name NAME', '--name NAME --card CARD... (--enroller CARD... | --open)'],
+    description: `Creates a private network in which you are the only signer. Also creates your
+key if you have none, and writes NAME.invite, the secret file with which nodes join.
+
+For several signers, give --card for each. The command then writes a request for the first trust, which is the list of the
 network's keys and their roles. Every listed key must sign that request.
 
 Addresses are saved in the home, as defaults for later commands and for invites.`,
@@ -121,7 +120,7 @@ Addresses are saved in the home, as defaults for later commands and for invites.
       release: option('K', 'signatures required for a release; default a majority'),
       brake: option('K', 'signatures required for a brake; default 1'),
       enroller: repeatable('CARD', 'a key that may invite nodes'),
-      private: toggle('encrypt releases for signers, builders and enrolled nodes'),
+      private: toggle('encrypt releases; the default unless --card, --solo or --open is given'),
       open: toggle('let anyone join without an invite'),
       beacon: repeatable(
         'CARD',
@@ -134,14 +133,20 @@ Addresses are saved in the home, as defaults for later commands and for invites.
       ...trustFlags,
       output: outputFlag('REQ', 'default t1.req'),
       ...section('Single signer', {
-        solo: toggle('use one key (created if needed) in every role, then sign and commit'),
-        slots: option('N', 'also write NAME.invite for up to N nodes'),
+        solo: toggle(
+          'a single signer, with encryption only if --private and an invite only if --slots is given'
+        ),
+        slots: option('N', 'the most nodes that can ever join with NAME.invite; default 65535'),
         memory,
         ...keyFlags
       }),
       ...addressFlags
     },
-    examples: ['--name demo --card a.card --card b.card --card c.card --enroller a.card'],
+    dailyFlags: ['name', 'bootstrap', 'advertise', 'port'],
+    examples: [
+      '--name shop',
+      '--name demo --card a.card --card b.card --card c.card --enroller a.card'
+    ],
     run: async (context) => (await import('../commands/init.ts')).init(context)
   },
   {

@@ -62,9 +62,9 @@ export const decisionFlags = {
 /** The closing paragraph in the help of those commands. */
 export const decisionHelp = `
 
-Writes a request, then signs and publishes it if this home has enough keys. In a script, pass a
-signing flag such as --passphrase-fd: with -o, --json or no terminal, the command otherwise only
-writes the request.`
+Signs and publishes at once if this home has enough keys, and otherwise writes a request for the
+other signers. In a script, pass a signing flag such as --passphrase-fd: with -o, --json or no
+terminal, the command otherwise only writes the request.`
 
 /** Flags of commands that publish with a single signature. */
 export const reachFlags = {

@@ -376,7 +376,7 @@ async function collectSignatures(
   const input = {
     ...loaded,
     draft: signed(),
-    areNodesNewEnough: older === 0,
+    hasOlderNodes: () => (older === null ? null : older > 0),
     traffic: channelTraffic(session, channel),
     pool: session.peer.pool
   }

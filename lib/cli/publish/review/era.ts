@@ -9,7 +9,7 @@ import { extLines } from './trust.ts'
 
 /** Formats an era statement for review. Throws `ERA_TOO_SOON` for a date nodes would reject. */
 export function eraLines(era: Era): string[] {
-  const { action, name, seq, bit, noticeMs, thresholdPpm, censuses, head } = era
+  const { action, name, seq, bit, noticeMs, thresholdPpm, censuses } = era
   if (action === 'date' && isTooSoon(era)) {
     throw new OtaError('ERA_TOO_SOON', `this date leaves less than ${formatDuration(noticeMs)}`, {
       hint: 'nodes would reject it: draft a later date'
@@ -25,7 +25,6 @@ export function eraLines(era: Era): string[] {
   return [
     `${action} era "${escapeText(name)}"  seq ${seq}, bit ${bit}`,
     ...effects[action].map((line) => `  ${line}`),
-    `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     ...extLines(era.ext)
   ]
 }

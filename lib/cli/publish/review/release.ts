@@ -1,7 +1,7 @@
 /** Formats a release review: what changes, what will run, the download and the plan. */
 import { equal } from '../../../core/base/bytes.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
-import { formatAge, formatDuration } from '../../../core/base/quantities.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 import { MINUTE, formatSize, PPM, DAY, HOUR, SECOND } from '../../../core/base/units.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { diffPlans, planOverrides, reviewPlan } from '../../../publisher/review/plan-review.ts'
@@ -31,13 +31,11 @@ import type { Output } from '../../shared/output.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
 import { planSentence } from '../output/plan.ts'
 import { sourceLines } from './source.ts'
-import { extLines } from './trust.ts'
+import { draftAge, extLines } from './trust.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
-/** An older draft may have been planned for another fleet size. */
-const FRESH_DRAFT_MS = 10 * MINUTE
 /** Settings that have rows of their own. */
 const approvalSetting = /^(?:votes|attest|ext\b)/
 
@@ -58,7 +56,7 @@ export function releaseLines(
     ...headRows(out, draft, review, nowMs),
     ...source.map((line, i) => main(i === 0 ? 'source' : '', i === 0 ? line : line.slice(2))),
     ...artifacts.flatMap((artifact) => artifactRows(out, review, artifact)),
-    ...(isPrivate(release) ? [main('private', 'encrypted for signers and enrolled nodes')] : []),
+    ...(isPrivate(release) ? [detail('private', 'encrypted for signers and enrolled nodes')] : []),
     ...planRows(review),
     ...approvalRows(out, review),
     ...orderWarnings(out, review),
@@ -77,12 +75,11 @@ function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: numbe
   const { channel, kind, epoch, seq, head, notes } = release
   const app = artifacts.find(({ otaJson }) => otaJson !== null)?.otaJson?.name
   const subject = nameOf(out, { id: draft.id, body: release })
-  const ageMs = nowMs - head.issuedMs
   const facts = [
     `${subject}${app === undefined ? '' : ` of ${escapeText(app)}`} on ${channel}`,
     ...(kind === 'code' ? [] : [`kind ${kind}`]),
     previous === null ? 'no earlier release is known here' : `after ${nameOf(out, previous)}`,
-    ...(ageMs < FRESH_DRAFT_MS ? [] : [`drafted ${formatAge(ageMs)}`])
+    ...draftAge(head, nowMs)
   ]
   return [
     main('release', facts.join(', ')),
@@ -96,7 +93,7 @@ function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: numbe
 
 function orderWarnings(
   out: Output,
-  { release, previous: last, higher }: ReleaseReview
+  { release, previous: last, higher, undoesCompleted = false }: ReleaseReview
 ): readonly Row[] {
   const { supersedes, fixes, floor, epoch, seq, label } = release
   const lastSeq = last?.body.epoch === epoch ? last.body.seq : null
@@ -105,7 +102,9 @@ function orderWarnings(
       `the version goes backwards: "${escapeText(label)}" is older than ${nameOf(out, higher)}, and will replace it`,
     planRules(release.policy).endsEarlierRollouts &&
       'hotfix: replaces every release that is rolling out or queued',
-    supersedes && `supersedes ${out.id(supersedes)}: ends its rollout`,
+    (out.options.long || !undoesCompleted) &&
+      supersedes &&
+      `supersedes ${out.id(supersedes)}: ends its rollout`,
     fixes && `fixes ${out.id(fixes)}: ends its rollout, and its nodes upgrade first`,
     floor.tag === 'self' && 'floor self: no node goes below this release',
     floor.tag === 'release' && `floor ${out.id(floor.id)}: no node goes below it`,
@@ -127,7 +126,7 @@ function artifactRows(out: Output, review: ReleaseReview, own: ArtifactReview): 
     (isUsual ? detail : main)('platform', name),
     detail('', `tree ${out.id(artifact.treeDigest)}, core ${out.id(tree.key)}, ${patches}`),
     ...fileRows(own, out.options.long),
-    ...appRows(own, review.release),
+    ...appRows(own, review.release, out.options.long),
     ...downloadRows(out, review, own),
     ...(isOtherBuilt ? [warning(`${name} was not built here: its files are unverified`)] : [])
   ]
@@ -189,7 +188,11 @@ function droppedSettings(
 }
 
 /** What a release will run, according to its `ota.json` and parameters. */
-function appRows(review: ArtifactReview, { kind, policy }: Release): readonly Row[] {
+function appRows(
+  review: ArtifactReview,
+  { kind, policy }: Release,
+  isLong: boolean
+): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
   if (otaJson === null) return []
   const { start, state, network, listen, env, requires, persist, assets = [] } = otaJson
@@ -212,7 +215,7 @@ function appRows(review: ArtifactReview, { kind, policy }: Release): readonly Ro
     ...list('env', variables),
     ...list('egress', network.expect),
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
-    ...(state.class === 'none' ? [] : [main('state', stateText(otaJson))]),
+    ...stateRows(otaJson, isLong),
     ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
     ...list('assets', assetFolders),
     ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
@@ -302,13 +305,17 @@ function paramsRows({ named, changes, restart }: ParamsReview, isLive: boolean):
   ]
 }
 
-function stateText({ state, migrate }: OtaJson): string {
+/** An app that manages its own data and numbers no schema leaves the signer nothing to check. */
+function stateRows({ state, migrate }: OtaJson, isLong: boolean): readonly Row[] {
   const { schema, from, downTo } = state
-  const parts = [`${state.class}, schema ${schema}`]
+  if (state.class === 'none') return []
+  const parts = schema > 0 || isLong ? [`schema ${schema}`] : []
   if (from.length > 0) parts.push(`from ${from.join(' ')}`)
   if (downTo.length > 0) parts.push(`back to ${downTo.join(' ')}`)
-  parts.push(migrate === null ? 'no migration program' : 'with a migration program')
-  return parts.join(', ')
+  if (migrate !== null) parts.push('with a migration program')
+  else if (isLong) parts.push('no migration program')
+  if (state.class === 'external' && parts.length === 0) return []
+  return [main('state', [state.class, ...parts].join(', '))]
 }
 
 /** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */

@@ -3,7 +3,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
-import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
+import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
   reviewRelease,
@@ -20,13 +20,14 @@ import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import {
   type Control,
   retirementOf,
+  retirementSince,
   retirementTag,
   acceptedOutput,
   acceptsErrorOutput
 } from '../../../core/records/authority/control.ts'
+import { isPrivate, privacySince } from '../../../core/records/authority/privacy.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
-import { formatTime } from '../../../host/system/date-time.ts'
 import { formatShare } from '../../../core/base/quantities.ts'
 import {
   revokedClaimsOf,
@@ -41,7 +42,7 @@ import { createPublisherContext } from '../io.ts'
 import { warnOfSecrets, downloadData } from '../output/pack.ts'
 import { eraLines } from './era.ts'
 import { releaseLines } from './release.ts'
-import { trustChanges, trustLines, extLines } from './trust.ts'
+import { draftAge, extLines, issuedLines, trustChanges, trustEffects, trustLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
@@ -55,8 +56,8 @@ export interface ReviewResult {
 }
 
 export interface ReviewInput extends LoadedDraft {
-  /** Whether every node is known to have the version that a release needs. */
-  readonly areNodesNewEnough?: boolean
+  /** Absent if the nodes were not asked. */
+  readonly hasOlderNodes?: OlderNodesCheck
   /** The successful requests a second of each node of the channel, if they are known. */
   readonly traffic?: readonly number[] | null
   /** The fleet's evidence, if peers have supplied it. */
@@ -114,22 +115,25 @@ async function render(
   const { out } = context
   const { body } = draft
   const name = escapeText((body.tag === 'trust' ? body.trust : trust)?.name ?? 'an unknown network')
+  const ageLines = (head: Release['head']): string[] =>
+    draftAge(head, input.publisher.clock.wallMs()).map((line) => `  ${line}`)
+  const dated = (head: Release['head']): string[] => [...issuedLines(out, head), ...ageLines(head)]
   switch (body.tag) {
     case 'release':
       return await showRelease(context, input, { release: body.release, name, builds })
     case 'trust':
-      return await showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
+      return await showTrust(context, input, body.trust, trustState?.trust?.body ?? trust)
     case 'control':
       return {
         data: { control: draft.id, ...controlData(body.control) },
-        lines: controlLines(out, body.control, trustState),
+        lines: [...controlLines(out, body.control, input), ...dated(body.control.head)],
         sentence: `${controlName(out, body.control)} of ${name}`
       }
     case 'revoke': {
       const { invite, slots } = body.revoke
       return {
         data: { revoke: draft.id, invite, slots },
-        lines: revokeLines(out, body.revoke),
+        lines: [...revokeLines(out, body.revoke), ...dated(body.revoke.head)],
         sentence: `revoke of invite ${out.id(invite)} of ${name}`
       }
     }
@@ -137,7 +141,7 @@ async function render(
       const { action, name: era, seq, source, at } = body.era
       return {
         data: { statement: draft.id, era, action, seq, source, at },
-        lines: eraLines(body.era),
+        lines: [...eraLines(body.era), ...dated(body.era.head)],
         sentence: `${action} of era "${escapeText(era)}" of ${name}`
       }
     }
@@ -145,11 +149,16 @@ async function render(
       const { data, lines } = (await import('../variables/review.ts')).describeChange(
         out,
         body.variables,
-        trustState
+        trustState,
+        input.hasOlderNodes
       )
       return {
         data: { ...data, change: draft.id },
-        lines: [...lines, ...extLines(body.variables.ext, forcedChange.tag)],
+        lines: [
+          ...lines,
+          ...ageLines(body.variables.head),
+          ...extLines(body.variables.ext, forcedChange.tag)
+        ],
         sentence: `change ${data.seq} of the variables of ${data.channel} in ${name}`
       }
     }
@@ -164,8 +173,12 @@ async function showRelease(
   shown: { readonly release: Release; readonly name: string; readonly builds: readonly OwnBuild[] }
 ): Promise<RenderedReview> {
   const { publisher, draft, trustState, trust, pool } = input
-  const { areNodesNewEnough = false, traffic = null } = input
+  const { hasOlderNodes, traffic = null } = input
   const { release, name, builds } = shown
+  const { daemon } = release.policy.targeting.requires
+  // Every node of a private network can read private releases.
+  const areNodesNewEnough =
+    (isPrivate(release) && daemon === privacySince) || hasOlderNodes?.(daemon) === false
   const known = { trustState, trust, pool, builds }
   const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
   const review = await reviewRelease(publisher, release, options)
@@ -182,7 +195,7 @@ async function showRelease(
 
 async function showTrust(
   { out }: CommandContext,
-  draft: Draft,
+  { draft, hasOlderNodes }: ReviewInput,
   next: Trust,
   before: Trust | null
 ): Promise<RenderedReview> {
@@ -193,10 +206,15 @@ async function showTrust(
   const changes =
     before === null
       ? ['no earlier trust available for comparison']
-      : [`against trust ${before.version}:`, ...trustChanges(out, before, next)]
+      : [`against trust ${before.version}:`, ...trustChanges(out, before, next, hasOlderNodes)]
+  const compared = version === 1 ? null : before
   return {
     data: { trust: draft.id, version, epoch, expiresMs, ...memberDiff },
-    lines: [...trustLines(out, next), ...(version === 1 ? [] : changes), ...explainTrust(next)],
+    lines: [
+      ...trustLines(out, next, compared === null || out.options.long),
+      ...(version === 1 ? [] : changes),
+      ...trustEffects(out, compared, next)
+    ],
     sentence: `${draftName(draft)} of ${escapeText(next.name)}`
   }
 }
@@ -244,10 +262,9 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
     'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'
 }
 
-const widenAllLines = [
-  '  every node upgrades now, half at a time, without stages or a shadow run; a halt still stops it',
-  '  nodes older than 0.13.0 take it as an ordinary widen, and keep their pace'
-]
+const widenAllSince = '0.13.0'
+const widenAllEffect =
+  'every node upgrades now, half at a time, without stages or a shadow run; a halt still stops it'
 
 function controlData(control: Control): Readonly<Record<string, OutputValue>> {
   const { action, release, reason, resume, stage, lifts, exclude, head } = control
@@ -263,15 +280,22 @@ function controlName(out: Output, control: Control): string {
 }
 
 /** Formats a control statement for review. */
-function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
-  const { action, head, reason, exclude, lifts, floor } = control
+function controlLines(out: Output, control: Control, input: ReviewInput): string[] {
+  const { trustState, hasOlderNodes } = input
+  const { action, reason, exclude, lifts, floor } = control
+  const forOlderNodes = (version: string, effect: string): string[] =>
+    out.options.long || hasOlderNodes?.(version) !== false
+      ? [`  nodes older than ${version} ${effect}`]
+      : []
   const retired = retirementOf(control)
   if (retired !== null) {
     return [
       `retirement of channel ${retired.channel}, up to epoch ${retired.epoch} seq ${retired.seq}`,
       '  its nodes keep their app, new ones install nothing, and its releases are deleted',
-      `  older nodes take it for a pause of ${releaseText(out, control.release, trustState)}`,
-      `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
+      ...forOlderNodes(
+        retirementSince,
+        `take it for a pause of ${releaseText(out, control.release, trustState)}`
+      ),
       ...(reason === '' ? [] : [`  reason "${escapeText(reason)}"`]),
       ...extLines(control.ext, retirementTag)
     ]
@@ -279,10 +303,15 @@ function controlLines(out: Output, control: Control, trustState: TrustState | nu
   const isForAll = action === 'widen' && isImmediate(control)
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
-    ...(isForAll ? widenAllLines : [`  ${EFFECTS[action]}`]),
-    `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
-    `  resume number ${control.resume}${action === 'resume' ? ', a new one' : ', the one in force'}`
+    `  ${isForAll ? widenAllEffect : EFFECTS[action]}`,
+    ...(isForAll
+      ? forOlderNodes(widenAllSince, 'take it as an ordinary widen, and keep their pace')
+      : [])
   ]
+  if (out.options.long || action === 'resume')
+    lines.push(
+      `  resume number ${control.resume}, ${action === 'resume' ? 'a new one' : 'the one in force'}`
+    )
   if (floor.tag === 'self') lines.push('  floor: no node goes below the release it names')
   if (floor.tag === 'release')
     lines.push(`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`)
@@ -303,12 +332,11 @@ function controlLines(out: Output, control: Control, trustState: TrustState | nu
 }
 
 /** Formats an invite revocation for review. */
-function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): string[] {
+function revokeLines(out: Output, { invite, slots, ext }: Revoke): string[] {
   const scope = slots.length === 0 ? 'all slots' : `slots ${slots.join(' ')}`
   return [
     `revoke of invite ${out.id(invite)}: ${scope}`,
     '  its nodes count as absent, but can still download statements and releases',
-    `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     ...revokedClaimsOf({ ext }).map(
       ({ node, slot }) => `  also ends the claim of node ${out.id(node)} to slot ${slot}`
     ),
@@ -321,12 +349,13 @@ function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): string[
   ]
 }
 
-/** For example, `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`; only the id if unknown. */
+/** For example, `release cque4cxk "1.2.0" on stable`; only the id if unknown. */
 function releaseText(out: Output, id: Bytes, trustState: TrustState | null): string {
   const known = trustState === null ? null : findHeldRelease(trustState, id)
   if (known === null) return `release ${out.id(id)} (not stored locally)`
   const { channel, epoch, seq, label } = known.body
-  return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
+  const name = label === '' ? '' : ` "${escapeText(label)}"`
+  return `release ${out.id(id)}${name} on ${channel}${out.options.long ? `, epoch ${epoch} seq ${seq}` : ''}`
 }
 
 /** Stages are numbered from 1, both in the statement and in `watch`. */

@@ -2,6 +2,11 @@
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { ROLE, type Member, type Role } from '../../../core/records/authority/roles.ts'
 import { keptInvitesTags, rotatedKeysOf } from '../../../core/records/authority/kept-invites.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+import type { Release } from '../../../core/records/authority/release.ts'
+import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
+import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { Ext } from '../../../core/records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
@@ -21,25 +26,41 @@ export function roleName(role: number): string {
   return found?.[0] ?? `role ${role}`
 }
 
-export function trustLines(out: Output, trust: Trust): string[] {
+/** An older draft may have been made for a fleet that has changed since. */
+const freshDraftMs = 10 * MINUTE
+
+type Head = Release['head']
+
+export function draftAge({ issuedMs }: Head, nowMs: number): string[] {
+  return nowMs - issuedMs < freshDraftMs ? [] : [`drafted ${formatAge(nowMs - issuedMs)}`]
+}
+
+/** Only `--long` shows it. */
+export function issuedLines(out: Output, { issuedMs, trustVersion }: Head): string[] {
+  return out.options.long ? [`  issued ${formatTime(issuedMs)} under trust ${trustVersion}`] : []
+}
+
+/** The roles and terms of a trust. Without `isFull`, leaves the terms to `trustChanges`. */
+export function trustLines(out: Output, trust: Trust, isFull = true): string[] {
   const rows = trust.roles.map(({ role, threshold, members }) => {
     const labels = members.map((member) => memberText(out, member)).toSorted()
     return [roleName(role), `${threshold} of ${members.length}`, labels.join(', ')]
   })
   const feeds = trust.feeds.map((feed) => out.id(feed)).join(', ')
-  rows.push(['feeds', String(trust.feeds.length), feeds])
+  if (isFull) rows.push(['feeds', String(trust.feeds.length), feeds])
   const { name, version, epoch, membership, access, protoLow, protoHigh } = trust
   const keptChanges = keptChangesOf(trust).size
   const joinRule = membership === 'open' ? 'anyone may join' : 'joining requires an invite'
   const accessRule = access === 'members' ? ', nodes talk to members only' : ''
-  return [
-    `trust ${version} of ${escapeText(name)}  epoch ${epoch}  membership ${membership}`,
-    ...formatTable(rows),
+  const terms = [
     `${joinRule}${accessRule}; gossip protocol ${protoLow} to ${protoHigh}`,
     `issued ${formatTime(trust.issuedMs)}, expires ${formatTime(trust.expiresMs)}`,
-    ...(isPrivate(trust)
-      ? ['releases are encrypted for signers, builders and enrolled nodes']
-      : []),
+    ...(isPrivate(trust) ? ['releases are encrypted for signers, builders and enrolled nodes'] : [])
+  ]
+  return [
+    `trust ${version} of ${escapeText(name)}${isFull ? `  epoch ${epoch}  membership ${membership}` : ''}`,
+    ...formatTable(rows),
+    ...(isFull ? terms : []),
     ...readerLines(out, trust),
     ...keptLines(out, trust),
     ...(keptChanges > 0
@@ -54,7 +75,20 @@ export function trustLines(out: Output, trust: Trust): string[] {
   ]
 }
 
-export function trustChanges(out: Output, before: Trust, next: Trust): string[] {
+/** What the new roles mean, without the sentences that hold already. `--long` has all of them. */
+export function trustEffects(out: Output, before: Trust | null, next: Trust): readonly string[] {
+  if (before === null || out.options.long) return explainTrust(next)
+  // The expiry is among the changes.
+  const known = explainTrust({ ...next, roles: before.roles, membership: before.membership })
+  return explainTrust(next).filter((line) => !known.includes(line))
+}
+
+export function trustChanges(
+  out: Output,
+  before: Trust,
+  next: Trust,
+  hasOlderNodes?: OlderNodesCheck
+): string[] {
   const lines = [...memberChanges(out, before, next), ...thresholdChanges(before, next)]
   for (const feed of next.feeds) {
     if (!before.feeds.some((other) => equal(other, feed))) lines.push(`  + feed ${out.id(feed)}`)
@@ -73,7 +107,8 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   addChange('membership', next.membership, before.membership)
   addChange('access', next.access, before.access)
   addChange('releases', visibility(next), visibility(before))
-  if (isPrivate(next) && !isPrivate(before)) {
+  const mayBeOlder = out.options.long || hasOlderNodes?.(privacySince) !== false
+  if (isPrivate(next) && !isPrivate(before) && mayBeOlder) {
     lines.push(`    nodes before Upswell ${privacySince} keep their app until they are updated`)
   }
   const details = (trust: Trust) => [...readerLines(out, trust), ...keptLines(out, trust)]

@@ -10,13 +10,14 @@ import {
 } from '../../../core/records/authority/variables.ts'
 import { openValues } from '../../../core/trust/private/variable-values.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import { formatTime } from '../../../host/system/date-time.ts'
+import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { exposedNames, readersOf } from '../../../publisher/variables/readers.ts'
 import type { Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { readUserFile } from '../io.ts'
 import { openReaderKey } from '../open-reader.ts'
+import { issuedLines } from '../review/trust.ts'
 import { parseAssignments } from './read-assignments.ts'
 
 const shownMax = 8
@@ -61,24 +62,45 @@ function verdictLines(
   return [...lines, `states the verdict on ${pluralize(unknown, 'change')} that this home lacks`]
 }
 
-export function describeChange(out: Output, change: VariableChange, trustState: TrustState | null) {
+/** An unknown fleet gets the warning once: with the first change of a channel that has releases. */
+function mayMissChange(
+  { channel, seq }: VariableChange,
+  trustState: TrustState | null,
+  hasOlderNodes: boolean | null
+): boolean {
+  const hasReleases = trustState?.releases.some(({ body }) => body.channel === channel) ?? true
+  return hasOlderNodes ?? (seq === 1 && hasReleases)
+}
+
+export function describeChange(
+  out: Output,
+  change: VariableChange,
+  trustState: TrustState | null,
+  hasOlderNodes?: OlderNodesCheck
+) {
   const { channel, seq, edits, head } = change
   const readers = trustState && readersOf(trustState, channel)
   const named = (isUnset: boolean): string[] =>
     edits.filter(({ action }) => (action === 'unset') === isUnset).map(({ name }) => name)
   const [set, unset] = [named(false), named(true)]
-  const trial = isForced(change) ? 'it applies without a trial' : 'one server tries it first'
+  const { long } = out.options
+  const usualTrial = long ? ['one server tries it first'] : []
+  const mayMiss = mayMissChange(change, trustState, hasOlderNodes?.(variablesSince) ?? null)
   const lines = [
     ...(set.length > 0 ? [`sets ${set.join(', ')}`] : []),
     ...(unset.length > 0 ? [`removes ${unset.join(', ')}`] : []),
     ...verdictLines(change, trustState),
     ...readerLines(out, trustState, channel),
-    `${trial}; servers older than ${variablesSince} keep their app without it`,
-    `issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`
+    ...(isForced(change) ? ['it applies without a trial'] : usualTrial),
+    ...(long || mayMiss ? [`servers older than ${variablesSince} keep their app without it`] : [])
   ]
   return {
     data: { channel, seq, set, unset, readers: readers && { ...readers } },
-    lines: [`change ${seq} of the variables of ${channel}`, ...lines.map((line) => `  ${line}`)]
+    lines: [
+      `change ${seq} of the variables of ${channel}`,
+      ...lines.map((line) => `  ${line}`),
+      ...issuedLines(out, head)
+    ]
   }
 }
 

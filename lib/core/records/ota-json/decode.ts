@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/bytes.ts'
+import { fromText, type Bytes } from '../../base/bytes.ts'
 import { readActivate } from './activate-section.ts'
 import {
   namedPortVariable,
@@ -10,7 +10,7 @@ import {
 } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { readImage } from './image-section.ts'
-import { blankComments } from './editor-forms.ts'
+import { blankComments, expandShortForm } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
@@ -63,7 +63,11 @@ const keys = [
  * and fills in the most conservative defaults. Throws `BAD_TREE` with the path and a hint.
  */
 export function decodeOtaJson(bytes: Bytes): OtaJson {
-  const get = new Field(parseJson(bytes, 'ota.json', blankComments), '').object(...keys)
+  const written = parseJson(bytes, 'ota.json', blankComments)
+  const expanded = expandShortForm(written)
+  // The expanded text is what nodes get, so the limits apply to it.
+  const file = expanded === null ? written : parseJson(fromText(expanded))
+  const get = new Field(file, '').object(...keys)
   get('$schema').or('', (field) => field.text(1_024))
   get('ota').oneOf(1)
   const isImage = get('image').or(false, () => true)

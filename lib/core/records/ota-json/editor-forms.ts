@@ -1,4 +1,10 @@
-/** Reduces `ota.json` as editors leave it, with comments, trailing commas and `$schema`, to JSON. */
+/**
+ * The forms of `ota.json` that people write and nodes never see: comments, trailing commas,
+ * `$schema`, and the short form of a web app.
+ */
+import { Field } from './field.ts'
+import type { Json } from './strict-json.ts'
+
 const string = String.raw`"(?:[^"\\\r\n]|\\.)*"`
 const comments = new RegExp(String.raw`${string}|//[^\r\n]*|/\*[^]*?(?:\*/|$)`, 'g')
 const trailingCommas = new RegExp(String.raw`${string}|,(?=\s*[}\]])(?<![[{,:]\s*,)`, 'g')
@@ -22,6 +28,83 @@ export function withoutEditorForms(text: string): string {
   if (withoutSchema === text) return text
   const lines = blankTrailingCommas(withoutSchema).split(/[\r\n]/)
   return lines.map((line) => (line.trim() === '' ? '' : `${line.trimEnd()}\n`)).join('')
+}
+
+/** The first version that can pack the short form. */
+export const shortFormSince = '0.22.0'
+
+type JsonObject = ReadonlyMap<string, Json>
+
+/**
+ * Writes out the short form, in which `health` is a path; null for any other file. The text is part
+ * of a tree's digest, so it must never change: builders of other versions have to reproduce it.
+ */
+export function expandShortForm(file: Json): string | null {
+  const given = objectOf(file)
+  const path = given?.get('health')
+  if (given === null || typeof path !== 'string') return null
+  if (!path.startsWith('/')) {
+    new Field(path, 'health').fail(
+      'expected an object, or a path that begins with "/"',
+      'for a web app, write for example: "health": "/health"'
+    )
+  }
+  if (!given.has('start') && !given.has('image'))
+    new Field(undefined, 'start').fail('is missing', 'for example: "start": ["node", "server.js"]')
+  const address = given.has('listen') ? given.get('listen') : '127.0.0.1:8080'
+  const listen = typeof address === 'string' ? [{ name: 'http', default: address }] : address
+  const name = Array.isArray(address) ? objectOf(address[0])?.get('name') : 'http'
+  const fields = new Map<string, unknown>([['ota', 1], ...given])
+  if (typeof given.get('$schema') === 'string') fields.delete('$schema')
+  fields.set('listen', listen)
+  fields.set('health', { probe: { http: `${typeof name === 'string' ? name : 'http'}:${path}` } })
+  fields.set('handover', withDefaults(given.get('handover'), webHandover(given)))
+  if (!given.has('state')) fields.set('state', { class: 'external' })
+  const lines = [...fields].map(([key, value]) => `  ${stringify(key)}: ${stringify(value)}`)
+  return `{\n${lines.join(',\n')}\n}\n`
+}
+
+/** Two versions run at once unless they would share files. The proxy then holds requests instead. */
+function webHandover(file: JsonObject): Record<string, Json> {
+  const state = objectOf(file.get('state'))
+  const hasFiles =
+    file.has('persist') ||
+    objectOf(file.get('image'))?.has('volumes') === true ||
+    state?.get('class') === 'snapshot' ||
+    state?.get('class') === 'append-only'
+  const listen = file.get('listen')
+  const needsBytes =
+    Array.isArray(listen) && listen.some((entry: Json) => objectOf(entry)?.has('proxyProtocol'))
+  const takesSockets = (file.get('level') ?? 0) !== 0
+  return {
+    class: hasFiles && state?.get('shared') !== true ? 'exclusive' : 'overlap',
+    proxy: needsBytes ? 'bytes' : takesSockets ? 'off' : 'hold'
+  }
+}
+
+/** Anything but an object is left for the decoder to report. */
+function withDefaults(value: Json | undefined, defaults: Record<string, Json>): unknown {
+  if (value === undefined) return defaults
+  const given = objectOf(value)
+  return given === null ? value : new Map([...Object.entries(defaults), ...given])
+}
+
+function objectOf(value: Json | undefined): JsonObject | null {
+  return value instanceof Map ? value : null
+}
+
+/** Keeps the order of keys, and escapes the control characters that `JSON.stringify` leaves. */
+function stringify(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(stringify).join(', ')}]`
+  if (typeof value !== 'object' || value === null) {
+    return JSON.stringify(value).replaceAll(
+      /\p{Cc}/gu,
+      (found) => `\\u00${found.charCodeAt(0).toString(16)}`
+    )
+  }
+  const entries: readonly [unknown, unknown][] =
+    value instanceof Map ? [...value] : Object.entries(value)
+  return `{${entries.map(([key, item]) => `${stringify(key)}: ${stringify(item)}`).join(', ')}}`
 }
 
 /** An unclosed comment is left for the parser to report. */

@@ -18,7 +18,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
       '--memory must be 64MiB to 1GiB, got "1MiB"'
     ],
     [['comit', 'x'], 2, 'unknown command "comit"'],
-    [[...init], 2, 'init needs a --card for every signer'],
+    [[...init, '--root', '2'], 2, 'init needs a --card for every signer'],
     [[...init, ...card], 2, 'no enroller is specified'],
     [
       [...init, ...card, '--open', '--enroller', 'a.card'],

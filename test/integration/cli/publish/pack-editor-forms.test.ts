@@ -2,7 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { findNormalisedPath } from '../../../../lib/host/builder/older-builders.ts'
+import { findNormalisedPath, hasShortOtaJson } from '../../../../lib/host/builder/older-builders.ts'
+import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
+import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { packBuilt } from '../../../../lib/host/builder/build.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
@@ -45,6 +47,28 @@ test('comments and links are normalised at every step', slow, async (t) => {
   t.is(readFileSync(path, 'utf8'), edited, 'the folder is not changed')
   const { manifest } = await packBuilt(disk, signers.file('mine'), '')
   t.is(await findNormalisedPath(disk, signers.file('mine'), manifest), 'link')
+})
+
+test('the short form is written out at every step, for nodes of any version', slow, async (t) => {
+  const signers = await InProcessSigners.solo(t)
+  writeFileSync(signers.file('build/data'), noise(60_000))
+  await signers.must('a', ...release)
+  const short = '{ "name": "app", "start": ["node", "main.js"], "health": "/up" }\n'
+  writeFileSync(signers.file('build/ota.json'), short)
+  const { stdout, stderr } = await signers.run('a', ...pack)
+  t.ok(/\(patch/.test(stdout) && !stderr.includes('needs Upswell'), stdout + stderr)
+  await signers.must('a', 'propose', 'file:r.pack', '-o', 'file:r.req')
+  cpSync(signers.file('build'), signers.file('mine'), { recursive: true })
+  writeFileSync(signers.file('mine/ota.json'), short.replace('\n', '\r\n'))
+  await signers.must('a', 'sign', 'file:r.req', '--build', 'file:mine', '-o', 'file:r.sig')
+  await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
+  t.is(await requiredDaemon(signers), '')
+  t.is(readFileSync(signers.file('build/ota.json'), 'utf8'), short, 'the folder is not changed')
+  t.ok(await hasShortOtaJson(disk, signers.file('mine')))
+  const built = await packBuilt(disk, signers.file('mine'), '')
+  writeFileSync(signers.file('mine/ota.json'), plainOtaJson(fromText(short)))
+  t.absent(await hasShortOtaJson(disk, signers.file('mine')))
+  t.alike((await packBuilt(disk, signers.file('mine'), '')).treeDigest, built.treeDigest)
 })
 
 test('a field that older nodes reject requires its version, and says so', slow, async (t) => {

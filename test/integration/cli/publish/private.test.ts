@@ -74,7 +74,8 @@ test(
     t.is(await codeOf(team.readAs('first.invite', 3, second)), 'NO_KEY')
     t.is(await team.readAs('first.invite', 2, second), secretText('2'))
     const { stdout } = await team.run('a', 'review', second, '--build', 'file:site')
-    t.ok(/private +encrypted.*needs +Upswell 0\.6\.0/s.test(stdout), stdout)
+    const long = (await team.run('a', 'review', second, '--long')).stdout
+    t.ok(/private +encrypted.*needs +Upswell 0\.6\.0/s.test(long), long)
     t.ok(/download +\d+ B from "1"/.test(stdout), 'the patch is shown')
     t.absent(stdout.includes('unknown field'))
   }

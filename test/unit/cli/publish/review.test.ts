@@ -286,9 +286,9 @@ test('a control review shows its release and every limit it sets', async (t) => 
   const abort = ['abort', r2, '--floor', r1, '--reason', 'loses\u200b data', '-o', 'file:abort.req']
   await signers.must('a', ...abort)
   const shown = await signers.run('a', 'review', 'file:abort.req')
-  const named = `release ${r2}  stable epoch 1 seq 2 "2.0.0"`
+  const named = `release ${r2} "2.0.0" on stable`
   t.ok(shown.stdout.startsWith(`abort of ${named}\n  the rollout ends permanently`), shown.stdout)
-  t.ok(shown.stdout.includes(`  floor: no node goes below release ${r1}  stable epoch 1 seq 1`))
+  t.ok(shown.stdout.includes(`  floor: no node goes below release ${r1} "1.0.0" on stable`))
   t.ok(shown.stdout.includes('  reason "loses\\u{200b} data"'))
   const answers = await signers.sign('abort', 'a', 'b')
   const done = await signers.must('a', 'commit', 'file:abort.req', ...answers, '--alone')

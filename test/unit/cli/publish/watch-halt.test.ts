@@ -1,6 +1,6 @@
 // When `watch` sees a halt, it offers to draft and sign an abort. Only the rollout data is faked.
 import test from 'brittle'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { runProgram, type CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
@@ -59,7 +59,7 @@ async function promptAbort(signers: InProcessSigners, release: string, input: re
         commands: [{ ...publishProgram().commands.find(({ name }) => name === 'watch')!, run }]
       },
       {
-        argv: ['watch', '--home', signers.person('a').home],
+        argv: ['watch', '--timeout', '1ms', '--home', signers.person('a').home],
         env: {},
         stdin: new FakeTerminal(input),
         stdout: sink,
@@ -139,6 +139,20 @@ test('watch offers to sign an abort after a halt', async (t) => {
   const [second = ''] = await signers.sign(name, 'b')
   await signers.must('a', 'commit', `file:${name}.req`, `file:${name}.a.sig`, second, '--alone')
   t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
+})
+
+test('watch publishes the abort of a sole signer, and leaves no files', async (t) => {
+  const signers = await InProcessSigners.solo(t)
+  const { release } = await signers.must('a', 'release', 'file:build', '--alone')
+  const before = readdirSync(signers.folder)
+  const wrong = await promptAbort(signers, String(release), ['y', 'n'])
+  t.is(wrong.exit, 0, 'watch continues')
+  t.ok(wrong.text.includes('nothing was published; to try again: ota-publish abort'), wrong.text)
+  const { exit, text } = await promptAbort(signers, String(release), ['y', 'y', 'pass phrase of a'])
+  t.is(exit, 0, text)
+  t.ok(text.includes('is committed'), 'although no peer takes it')
+  t.ok((await signers.run('a', 'log', '--alone')).stdout.includes('  aborted  '), text)
+  t.alike(readdirSync(signers.folder), before)
 })
 
 test('watch shows the vote tally', async (t) => {

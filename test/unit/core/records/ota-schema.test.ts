@@ -26,6 +26,8 @@ const samples: readonly object[] = [
       report: { start: ['a'], schedule: '0 3 * * *', tz: 'Europe/Berlin' }
     }
   },
+  { name: 'a', start: ['a'], health: '/up', listen: '0.0.0.0:80', handover: { warm: 1 } },
+  { ota: 1, name: 'a', image: {}, health: '/', listen, state: { class: 'none' } },
   { ...minimal, verify: { run: ['a'], timeout: 1 } },
   { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
