@@ -53,6 +53,14 @@ export const mutants: Readonly<Record<string, Mutant>> = {
         return isGood && abort?.tag === 'abort' && abort.afterMs > 7 * MINUTE && hasArrival
       })
   },
+  'early-shadow': {
+    description: 'a release that fails an early shadow run has not failed an attempt',
+    edits: [['daemon/node/persisted-state.js', "report.why === 'own'", 'false']],
+    suits: ({ hasShadows, isStaged, steps }) =>
+      hasShadows === true &&
+      !isStaged &&
+      steps.some((step) => step.tag === 'release' && step.quality === 'crash')
+  },
   verdicts: {
     description: 'final verdicts are not stored on disk',
     edits: [['core/evidence/durable-records.js', '...recentOutcomes(rollouts), ', '']],

@@ -54,7 +54,6 @@ export class App extends FakeDeployer {
     super(server.disk, [])
     this.#server = server
     this.#world = world
-    if (world.onShadow) this.plan = { shadow: 'prefer' }
   }
 
   boot(clock: Clock): void {
@@ -67,6 +66,9 @@ export class App extends FakeDeployer {
 
   override perform(command: Command): boolean {
     this.count()
+    // A first install has no shadow run.
+    if (command.tag === 'prepare' && this.#world.onShadow)
+      this.plan = { ...this.plan, shadow: command.from === null ? 'off' : 'prefer' }
     if (command.tag === 'end-shadow') this.#cancelShadow()
     if (command.tag === 'start') this.#start(command.slot, command.release)
     else if (command.tag === 'shadow') this.#shadow(command.op, command.release)
