@@ -59,7 +59,7 @@ export function splitAtTerminator(argv: readonly string[]) {
 
 /** Flags every command of both programs takes. A command may redeclare one to give its own help. */
 export const COMMON_FLAGS: FlagTable = {
-  home: option('DIR', 'the folder that holds keys and state'),
+  home: option('DIR', 'the folder for keys and state'),
   config: option('FILE', 'the configuration file'),
   json: toggle('print JSON lines'),
   long: toggle('print details and whole ids'),

@@ -378,7 +378,8 @@ function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly
 function endorseLines(out: Output, ext: Release['ext']): readonly string[] {
   const endorser = endorserOf(ext)
   if (endorser === 'none') return []
-  if (endorser === 'unreadable') return ['endorsement: unreadable endorser, so nodes will hold']
+  if (endorser === 'unreadable')
+    return ['endorsement: unreadable endorser, so nodes will not install it']
   const subject = `"${escapeText(endorser.name)}" ${out.id(endorser.key)}`
   return [`endorsement: ${subject} must endorse it, in addition to the signers`]
 }

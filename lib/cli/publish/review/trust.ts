@@ -130,7 +130,8 @@ export function extLines(ext: readonly Ext[], ...known: readonly number[]): stri
   return ext
     .filter(({ tag }) => !known.includes(tag))
     .map(({ tag, bytes }) => {
-      const meaning = tag < 128 ? 'critical, current nodes will hold' : 'current nodes ignore it'
+      const meaning =
+        tag < 128 ? 'critical, current nodes will install nothing new' : 'current nodes ignore it'
       return `unknown field ${tag}, ${bytes.byteLength} bytes: ${meaning}`
     })
 }

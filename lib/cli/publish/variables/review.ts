@@ -31,10 +31,10 @@ export function readerLines(out: Output, trustState: TrustState | null, channel:
       keys.map((key) => out.id(key)),
       shownMax
     )})`
-  const servers = invites.length === 0 ? 'no server yet' : `every server of ${listed(invites)}`
+  const servers = invites.length === 0 ? 'no node yet' : `every node of ${listed(invites)}`
   return [
     `readable by: ${signers.map(escapeText).join(', ')}; ${servers}`,
-    ...(excluded.length > 0 ? [`not readable by: the servers of ${listed(excluded)}`] : [])
+    ...(excluded.length > 0 ? [`not readable by: the nodes of ${listed(excluded)}`] : [])
   ]
 }
 
@@ -84,7 +84,7 @@ export function describeChange(
     edits.filter(({ action }) => (action === 'unset') === isUnset).map(({ name }) => name)
   const [set, unset] = [named(false), named(true)]
   const { long } = out.options
-  const usualTrial = long ? ['one server tries it first'] : []
+  const usualTrial = long ? ['one node tries it first'] : []
   const mayMiss = mayMissChange(change, trustState, hasOlderNodes?.(variablesSince) ?? null)
   const lines = [
     ...(set.length > 0 ? [`sets ${set.join(', ')}`] : []),
@@ -92,7 +92,7 @@ export function describeChange(
     ...verdictLines(change, trustState),
     ...readerLines(out, trustState, channel),
     ...(isForced(change) ? ['it applies without a trial'] : usualTrial),
-    ...(long || mayMiss ? [`servers older than ${variablesSince} keep their app without it`] : [])
+    ...(long || mayMiss ? [`nodes older than ${variablesSince} keep their app without it`] : [])
   ]
   return {
     data: { channel, seq, set, unset, readers: readers && { ...readers } },
@@ -136,7 +136,7 @@ export function warnOfExposedVariables(
   trustState: TrustState,
   invites: readonly Uint8Array[] | null
 ): void {
-  const who = invites === null ? 'a removed signer' : 'a revoked machine'
+  const who = invites === null ? 'a removed signer' : 'a revoked node'
   for (const [channel, names] of exposedNames(trustState, invites)) {
     const flag = channel === 'stable' ? '' : ` --channel ${channel}`
     out.warn(

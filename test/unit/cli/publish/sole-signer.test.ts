@@ -102,7 +102,7 @@ test('--long has the facts that a review leaves out', async (t) => {
     for (const fact of facts) t.ok(long.includes(fact) && !brief.includes(fact), fact)
   }
   await draft('env import values')
-  await check('one server tries it first', 'servers older than', 'under trust 1')
+  await check('one node tries it first', 'nodes older than', 'under trust 1')
   await signers.propose('a', 'r')
   await check('external, schema 0, no migration program', 'encrypted for signers', 'older nodes')
   await signers.must('a', 'release', 'build', '--alone')
@@ -112,7 +112,7 @@ test('--long has the facts that a review leaves out', async (t) => {
   await check('gossip protocol', 'feeds', 'may change keys', 're-sign from')
   await draft('env import values')
   const { stdout } = await signers.run('a', 'review', 'r.req', '--alone')
-  t.ok(stdout.includes('servers older than'), 'a fleet that is not known may have such servers')
+  t.ok(stdout.includes('nodes older than'), 'a fleet that is not known may have such nodes')
 })
 
 test('a fleet has no older nodes only if every node is known to be new enough', async (t) => {
