@@ -1,0 +1,22 @@
+/** Checks that the changelog keeps the form that someone who upgrades relies on. */
+import { readFileSync } from 'node:fs'
+import test from 'brittle'
+
+const entries = readFileSync('CHANGELOG.md', 'utf8')
+  .split(/^## /m)
+  .filter((section) => /^\d/.test(section))
+const titleOf = (entry: string): string => entry.slice(0, entry.indexOf('\n'))
+
+test('the newest entry is for this version, and every other names its released commit', (t) => {
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
+  t.is(titleOf(entries[0] ?? ''), version)
+  for (const entry of entries.slice(1)) t.ok(/^Commit [0-9a-f]{7}/m.test(entry), titleOf(entry))
+})
+
+test('an entry has its warnings, one list of upgrade steps and its changes, in this order', (t) => {
+  for (const entry of entries) {
+    const headings = [...entry.matchAll(/^### (.+)$/gm)].map(([, heading]) => heading)
+    const expected = ['Warnings', 'Upgrade steps', 'Changes'].filter((h) => headings.includes(h))
+    t.alike(headings, expected, titleOf(entry))
+  }
+})
