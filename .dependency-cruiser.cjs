@@ -51,6 +51,17 @@ const modules = {
     ['measure', 'host-faults', 'repair'],
     ['runners']
   ],
+  daemon: [
+    ['node'],
+    ['identity'],
+    ['context'],
+    ['membership', 'processes', 'bundles', 'trust-dump'],
+    ['status'],
+    ['control', 'remote', 'systemd'],
+    ['doctor', 'assembly'],
+    ['self-update'],
+    ['run']
+  ],
   publisher: [
     ['context.js'],
     ['open-context.js', 'trust-store.js'],
@@ -79,6 +90,7 @@ const packageOwners = {
 
 const prefixOf = (name) => (name.endsWith('.js') ? name : `${name}/`)
 const inModules = (...names) => `^dist/lib/(${names.map(prefixOf).join('|')})`
+const looseDaemonFile = '^dist/lib/daemon/[^/]+$'
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
 
 /** Within `scope`, each module may import only from itself and from lower layers. */
@@ -106,6 +118,9 @@ module.exports = {
         forbid(`listed-in-${parent}`, unlisted, {})
       ]
     }),
+    // A file at the daemon's top would be outside the order.
+    forbid('daemon-has-no-loose-files', { path: looseDaemonFile }, {}),
+    forbid('loose-daemon-files-are-not-imported', {}, { path: looseDaemonFile }),
     forbid(
       'deploy-knows-no-runner',
       { path: inModules('host/deploy'), pathNot: inModules('host/deploy/runners') },

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import type { DaemonContext } from '../context.ts'
+import type { DaemonContext } from '../context/context.ts'
 import type { BundleStorage } from '../../net/offline/bundle-storage.ts'
 
 export const platform = `${process.platform}-${process.arch}`

@@ -8,7 +8,7 @@ import type { TrafficPort } from '../../core/records/measurement.ts'
 import type { Identity } from '../../net/replica/identity.ts'
 import type { DeploymentReleases, DeploymentView } from '../status/deployment.ts'
 import type { ParamsChange } from '../status/app-params.ts'
-import type { SelfUpdateView } from '../self-update/status.ts'
+import type { SelfUpdateView } from '../status/self-update-view.ts'
 
 /** The dependencies of the control socket handlers, apart from the `Node`. */
 export interface ControlDeps {

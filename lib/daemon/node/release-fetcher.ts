@@ -13,7 +13,7 @@ import { isReleaseName } from '../../core/records/current-pointer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { GuardResult } from './release-guards.ts'
-import type { FetchView } from './status/views.ts'
+import type { FetchView } from './views/views.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import type { NodePorts } from './dependencies.ts'
 

@@ -1,7 +1,7 @@
 import { networkRules } from '../../core/evidence/modes.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
-import type { DaemonContext } from '../context.ts'
+import type { DaemonContext } from '../context/context.ts'
 import { ProcessCoordinator } from './process-coordinator.ts'
 
 /** It works without the network until `connectCoordinator` is called. */

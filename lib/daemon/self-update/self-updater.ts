@@ -8,9 +8,9 @@ import { hasSelfUpdate } from '../../host/config/self-update.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
 import { noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
 import type { Node } from '../node/node.ts'
-import { ResourceGroup, openDaemonContext, type DaemonContext } from '../context.ts'
-import { hostFacts, openNode } from '../open-node.ts'
-import { selfUpdateView, type SelfUpdateView } from './status.ts'
+import { ResourceGroup, openDaemonContext, type DaemonContext } from '../context/context.ts'
+import { hostFacts, openNode } from '../assembly/open-node.ts'
+import { selfUpdateView, type SelfUpdateView } from '../status/self-update-view.ts'
 import type { Own } from '../../net/replica/replication.ts'
 
 const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const

@@ -6,7 +6,7 @@ import type { StatusReport } from '../../core/records/status-report.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import type { StatusView } from '../node/status/views.ts'
+import type { StatusView } from '../node/views/views.ts'
 
 export function ownProblems(
   status: StatusView,

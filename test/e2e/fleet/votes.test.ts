@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
+import type { StatusView } from '../../../lib/daemon/node/views/views.ts'
 import { keyPairFromSeed } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { publish, tryPublish } from '../../demo/processes.ts'

@@ -14,7 +14,7 @@ import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
-import { withInviteSettings } from '../../../daemon/invite-settings.ts'
+import { withInviteSettings } from '../../../daemon/identity/invite-settings.ts'
 import { finding, type Finding } from '../../../host/deploy/diagnostics/finding.ts'
 
 /** Checks the configuration, the machine, the home and the network. */

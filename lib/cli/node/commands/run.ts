@@ -62,7 +62,7 @@ async function withInviteAddresses(
   loaded: LoadedConfig
 ): Promise<LoadedConfig> {
   const { withInviteSettings, withoutReplacedInvite } =
-    await import('../../../daemon/invite-settings.ts')
+    await import('../../../daemon/identity/invite-settings.ts')
   const home = resolveHome(context)
   const own = await withoutReplacedInvite(home, loaded)
   const config = await withInviteSettings(home, own, { save: true })
@@ -168,7 +168,7 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   const loaded = await loadOnlineConfig(context)
   const { config, origins, warnings = [] } = loaded
   for (const warning of warnings) log('env-file-ambiguous', { text: formatConfigError(warning) })
-  const { runDaemon } = await import('../../../daemon/run-daemon.ts')
+  const { runDaemon } = await import('../../../daemon/run/run-daemon.ts')
   const { signal, rest } = context
   const home = resolveHome(context)
   const { emptiedEnvFileWarnings } = await import('../emptied-env-file.ts')
@@ -193,7 +193,7 @@ async function announceShutdown(context: CommandContext): Promise<CommandResult>
   // An env file that is missing is not waited for.
   const loaded = requireValid(await validateConfig(configInputs(context)))
   const { config } = await withInviteAddresses(context, loaded)
-  const { giveShutdownNotice } = await import('../../../daemon/shutdown-notice.ts')
+  const { giveShutdownNotice } = await import('../../../daemon/run/shutdown-notice.ts')
   await giveShutdownNotice(resolveHome(context), config, noop)
   return {}
 }
@@ -222,7 +222,7 @@ async function saveInviteFlags(context: CommandContext, log: Log): Promise<void>
 /** `ota-node seed`. */
 export async function seed(context: CommandContext): Promise<CommandResult> {
   const { config } = await loadOnlineConfig(context)
-  const { runSeeder } = await import('../../../daemon/run-seeder.ts')
+  const { runSeeder } = await import('../../../daemon/run/run-seeder.ts')
   const { signal, out } = context
   const log = await createLog(context)
   await logIgnoredDropIns(context, log)

@@ -14,8 +14,11 @@ import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-
 import { addressesOf } from '../../../core/records/authority/invite-addresses.ts'
 import { privateAuthorities } from '../../shared/private-authorities.ts'
 import { proxySettings } from './proxy-settings.ts'
-import { authorityPath } from '../../../daemon/dial-environment.ts'
-import { readInviteAddresses, saveInviteAddresses } from '../../../daemon/invite-settings.ts'
+import { authorityPath } from '../../../daemon/context/dial-environment.ts'
+import {
+  readInviteAddresses,
+  saveInviteAddresses
+} from '../../../daemon/identity/invite-settings.ts'
 import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
 import { realRandom } from '../../../host/system/random.ts'

@@ -10,7 +10,7 @@ import { isActive, journalTail } from '../../../daemon/systemd/service-manager.t
 import type { Code } from '../../../core/base/error-codes.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { isServing } from '../../../daemon/status/app-state.ts'
-import type { WhyView } from '../../../daemon/node/status/views.ts'
+import type { WhyView } from '../../../daemon/node/views/views.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { resolveHome, askDaemon } from '../paths.ts'
 import { formatDownloadProgress } from '../views/download-progress.ts'

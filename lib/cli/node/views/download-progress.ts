@@ -1,5 +1,5 @@
 import { SECOND, formatSize } from '../../../core/base/units.ts'
-import type { FetchView } from '../../../daemon/node/status/views.ts'
+import type { FetchView } from '../../../daemon/node/views/views.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 

@@ -1,6 +1,6 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import type { ReleaseView, RolloutStatus } from '../../../daemon/node/status/views.ts'
+import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { holdText, statusRows } from './status.ts'
 

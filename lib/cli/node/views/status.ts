@@ -6,7 +6,7 @@ import type {
   StatusView,
   RollbackView,
   EraView
-} from '../../../daemon/node/status/views.ts'
+} from '../../../daemon/node/views/views.ts'
 import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
@@ -14,7 +14,7 @@ import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
-import type { SelfUpdateView } from '../../../daemon/self-update/status.ts'
+import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'

@@ -4,7 +4,7 @@ import type {
   DrawView,
   PositionView,
   QueuedView
-} from '../../../daemon/node/status/views.ts'
+} from '../../../daemon/node/views/views.ts'
 import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
 import { printable, detailLines } from '../../../daemon/status/failure-details.ts'

@@ -9,7 +9,7 @@ import { planHome, prepareHome } from '../../../../lib/cli/node/setup/prepare-ho
 import { runProgram } from '../../../../lib/cli/shared/program.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
-import { openDaemonContext } from '../../../../lib/daemon/context.ts'
+import { openDaemonContext } from '../../../../lib/daemon/context/context.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'

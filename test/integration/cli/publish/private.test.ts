@@ -27,7 +27,7 @@ import { PackCache } from '../../../../lib/core/artifact/pack-cache.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
-import { runSeeder } from '../../../../lib/daemon/run-seeder.ts'
+import { runSeeder } from '../../../../lib/daemon/run/run-seeder.ts'
 import { FileCache } from '../../../../lib/host/system/file-cache.ts'
 import { decodePackFile } from '../../../../lib/publisher/pack/pack.ts'
 

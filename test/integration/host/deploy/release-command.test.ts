@@ -7,7 +7,10 @@ import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { opDefaults } from '../../../../lib/core/cutover/edges/operation.ts'
 import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
 import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
-import { countNodesAhead, withCommandPhase } from '../../../../lib/daemon/first-install-order.ts'
+import {
+  countNodesAhead,
+  withCommandPhase
+} from '../../../../lib/daemon/status/first-install-order.ts'
 import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
 import {
   ReleaseCommand,

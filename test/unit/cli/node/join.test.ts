@@ -5,7 +5,7 @@ import test, { type TestContext } from 'brittle'
 import { concat } from '../../../../lib/core/base/bytes.ts'
 import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import { saveFlags } from '../../../../lib/cli/node/saved-flags.ts'
-import { withoutReplacedInvite } from '../../../../lib/daemon/invite-settings.ts'
+import { withoutReplacedInvite } from '../../../../lib/daemon/identity/invite-settings.ts'
 import { toLine } from '../../../../lib/core/trust/z32-file.ts'
 import {
   decodeInvite,

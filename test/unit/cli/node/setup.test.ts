@@ -8,7 +8,7 @@ import {
 } from '../../../../lib/cli/node/setup/choose-service.ts'
 import { judgeStart } from '../../../../lib/cli/node/setup/wait-for-app.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
-import type { WhyView } from '../../../../lib/daemon/node/status/views.ts'
+import type { WhyView } from '../../../../lib/daemon/node/views/views.ts'
 import { serveNode } from '../../../support/cli/served-node.ts'
 
 const demo: ExistingService = {

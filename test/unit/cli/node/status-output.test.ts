@@ -6,7 +6,7 @@ import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.t
 import { formatStatus as linesAt } from '../../../../lib/cli/node/views/status.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
 import { formatWhy } from '../../../../lib/cli/node/views/why.ts'
-import type { StatusView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
+import type { StatusView, WhyView } from '../../../../lib/daemon/node/views/views.ts'
 
 const nowMs = 1_760_000_000_000
 const statusLines = (view: NodeStatus): readonly string[] => linesAt(view, nowMs)

@@ -3,7 +3,7 @@
 import test from 'brittle'
 import { equal, fromHex, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
-import type { PositionView } from '../../../../lib/daemon/node/status/views.ts'
+import type { PositionView } from '../../../../lib/daemon/node/views/views.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { draw64, drawHash } from '../../../../lib/core/trust/draw.ts'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'

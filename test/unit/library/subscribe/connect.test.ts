@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { connect, type NodeStatus, type NodeWhy } from '../../../../lib/index.ts'
-import type { StatusView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
+import type { StatusView, WhyView } from '../../../../lib/daemon/node/views/views.ts'
 import { idOfStatement } from '../../../support/core/statements.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { second, serveNode } from '../../../support/cli/served-node.ts'

@@ -1,0 +1,36 @@
+/** Connects the stop guard to the network and the installed releases. */
+import { isAtLeast } from '../../core/base/parse.ts'
+import { groupSince } from '../../core/records/frames/group.ts'
+import type { Deployer } from '../../host/deploy/deployer.ts'
+import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
+import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import type { DaemonContext } from '../context/context.ts'
+import type { GroupPort } from '../node/stop-guard/group-port.ts'
+
+export function createGroupPort(
+  { disk, random }: Pick<DaemonContext, 'disk' | 'random'>,
+  gossip: Pick<GossipNetwork, 'remote' | 'status'>,
+  deployer: Pick<Deployer, 'home' | 'services' | 'settings' | 'hasFailedProbe' | 'hooks'>
+): GroupPort {
+  return {
+    random,
+    hook: deployer.hooks,
+    exchange: gossip.remote.group,
+    async limitOf(release) {
+      const { handover } = await readOtaJson(disk, deployer.home.tree(release))
+      const { maxUnavailable, groupBy = null } = handover
+      return maxUnavailable === undefined ? null : { maxUnavailable, groupBy }
+    },
+    hasFailedProbe() {
+      const { service }: RunnerStatus = deployer.services.status()
+      return deployer.hasFailedProbe || service?.health === 'bad'
+    },
+    onBlocked: (reason) => deployer.settings.refuseRestart(reason),
+    isOutdated(key) {
+      const report = gossip.status.table.reportOf(key)
+      if (report === null) return false
+      return report.kind === 'library' || !isAtLeast(report.version ?? '0', groupSince)
+    }
+  }
+}

@@ -1,0 +1,112 @@
+import { backUpStatements } from '../../core/authority/statement-backup.ts'
+import type { Log, Clock } from '../../core/base/ports.ts'
+import type { LoadedConfig } from '../../host/config/read-config.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
+import { localApp } from '../../host/config/app-settings.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { inBackground, type Closable } from '../../core/base/resource.ts'
+import { isOtaError, orNull } from '../../core/base/errors.ts'
+import type { Own } from '../../net/replica/replication.ts'
+import { detectShutdown } from './shutdown.ts'
+import { waitForDisk } from './wait-for-disk.ts'
+import { launchedUser } from './launched-user.ts'
+import { openDaemonContext, withResources } from '../context/context.ts'
+import { SelfUpdater } from '../self-update/self-updater.ts'
+import { statementBackupPath } from '../context/open-authority.ts'
+import { openNode } from '../assembly/open-node.ts'
+import { waitForAddress } from './late-address.ts'
+import { renewMembership } from '../membership/membership-monitor.ts'
+
+const checkIntervalMs = 10 * SECOND
+
+/**
+ * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
+ * aborts, and rejects on a fatal error.
+ */
+export async function runDaemon(
+  home: string,
+  config: NodeConfig,
+  options: {
+    readonly log: Log
+    readonly signal: AbortSignal
+    readonly rest: readonly string[] | null
+    /** The keys that the operator set. */
+    readonly origins: ReadonlyMap<string, string>
+    /** Reads the configuration again; null while it is invalid. */
+    readonly readConfig: () => Promise<LoadedConfig | null>
+  }
+): Promise<void> {
+  const { log, signal, rest } = options
+  const context = await openDaemonContext(home, config, log)
+  const fatal = new AbortController()
+  // The launcher starts the daemon again, and the app keeps running.
+  const restart = new AbortController()
+  const onFatal = (error: unknown): void => fatal.abort(error)
+  const local = localApp(config, rest, options.origins)
+  const selfUpdate = new SelfUpdater(home, config, log)
+  const user = await launchedUser(home, config.app.user)
+  const state = { isOpen: false, isShutdown: false }
+  const isShutdown = (): boolean => state.isShutdown
+  const run = async (own: Own): Promise<boolean> => {
+    const node = await openNode(context, {
+      own,
+      local,
+      onFatal,
+      isShutdown,
+      deployer: { user },
+      // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
+      beforeNetwork: async (hasApp) => {
+        if (hasApp) await waitForAddress(context, config.swarm.host, signal)
+      },
+      self: async () => await selfUpdate.view()
+    })
+    state.isOpen = true
+    own(backUpStatements(context, statementBackupPath(home)))
+    const isClockConfirmed = async (): Promise<boolean> => {
+      const { peers, alarms } = await node.status()
+      return peers > 0 && !alarms.includes('CLOCK_SKEW')
+    }
+    const checkMembership = async (): Promise<void> => {
+      if (await renewMembership(context, isClockConfirmed)) restart.abort()
+    }
+    own(repeat(context.clock, checkIntervalMs, checkMembership))
+    // Changed settings apply at once only while the app cannot run. One that works is not disturbed.
+    const checkSettings = async (): Promise<void> => {
+      const loaded = node.awaitsNewSettings() ? await options.readConfig() : null
+      const current = loaded && localApp(loaded.config, rest, loaded.origins)
+      if (current === null || JSON.stringify(current) === JSON.stringify(local)) return
+      log('settings-changed', { text: 'the app is tried again with its new settings' })
+      restart.abort()
+    }
+    own(repeat(context.clock, checkIntervalMs, checkSettings))
+    await own(selfUpdate).open(isShutdown)
+    await Promise.race([fatal.signal, restart.signal, signal].map(waitForAbort))
+    const hasFailed = fatal.signal.aborted
+    state.isShutdown = (hasFailed || signal.aborted) && (await detectShutdown(context, signal))
+    return hasFailed
+  }
+  const hasFailed = await withResources(run).catch(async (error: unknown) => {
+    const mayWait = !state.isOpen && !signal.aborted && !isOtaError(error, 'LOCKED')
+    if (mayWait && (await orNull(() => waitForDisk(context, signal))) === true) return false
+    throw error
+  })
+  if (hasFailed) fatal.signal.throwIfAborted()
+}
+
+/** Resolves when `signal` aborts. */
+export async function waitForAbort(signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return
+  await new Promise<void>((resolve) => {
+    signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}
+
+function repeat(clock: Clock, intervalMs: number, task: () => Promise<void>): Closable {
+  const schedule = () =>
+    clock.after(intervalMs, () => {
+      cancel = schedule()
+      task().catch(inBackground)
+    })
+  let cancel: () => void = schedule()
+  return { close: () => cancel() }
+}

@@ -1,0 +1,46 @@
+/**
+ * Announces a shutdown for a daemon that could not, because it was restarting. Peers still hold the
+ * status of the daemon before it, and would take the server for lost.
+ */
+import type { Log } from '../../core/base/ports.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
+import { hasSelfUpdate } from '../../host/config/self-update.ts'
+import { trackAuthority } from '../../net/replica/replication.ts'
+import { createNodeNetwork, openDaemonContext, withResources } from '../context/context.ts'
+import type { DaemonContext } from '../context/context.ts'
+import { openSelfUpdateContext } from '../self-update/self-updater.ts'
+
+const searchMs = 5 * SECOND
+const pollMs = 50
+
+export async function giveShutdownNotice(
+  home: string,
+  config: NodeConfig,
+  log: Log
+): Promise<void> {
+  if (config.policy.status === 'off') return
+  const contexts = [await openDaemonContext(home, config, log)]
+  if (hasSelfUpdate(config)) contexts.push(await openSelfUpdateContext(home, config, log))
+  await Promise.all(contexts.map(markStatusFinal))
+}
+
+/** Gets this node's last status from a peer, and publishes it again as the final one. */
+async function markStatusFinal(context: DaemonContext): Promise<void> {
+  const { clock, pool, authority, identity } = context
+  await withResources(async (own) => {
+    own(trackAuthority(pool, authority))
+    const options = { running: () => null, retriesPorts: true, servesBytes: false }
+    const gossip = own(await createNodeNetwork(context, options))
+    await gossip.ready()
+    const lastStatus = () => gossip.status.table.reportOf(identity.pair.key)
+    const untilMs = clock.steadyMs() + searchMs
+    while (lastStatus() === null && clock.steadyMs() < untilMs) await sleep(clock, pollMs)
+    const last = lastStatus()
+    if (last === null || last.hasStopped === true) return
+    const systemMs = (): number => clock.systemMs()
+    gossip.status.report({ pair: identity.pair, read: () => last, systemMs })
+    await gossip.status.leave()
+  })
+}
