@@ -5,10 +5,11 @@ import { createServer } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import test, { type TestContext } from 'brittle'
 import { viewInput } from '../../../../lib/core/artifact/input-view.ts'
+import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import { InProcessSigners, loopback, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import {
   app,
   archiveOf,
@@ -61,6 +62,21 @@ function zstdFrames(tar: Buffer): Buffer {
 async function pack(team: InProcessSigners, ...args: string[]) {
   return await team.must('a', 'pack', ...args, '--no-patches')
 }
+
+test('a short ota.json packs like its full form, also through the API', slow, async (t) => {
+  const short = { name: 'web', image: {}, health: '/' }
+  const team = await workspace(t, short)
+  writeFolder('oci', layoutOf(image))
+  await team.must('a', 'init', '--name', 'web', ...loopback)
+  const publisher = createPublisher({ home: team.person('a').home, network: false })
+  const request = await publisher.propose(await publisher.pack('oci'))
+  const signature = await publisher.sign(request, { passphrase: team.person('a').passphrase })
+  await publisher.commit(request, [signature])
+  const { treeDigest } = await pack(team, 'oci')
+  fs.writeFileSync('ota.json', plainOtaJson(fs.readFileSync('ota.json')))
+  t.is((await pack(team, 'oci'))['treeDigest'], String(treeDigest))
+  t.is((await team.must('a', 'release', 'oci', '--alone'))['published'], false, 'it is unchanged')
+})
 
 test('every form of an image has one digest', slow, async (t) => {
   const team = await workspace(t)
