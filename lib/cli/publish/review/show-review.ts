@@ -175,22 +175,26 @@ async function showRelease(
   const { publisher, draft, trustState, trust, pool } = input
   const { hasOlderNodes, traffic = null } = input
   const { release, name, builds } = shown
-  const { daemon } = release.policy.targeting.requires
-  // Every node of a private network can read private releases.
-  const areNodesNewEnough =
-    (isPrivate(release) && daemon === privacySince) || hasOlderNodes?.(daemon) === false
   const known = { trustState, trust, pool, builds }
   const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
   const review = await reviewRelease(publisher, release, options)
   const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
   const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
-  const withFleet = { ...review, areNodesNewEnough, traffic }
+  const withFleet = { ...review, areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes), traffic }
   return {
     data: releaseData(draft, review),
     lines: releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
   }
+}
+
+/** An unknown fleet gets the warning once: with the release that raises the required version. */
+function mayLeaveNodes({ release, last }: ReleaseReview, hasOlderNodes?: OlderNodesCheck): boolean {
+  const { daemon } = release.policy.targeting.requires
+  // Every node of a private network can read private releases.
+  if (daemon === '' || (isPrivate(release) && daemon === privacySince)) return false
+  return hasOlderNodes?.(daemon) ?? last?.body.policy.targeting.requires.daemon !== daemon
 }
 
 async function showTrust(

@@ -9,7 +9,11 @@ import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
 import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
-import { InProcessSigners, loopback, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import {
+  InProcessSigners,
+  loopback,
+  useFastKeyDerivation
+} from '../../../support/cli/in-process-cli.ts'
 import {
   app,
   archiveOf,

@@ -115,6 +115,18 @@ test('--long has the facts that a review leaves out', async (t) => {
   t.ok(stdout.includes('nodes older than'), 'a fleet that is not known may have such nodes')
 })
 
+test('an unknown fleet is warned of a required version once', async (t) => {
+  const signers = await InProcessSigners.solo(t)
+  const isWarned = async (version: string, daemon: string): Promise<boolean> => {
+    signers.writeBuild('build', version, { requires: { daemon } })
+    const { stdout } = await signers.run('a', 'release', 'file:build', '--alone', '-y')
+    return stdout.includes(`Upswell ${daemon} or newer`)
+  }
+  t.ok(await isWarned('1.0.0', '0.20.0'))
+  t.absent(await isWarned('1.1.0', '0.20.0'))
+  t.ok(await isWarned('1.2.0', '0.21.0'))
+})
+
 test('a fleet has no older nodes only if every node is known to be new enough', async (t) => {
   const signers = await InProcessSigners.solo(t)
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
