@@ -1,5 +1,5 @@
 /** A machine with a disk of its own, on which one node follows a channel of its own. */
-import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
@@ -79,6 +79,13 @@ export class Machine {
   /** Runs a command on the machine, if it is on. A remount reaches no other namespace. */
   run(...command: string[]): void {
     if (this.isOn) execFileSync('nsenter', ['-t', `${this.#launcherPid()}`, '-m', '-p', ...command])
+  }
+
+  /** Why the node has not installed the newest release, in its own words. */
+  why(): string {
+    const args = [binPath('ota-node'), 'why', '--home', this.home]
+    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    return stdout + stderr
   }
 
   #launcherPid(): number {

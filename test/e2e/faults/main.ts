@@ -99,7 +99,9 @@ async function tryFaults(team: Team, machine: Machine, faults: readonly Fault[])
     } finally {
       for (const ending of endings) await ending.end?.()
     }
-    await install(machine, missed)
+    await install(machine, missed).catch((error: unknown) => {
+      throw new Error(`${errorMessage(error)}\n${machine.why()}`)
+    })
     const isUnlisted = async () => (await team.problemsOf(machine.name)).length === 0
     await expect(machine, 'an empty list of problems', 90, isUnlisted)
     return missed

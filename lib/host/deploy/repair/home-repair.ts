@@ -40,7 +40,14 @@ export class HomeRepair {
       return [pointer?.release, pointer?.prev?.release, op?.release].includes(release)
     }
     const hasDownload = async (op: number) => (await disk.stat(home.work(op))) !== null
-    this.trees = new TreeRepair({ ...deps, source, isNeeded, files: this.#files })
+    // A newer release may have been refused because it needed the damaged files.
+    const onRepaired = (): void => {
+      for (const { release, active, why, code } of state().quarantine) {
+        if (active && why === 'host' && code === 'unavailable')
+          deps.emit({ tag: 'retry', release, isRepaired: true })
+      }
+    }
+    this.trees = new TreeRepair({ ...deps, source, isNeeded, onRepaired, files: this.#files })
     this.guard = new StartGuard({ ...deps, repair: this.trees, files: this.#files, hasDownload })
   }
 

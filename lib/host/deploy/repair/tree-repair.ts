@@ -17,6 +17,7 @@ interface TreeRepairDeps extends HomeContext {
   readonly source: TreeSource
   /** Whether the release is still installed, kept for a rollback or being installed. */
   readonly isNeeded: (release: string) => boolean
+  readonly onRepaired: () => void
 }
 
 /** Checks installed trees, and repairs damaged ones as soon as a source has the release. */
@@ -103,6 +104,7 @@ export class TreeRepair {
       const { signal } = this.#attempt
       try {
         await this.#restore(release, signal)
+        this.#deps.onRepaired()
         return true
       } catch (error) {
         if (signal.aborted) continue
