@@ -129,6 +129,8 @@ export function haveAllJoined({ input, facts: { rollout } }: Context): boolean {
   return (
     members.length >= rollout.stagePlan.nodes &&
     members.every(hasJoined) &&
+    // One that runs the release has taken the turn, and its report may have been lost.
+    ![...presence.values()].some(({ running }) => rollout.hex.startsWith(running)) &&
     // A new node sends its presence before its census entry.
     [...presence].every(([hex, { subject }]) => subject !== rollout.subject || known.has(hex))
   )

@@ -10,7 +10,7 @@ import {
 } from '../../../support/histories/history.ts'
 import { play } from '../../../support/histories/world.ts'
 
-const seeds = [32, 34, 39, 56, 111, 117, 157, 197, 249, 301]
+const seeds = [32, 34, 39, 56, 111, 117, 121, 157, 197, 249, 301]
 const states = [
   'a canary departs',
   'a first install fails',
