@@ -28,6 +28,7 @@ test('a good release takes the time that the review estimates', async (t) => {
     [3, 10, 6],
     [10, 10, 8],
     [3, 1, 14],
+    [3, 0.08, 17],
     [1, 0, 10],
     [3, 0, 14]
   ] as const

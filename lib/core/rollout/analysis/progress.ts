@@ -1,7 +1,12 @@
 /** Says what an analysis is waiting for. No decision depends on it. */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { AwaitedEvidence, AwaitedKind } from '../../records/node-pace.ts'
-import { isMeasuredAt, nextResult, type AnalysisSettings } from '../plan/analysis-settings.ts'
+import {
+  isMeasuredAt,
+  minRequests,
+  nextResult,
+  type AnalysisSettings
+} from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
 import { blockMs, type History } from './baseline.ts'
 import { earlyResultsOf, isRising } from './early-result.ts'
@@ -15,7 +20,8 @@ export function recentRequestRate(history: History, nowMs: number): number {
   const blocks = history.filter(({ fromMs }) => fromMs > nowMs - recentMs)
   const good = blocks.reduce((sum, { sample }) => sum + userOutcomes(sample).good, 0)
   const sinceMs = Math.min(nowMs - blockMs / 4, ...blocks.map(({ fromMs }) => fromMs))
-  return (SECOND * good) / (nowMs - sinceMs)
+  // A few requests, such as someone's check of a new server, do not show that more will follow.
+  return (SECOND * good) / (good < minRequests ? recentMs : nowMs - sinceMs)
 }
 
 /** Null if the analysis has measured the version, or has found a regression. */

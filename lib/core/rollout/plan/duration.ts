@@ -94,7 +94,10 @@ function resultTimesMs(policy: Policy, fleet: Fleet, step: number): readonly num
   const laterIdleMs = isMostlyMeasured(policy, fleet) ? followsMeasured : followMs
   return effectiveRates(policy, fleet).map((rate) => {
     if (!isMeasuredAt(rate, settings)) return step === 0 ? idleMs : laterIdleMs
-    return nextResult(settings, step === 0 ? firstResults : laterResults, { rate }).leftMs
+    if (step === 0) return nextResult(settings, firstResults, { rate }).leftMs
+    // A later node does not wait for the requests that a measurement needs.
+    const latestMs = laterResults.at(-1)?.afterMs ?? Infinity
+    return Math.min(latestMs, nextResult(settings, laterResults, { rate }).leftMs)
   })
 }
 

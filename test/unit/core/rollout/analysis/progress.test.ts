@@ -66,4 +66,10 @@ test('the request rate is that of the last minutes, without health checks', (t) 
     rates.join()
   )
   t.is(recentRequestRate(history, HOUR), 0)
+  const few = sampleBetween(
+    null,
+    { http: null, metrics: {}, routes: { 'GET /': route(6) } },
+    SECOND
+  )
+  t.is(recentRequestRate(recordSample([], 'old', few, 0), MINUTE), 0.01, 'a few are no steady rate')
 })
