@@ -5,17 +5,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
 
-/** The maximum number of modules a command may load, and folders it must not load from. */
+/** The maximum number of modules a command may load, and the paths that it must not load. */
 interface LoadBudget {
   readonly call: string
   readonly max: number
   readonly without?: readonly string[]
 }
 
-const online = ['gossip', 'feed', 'node']
-const network = [...online, 'evidence', 'sim']
+const online = ['net/gossip', 'net/feed', 'daemon/node']
+const network = [...online, 'core/evidence/pool', 'publisher/sim']
 
-const daemon = [...network, 'artifact', 'authority']
+const daemon = [...network, 'core/artifact', 'core/authority']
 const someNetwork = 'y'.repeat(51) + 'o'
 
 // Each command loads its code, then exits for lack of a daemon, network or file.
@@ -63,7 +63,7 @@ test('a command loads only what it needs', { timeout: 150_000 }, (t) => {
     const files = loadedBy(call, folder)
     t.comment(`${call}: ${files.length} modules`)
     t.ok(files.length > 10 && files.length <= max, `${call}: at most ${max} (npm run build)`)
-    const forbidden = files.filter((file) => without.some((dir) => file.startsWith(`${dir}/`)))
+    const forbidden = files.filter((file) => without.some((dir) => file.startsWith(dir)))
     t.alike(forbidden, [], `${call}: nothing of ${without.join(', ')}`)
   }
 })
