@@ -72,7 +72,7 @@ async function eventsOf(servers: number, steps: readonly Step[]): Promise<string
 test('a vanished canary is replaced, and a second one halts', { timeout }, async (t) => {
   const once = await eventsOf(4, [release('good'), vanish(1.5 * MINUTE)])
   t.ok(once.includes('2 completed'))
-  const twice = await eventsOf(4, [release('good'), vanish(1.5 * MINUTE), vanish(3 * MINUTE)])
+  const twice = await eventsOf(4, [release('good'), vanish(1.5 * MINUTE), vanish(4 * MINUTE)])
   t.ok(twice.includes('2 halted'))
   t.is(twice.slice(0, twice.indexOf('faults stop')).match(/ starts 2$/gm)?.length, 2)
 })
