@@ -39,14 +39,16 @@ interface Steps {
 export function stageProgress(
   input: ProgressInput
 ): Pick<RolloutSummary, 'stages' | 'leftMs' | 'idleLeftMs'> {
-  const { state, elapsedMs, traffic, resultsInMs = null } = input
-  if (traffic === null) {
-    const idleLeftMs = stageProgress({ ...input, traffic: noTraffic }).leftMs
-    return { ...stageProgress({ ...input, traffic: ampleTraffic }), idleLeftMs }
-  }
+  const { traffic } = input
+  const idleLeftMs = progressAt({ ...input, traffic: traffic ?? noTraffic }).leftMs
+  return { ...progressAt({ ...input, traffic: traffic ?? ampleTraffic }), idleLeftMs }
+}
+
+function progressAt(input: KnownInput): Pick<RolloutSummary, 'stages' | 'leftMs'> {
+  const { state, elapsedMs, resultsInMs = null } = input
   const { policy } = input.rollout
   const { hasStages, progress, shadowsEarly } = planRules(policy)
-  const { steps, current } = (hasStages ? stagedSteps : batchSteps)({ ...input, traffic })
+  const { steps, current } = hasStages ? stagedSteps(input) : batchSteps(input)
   const stages = steps.map((step, index): Stage => {
     if (state === 'completed' || index < current) return { ...step, state: 'done' }
     return { ...step, state: index === current ? 'current' : 'pending' }

@@ -86,7 +86,7 @@ export type RolloutSummary = {
   readonly stages: readonly Stage[]
   /** Estimated time to completion; null unless the rollout is advancing. */
   readonly leftMs: number | null
-  /** The longer estimate without traffic, until nodes have reported whether they have any. */
+  /** The longer estimate without traffic, or the same once the nodes have reported theirs. */
   readonly idleLeftMs?: number | null
   /** The evidence that the rollout is waiting for, by node, if the nodes say so. */
   readonly awaited?: string
