@@ -83,7 +83,10 @@ async function start(job: ContainerJob, relay: StreamRelay | null): Promise<numb
   if (hasTerminal) process.on('SIGHUP', () => runtime.kill('SIGKILL'))
   for (const fd of new Set(relay?.stdio)) closeSync(fd)
   await once(runtime, 'exit')
-  const isRunning = hasTerminal ? runtime.killed && existsSync(pidFile) : runtime.exitCode === 0
+  // The runtime may notice a hangup and exit before this process has handled the signal.
+  const isLeft = (): boolean =>
+    runtime.killed || readChildren(process.pid).includes(Number(readFileSync(pidFile, 'utf8')))
+  const isRunning = hasTerminal ? existsSync(pidFile) && isLeft() : runtime.exitCode === 0
   if (!isRunning) return { code: runtime.exitCode ?? 1, isSignal: false }
   // A socket must close when the app closes it.
   for (const fd of passed) closeSync(fd)
