@@ -90,10 +90,11 @@ export class GuideShell {
     await waitFor('the seeder', () => this.#read(program).includes('seeding at'), polling)
   }
 
-  /** Drops `npx` and substitutes free ports. */
+  /** Drops `npx` and substitutes free ports, also for the one that a short ota.json implies. */
   #substitute(text: string): string {
     return text
       .replaceAll('npx ', '')
+      .replace(/^ {2}"health": "\/"$/m, '$&, "listen": "127.0.0.1:8080"')
       .replaceAll('49911', String(this.#ports.peers))
       .replaceAll('8080', String(this.#ports.app))
   }
