@@ -7,6 +7,7 @@ import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { listKeys } from '../../../lib/publisher/keys/key-store.ts'
 import { saveLastNetwork } from '../../../lib/publisher/home/last-network.ts'
 import { markSynced, recoverRestoredHome } from '../../../lib/publisher/home/restored-home.ts'
+import { homeEndpoint } from '../../../lib/publisher/network/home-address.ts'
 import { withSession } from '../../../lib/publisher/network/peer-session.ts'
 import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
 import { openContext } from '../../../lib/publisher/open-context.ts'
@@ -45,6 +46,7 @@ export async function withSeeder<T>(
 
 export class OutdatedNetwork {
   readonly team: PrivateTeam
+  readonly #ports = new Set<number>()
   #copies = 0
   #versions = 0
 
@@ -133,7 +135,7 @@ export class OutdatedNetwork {
   /** A copy of the owner's home, as it was left or with all that CI has signed. */
   async owner(age: 'current' | 'outdated'): Promise<InProcessCli> {
     const { home, passphrase } = this.team.person('a')
-    const copy = this.#copy(home)
+    const copy = await this.#copy(home)
     if (age === 'current') this.#shareStatements(this.team.person('ci').home, copy)
     // It stands for the home itself, which does not know that it is behind, and not for a backup.
     const publisher = openContext(copy, {})
@@ -144,12 +146,16 @@ export class OutdatedNetwork {
 
   /** Runs `work` beside a peer of its own, which has CI's statements and files. */
   async withPeer<T>(work: (address: string) => Promise<T>): Promise<T> {
-    return await withSeeder(this.#copy(this.team.person('ci').home), work)
+    return await withSeeder(await this.#copy(this.team.person('ci').home), work)
   }
 
-  #copy(home: string): string {
+  /** A home's port follows from its path. Copies that shared one could find each other's peers. */
+  async #copy(home: string): Promise<string> {
     const copy = this.team.file(`copy-${this.#copies++}`)
     cpSync(home, copy, { recursive: true })
+    const { port } = await homeEndpoint(openContext(copy, {}), null)
+    if (this.#ports.has(port)) return await this.#copy(home)
+    this.#ports.add(port)
     return copy
   }
 
