@@ -5,7 +5,7 @@ import { policyTags } from './statement-body.ts'
 
 /** Whether a stage widens as soon as its nodes have measured enough clean traffic. */
 export function isPaced({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.pace)
+  return hasTag(ext, policyTags.pace)
 }
 
 /** Older nodes ignore it and wait for the signed bakes. */
@@ -15,7 +15,7 @@ export function withPace(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether one node goes first, and upgrades run the release command if there is one. */
 export function runsReleaseCommand({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.releaseCommand)
+  return hasTag(ext, policyTags.releaseCommand)
 }
 
 export function withReleaseCommand(ext: readonly Ext[]): readonly Ext[] {
@@ -24,7 +24,7 @@ export function withReleaseCommand(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether every node's turn is now. A plan can say so, and so can a `widen`. */
 export function isImmediate({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.immediate)
+  return hasTag(ext, policyTags.immediate)
 }
 
 export function withImmediate(ext: readonly Ext[]): readonly Ext[] {
@@ -33,7 +33,7 @@ export function withImmediate(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether the stages suit programs that are rarely online. Older nodes see a staged plan. */
 export function isIntermittent({ ext, plan }: Pick<Policy, 'ext' | 'plan'>): boolean {
-  return !plan.small && ext.some(({ tag }) => tag === policyTags.intermittent)
+  return !plan.small && hasTag(ext, policyTags.intermittent)
 }
 
 export function withIntermittent(ext: readonly Ext[]): readonly Ext[] {
@@ -42,7 +42,7 @@ export function withIntermittent(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether failures in an open network hold the rollout until the signers act. */
 export function hasLastingHold({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.lastingHold)
+  return hasTag(ext, policyTags.lastingHold)
 }
 
 export function withLastingHold(ext: readonly Ext[]): readonly Ext[] {
@@ -51,7 +51,7 @@ export function withLastingHold(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether each node runs the `verify` command of `ota.json` against the release. */
 export function hasVerify({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.verify)
+  return hasTag(ext, policyTags.verify)
 }
 
 export function withVerify(ext: readonly Ext[]): readonly Ext[] {
@@ -60,11 +60,15 @@ export function withVerify(ext: readonly Ext[]): readonly Ext[] {
 
 /** Whether the release ends every earlier rollout, and must first work on one node. */
 export function isHotfix({ ext }: Pick<Policy, 'ext'>): boolean {
-  return ext.some(({ tag }) => tag === policyTags.hotfix)
+  return hasTag(ext, policyTags.hotfix)
 }
 
 export function withHotfix(ext: readonly Ext[]): readonly Ext[] {
   return withTag(ext, policyTags.hotfix)
+}
+
+function hasTag(ext: readonly Ext[], tag: number): boolean {
+  return ext.some((item) => item.tag === tag)
 }
 
 function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {

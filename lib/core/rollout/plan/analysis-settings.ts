@@ -66,6 +66,8 @@ export interface AnalysisSettings extends AnalysisTerms {
    * the two comparisons of resource use that a hold needs.
    */
   readonly followMs: number
+  /** The same once another has a measured pass. */
+  readonly followMeasuredMs: number
   /** How long a version is still watched after its result, and the time between those samples. */
   readonly watchMs: number
   readonly watchWindowMs: number
@@ -91,6 +93,9 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     }))
   const firstResults = scaled(earlyResults.first)
   const watchWindowMs = 6 * windowMs
+  const followMs = hasEarlyResults
+    ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs)
+    : periodMs
   const settings = {
     ...(analysisTermsOf(policy.ext) ?? defaultAnalysisTerms),
     metrics: metricsOf(policy) ?? [],
@@ -104,7 +109,8 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     laterResults: scaled(earlyResults.later),
     retryResults: scaled(earlyResults.retry),
     idleMs: firstResults.at(-1)?.afterMs ?? periodMs,
-    followMs: hasEarlyResults ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
+    followMs,
+    followMeasuredMs: Math.min(followMs, firstResults[0]?.afterMs ?? followMs),
     watchMs: watchesAfterPass ? 4 * Math.max(periodMs, secondMs) : 0,
     watchWindowMs
   }

@@ -89,9 +89,8 @@ function queueDurationsMs(policy: Policy, fleet: Fleet): readonly number[] {
 /** How long each node takes from its handover to its result, if it upgrades in this step. */
 function resultTimesMs(policy: Policy, fleet: Fleet, step: number): readonly number[] {
   const settings = analysisSettings(policy)
-  const { firstResults, laterResults, idleMs, followMs } = settings
-  const followsMeasured = Math.min(followMs, firstResults[0]?.afterMs ?? followMs)
-  const laterIdleMs = isMostlyMeasured(policy, fleet) ? followsMeasured : followMs
+  const { firstResults, laterResults, idleMs, followMs, followMeasuredMs } = settings
+  const laterIdleMs = isMostlyMeasured(policy, fleet) ? followMeasuredMs : followMs
   return effectiveRates(policy, fleet).map((rate) => {
     if (!isMeasuredAt(rate, settings)) return step === 0 ? idleMs : laterIdleMs
     if (step === 0) return nextResult(settings, firstResults, { rate }).leftMs

@@ -33,14 +33,14 @@ export function isFirstNodeDone(context: RolloutContext): boolean {
  */
 export function idleObservationMs(context: RolloutContext): number {
   const { input, facts } = context
-  const { periodMs, idleMs, followMs, firstResults } = analysisSettings(facts.rollout.policy)
+  const { periodMs, idleMs, followMs, followMeasuredMs } = analysisSettings(facts.rollout.policy)
   const reporters = input.pool.reporters(facts.hex)
   const failed = reporters.filter(({ live }) => live.tries > 0)
   const isDoubtful = 10 * failed.length > reporters.length || input.node.analysis?.isRising === true
   if (isDoubtful || !rulesOf(context).haltsAfterCompletion) return periodMs
   if (!isFirstNodeDone(context)) return idleMs
   const isMeasured = input.pool.aggregate(facts.hex).measured > 0
-  return isMeasured ? Math.min(followMs, firstResults[0]?.afterMs ?? followMs) : followMs
+  return isMeasured ? followMeasuredMs : followMs
 }
 
 /** Whether enough of the stage has a measured pass. In an open network a pass may be forged. */
