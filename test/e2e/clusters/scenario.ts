@@ -90,8 +90,7 @@ export class EtcdScenario {
 
   async #install(): Promise<void> {
     const shell = this.#shell
-    const init = ['--name', 'demo', '--solo', '--private', '--memory', '64MiB']
-    await shell.withKey('init', ...init, '--slots', '65535', ...this.#network)
+    await shell.withKey('init', '--name', 'demo', '--memory', '64MiB', ...this.#network)
     for (let number = 1; number <= this.#options.size; number++) {
       const [name, port] = [`etcd-${number}`, await reservePort()]
       const peerUrl = `http://127.0.0.1:${await reservePort()}`

@@ -51,16 +51,7 @@ export class DefaultsScenario {
     const shell = this.#shell
     this.#timeline.begin('first install')
     const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
-    await shell.withKey(
-      'init',
-      '--name',
-      'demo',
-      '--solo',
-      '--private',
-      '--slots',
-      '65535',
-      ...network
-    )
+    await shell.withKey('init', '--name', 'demo', ...network)
     for (const name of ['n0', 'n1', 'n2']) {
       const [home, port] = [join(shell.folder, name), await reservePort()]
       const local = ['--home', home, '--listen', `http=tcp:127.0.0.1:${port}`, ...network]
