@@ -1,6 +1,9 @@
 /** A fixed sample of the histories of variables; `npm run test:histories` plays more. */
 import test from 'brittle'
+import { fromText, toText } from '../../../lib/core/base/bytes.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
+import { boxPairFromSeed, seal, unseal } from '../../../lib/core/trust/private/box.ts'
+import { withSeededSealing } from '../../support/histories/seeded-sealing.ts'
 import { playBusyVariables, playVariables } from '../../support/histories/variables-world.ts'
 
 const seeds = [3, 7, 9, 10, 15, 21]
@@ -41,4 +44,14 @@ test('if the first server is busy, another tries the change, and the first follo
   const { violation, reached } = await playBusyVariables(1)
   t.is(violation, null)
   t.ok(reached.has('a restart is refused'), 'the restart command does not wait for the hook')
+})
+
+test('a seed gives the same history each time', async (t) => {
+  t.alike((await playVariables(3)).trace, (await playVariables(3)).trace)
+})
+
+test('libsodium opens a box that is sealed with a seeded key', async (t) => {
+  const reader = boxPairFromSeed(new Uint8Array(32))
+  const sealed = await withSeededSealing(1, async () => seal(fromText('a value'), reader.key))
+  t.is(toText(unseal(sealed, reader)!), 'a value')
 })

@@ -14,6 +14,7 @@ import { idOfStatement } from '../core/statements.ts'
 import type { Build } from './app.ts'
 import { Network } from './network.ts'
 import { Seeder } from './publisher.ts'
+import { withSeededSealing } from './seeded-sealing.ts'
 import { Server, type ServerWorld } from './server.ts'
 import { hasFlaw, VariablesApp, type Env } from './variables-app.ts'
 import { VariablesTeam, type Edits } from './variables-team.ts'
@@ -65,14 +66,14 @@ export interface VariablesResult {
 
 export async function playVariables(seed: number): Promise<VariablesResult> {
   const world = new VariablesWorld(seed)
-  await world.play()
+  await withSeededSealing(seed, () => world.play())
   return world
 }
 
 /** The first of three servers to try a change has a hook that says that it is busy. */
 export async function playBusyVariables(seed: number): Promise<VariablesResult> {
   const world = new VariablesWorld(seed)
-  await world.playBusy()
+  await withSeededSealing(seed, () => world.playBusy())
   return world
 }
 
