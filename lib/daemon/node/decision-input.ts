@@ -88,6 +88,7 @@ export function buildDecisionInput(
     node: {
       running: isSuspended ? null : toId(pointer?.release),
       previous: toId(pointer?.prev?.release),
+      cannotRollBack: op?.state === 'stuck' || state.scheduledRollback?.atMs === null,
       schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
       quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,

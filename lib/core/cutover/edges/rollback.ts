@@ -257,6 +257,10 @@ function markStuck(
   deadline: number | null = null
 ): void {
   const { dead, noRollbackTo, pointer } = step.state
+  const { release, reason: why } = op
+  // Otherwise the fleet's rollback would be tried again, and would displace the next release.
+  if ((why === 'halted' || why === 'aborted') && pointer?.release === release)
+    step.set({ scheduledRollback: { release, atMs: null, why } })
   step.edge(edge, { ...op, state: 'stuck', next: null, deadline })
   const prev = pointer?.prev?.release ?? ''
   const isClosed = dead.includes(prev) || noRollbackTo.includes(prev)

@@ -35,7 +35,7 @@ import { includesId } from '../state/input.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
-import { rolloutStatus } from '../outcome/outcome.ts'
+import { isHalted, rolloutStatus } from '../outcome/outcome.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -126,8 +126,9 @@ function chooseManual(state: DecisionState): ChosenAction | null {
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
 function chooseRollback(state: DecisionState): RolloutAction | null {
   const { input } = state.builder
-  const { previous } = input.node
-  if (previous === null || refusals(input.trustState, previous).floor !== null) return null
+  const { previous, cannotRollBack = false } = input.node
+  if (previous === null || cannotRollBack) return null
+  if (refusals(input.trustState, previous).floor !== null) return null
   const rollback = dueRollback(state)
   const isRestored = rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null
   return isRestored ? null : rollback
@@ -143,9 +144,7 @@ function dueRollback({ builder, releases, wakeup }: DecisionState): Rollback | n
   const abortedMs = input.memory.aborted[facts.hex]
   const context = { input, facts, wakeup }
   const isHalt =
-    run?.phase === 'halted' &&
-    run.resume === facts.rollout.resume &&
-    haltRollsBack(context, run.haltStage ?? 1)
+    run !== null && isHalted(input, facts) && haltRollsBack(context, run.haltStage ?? 1)
   const learnedMs = abortedMs ?? (isHalt ? run.learnedMs : null)
   if (learnedMs === null) return null
   // A program that has just started has nothing to stagger, and may be gone in seconds.

@@ -25,7 +25,7 @@ import type { Decision } from '../state/decision.ts'
 import type { DecideInput } from '../state/input.ts'
 import { once } from '../../base/once.ts'
 import type { Run } from '../state/memory.ts'
-import { rolloutStatus } from '../outcome/outcome.ts'
+import { isHalted, rolloutStatus } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 import { findLiveRelease, queuedBehind } from '../outcome/release-queue.ts'
 import { isStandingBy } from '../reporting/withdrawal.ts'
@@ -74,7 +74,8 @@ export function decide(input: DecideInput): Decision {
 
   // 4. Choose what to do on this machine.
   const chosen = chooseAction({ builder, releases, live: open, wakeup, isInformed })
-  const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
+  const isCompleted = (facts: ReleaseFacts): boolean =>
+    rolloutStatus(builder.input, facts) === 'completed' && !seemsFirst(input, facts)
   const queued = queuedBehind(builder.input, releases, open)
   const view = once(() =>
     buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), queued)
@@ -87,10 +88,8 @@ export function decide(input: DecideInput): Decision {
     live: open?.id ?? null,
     isStandingBy: open !== null && isStandingBy({ input: builder.input, facts: open, wakeup }),
     // An abort stops a release like a halt, regardless of the evidence.
-    halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
-    completed: idsOf(
-      releases.filter((facts, i) => statuses[i] === 'completed' && !seemsFirst(input, facts))
-    ),
+    halted: idsOf(releases.filter((facts) => facts.aborted || isHalted(builder.input, facts))),
+    completed: idsOf(releases.filter(isCompleted)),
     evidence: builder.evidence,
     about: chosen.about
   })

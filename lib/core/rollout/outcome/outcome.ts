@@ -81,6 +81,11 @@ export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutS
   return ask('status', input, facts) ?? 'new'
 }
 
+/** A successor ends a rollout, but does not lift the halt that this node has seen. */
+export function isHalted(input: DecideInput, facts: ReleaseFacts): boolean {
+  return (ownRun(input, facts) ?? rolloutStatus(input, facts)) === 'halted'
+}
+
 /** Null if no source that the question accepts knows how the rollout ended. */
 export function outcomeOf(
   question: Exclude<Question, 'status'>,

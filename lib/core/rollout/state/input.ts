@@ -101,6 +101,8 @@ export interface NodeFacts {
   /** Schema of the app's state. Null if there is no state, absent if unknown. */
   readonly schema?: number | null
   readonly previous: Bytes | null
+  /** A rollback has failed or would lose data, so only a newer release or the operator can help. */
+  readonly cannotRollBack?: boolean
   /** The highest number ever admitted in the channel, which the running release cannot exceed. */
   readonly highest?: { readonly epoch: number; readonly seq: number } | null | undefined
   /** Used only for a first install. */

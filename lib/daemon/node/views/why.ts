@@ -31,7 +31,7 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const { decision, state } = snapshot
   const { trustState } = snapshot.authorityInput
   const id = requested ?? decision?.about ?? null
-  if (decision === null || id === null) return explainNoRelease(trustState)
+  if (decision === null || id === null) return explainNoUpgrade(trustState, decision)
   const release = toZ32(id)
   const known = findHeldRelease(trustState, id)
   const label = known?.body.label ?? ''
@@ -166,11 +166,25 @@ function withDowntimeBlock(
   return conditions.map((item) => (item.id === 'window' ? { id: item.id, ok: false, text } : item))
 }
 
-function explainNoRelease(trustState: TrustState): WhyView {
+/** The node has no release, or has to roll back before it considers another. */
+function explainNoUpgrade(trustState: TrustState, decision: NodeSnapshot['decision']): WhyView {
+  const none = {
+    release: null,
+    label: '',
+    state: 'waiting',
+    first: null,
+    conditions: [],
+    place: null
+  }
+  if (decision?.act.tag === 'rollback') {
+    const { release, why, atMs } = decision.act
+    const label = findHeldRelease(trustState, release)?.body.label ?? 'its release'
+    const sentence = `waiting: ${label} was ${why}, and this node is about to roll it back`
+    return { ...none, nextAtMs: atMs, sentence }
+  }
   const hasTrust = trustState.trust !== null
   const sentence = hasTrust ? 'there is no release' : 'waiting for the first trust of the network'
-  const none = { release: null, label: '', first: null, conditions: [], place: null }
-  return { ...none, nextAtMs: null, state: 'waiting', sentence }
+  return { ...none, nextAtMs: null, sentence }
 }
 
 /** An installed release keeps running after losing its quorum; the text notes this. */

@@ -23,6 +23,16 @@ test('a regression confirmed after completion rolls a small fleet back', (t) => 
   t.is(fleet.running(fix), 6, 'the next release is not blocked')
 })
 
+test('a release that supersedes a halted one does not lift the halt', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 5 })
+  fleet.until('completed')
+  fleet.fail(fleet.nodes[3], 2)
+  fleet.until('halted')
+  fleet.release(3, compilePlan('auto', { nodes: 5 }), { supersedes: fleet.id })
+  fleet.advance(MINUTE)
+  for (const node of fleet.nodes) t.alike(node.decision?.halted, [fleet.id])
+})
+
 test('a node keeps its last report for a late regression, even with short checkpoints', (t) => {
   const gate = { checkpoints: ['1m', '5m', '6m', '7m', '8m'] }
   const fleet = new MeasuringFleet({ nodes: 1 }, readPolicyFile({ gate }, { nodes: 1 }).policy)
