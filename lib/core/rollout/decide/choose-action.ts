@@ -50,7 +50,8 @@ export function chooseAction(state: DecisionState): ChosenAction {
   const manual = chooseManual(state)
   if (manual !== null && manual.act.tag !== 'wait') return manual
   const restore = chooseRestore(state)
-  if (restore !== null && restore.act.tag !== 'wait') return restore
+  // Its files may be gone, so its download gives way to a newer release whose turn has come.
+  if (restore !== null && isActing(restore)) return restore
   const liveAction =
     live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
   if (liveAction !== null && isActing(liveAction)) return liveAction

@@ -1,7 +1,9 @@
 // A node that runs an aborted release always reaches the next one, whatever becomes of its rollback.
 import test, { type TestContext } from 'brittle'
+import { equal } from '../../../../lib/core/base/bytes.ts'
+import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { idOfStatement, makeControl, signControl } from '../../../support/core/statements.ts'
+import { idOfStatement, makeArtifact, makeControl, signControl } from '../../../support/core/statements.ts'
 import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 import {
   advance,
@@ -19,6 +21,11 @@ const rollbacks = {
   'there is no down migration': { back: 'none', runs: 2 }
 } as const
 
+async function abort(harness: NodeHarness, seq: number): Promise<void> {
+  const control = makeControl(network.id, idOfStatement(releaseOf(seq)), { action: 'abort' })
+  await harness.deliver(signControl(network.id, control))
+}
+
 /** A node that has run release 2 for `runMs`, and has then heard of its abort. */
 async function afterAbort(t: TestContext, name: keyof typeof rollbacks, runMs: number) {
   const harness = await upgradedNode(t, 1)
@@ -35,8 +42,7 @@ async function afterAbort(t: TestContext, name: keyof typeof rollbacks, runMs: n
     if (command.tag === 'down') deployer.tell({ tag: 'failed', op: command.op, reason: 'migrate' })
     return perform(command)
   }
-  const abort = makeControl(network.id, idOfStatement(releaseOf(2)), { action: 'abort' })
-  await harness.deliver(signControl(network.id, abort))
+  await abort(harness, 2)
   return harness
 }
 
@@ -83,3 +89,20 @@ for (const name of Object.keys(rollbacks) as (keyof typeof rollbacks)[]) {
     }
   })
 }
+
+test('the next release does not wait for older files that no peer has', async (t) => {
+  const harness = await upgradedNode(t, 3)
+  await harness.node.forget()
+  const { store } = harness
+  const fetchTree = store.fetchTree.bind(store)
+  store.fetchTree = async (artifact, options) => {
+    if (equal(artifact.tree.key, makeArtifact(2).tree.key)) throw new OtaError('NO_PEERS', 'none')
+    await fetchTree(artifact, options)
+  }
+  await abort(harness, 3)
+  await advance(harness, HOUR)
+  t.is((await harness.node.status()).next?.label, '2.0.0', 'it looks for the release in service')
+  await harness.deliver(releaseOf(4))
+  await harness.run(2 * HOUR)
+  t.is(harness.node.runs(), nameOf(4))
+})
