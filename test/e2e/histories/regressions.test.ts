@@ -16,6 +16,9 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // during a rollback.
   for (const seed of [1147, 1318, 1870, 1343])
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A rollback that a successor cancelled without end, and a release in service that was deleted.
+  for (const seed of [273, 987])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)

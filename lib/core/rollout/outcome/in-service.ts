@@ -1,11 +1,12 @@
 /** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { NamedOutcomes } from '../../records/authority/in-service-extension.ts'
+import { namedInService } from '../../trust/queries/named-in-service.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { namedIn, outcomeOf, type FleetKnowledge } from './outcome.ts'
+import { outcomeOf, type FleetKnowledge } from './outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 
 export function wasInService(input: FleetKnowledge, facts: ReleaseFacts): boolean {
@@ -59,13 +60,11 @@ export function outcomesToName(input: FleetKnowledge, only?: string): NamedOutco
 
 /** The releases whose files a seeder keeps: each channel's newest, and the one in service. */
 export function releasesToSeed(trustState: TrustState, newest: number): readonly KnownRelease[] {
-  const named = namedIn(trustState.releases).completed
   const channels = new Set(trustState.releases.map(({ body }) => body.channel))
   return [...channels].flatMap((channel) => {
     const all = admittedReleases(trustState, channel)
-    const inService = all.find(
-      ({ id }) => named.has(toHex(id)) && refusals(trustState, id).aborted.length === 0
-    )
-    return all.filter((release, index) => index < newest || release === inService)
+    const usable = all.filter(({ id }) => refusals(trustState, id).aborted.length === 0)
+    const inService = namedInService(usable, all)
+    return all.filter((release, index) => index < newest || inService.includes(release))
   })
 }

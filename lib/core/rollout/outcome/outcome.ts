@@ -241,7 +241,7 @@ function namedOutcome(
 }
 
 /** The hex ids of the releases that these statements name. */
-export function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
+function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
   const of = (outcome: Outcome): ReadonlySet<string> =>
     new Set(statements.flatMap(({ body }) => inServiceOf(body)[outcome].map(toHex)))
   return cached(named, statements, () => ({ completed: of('completed'), halted: of('halted') }))

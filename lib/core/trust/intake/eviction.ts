@@ -23,6 +23,7 @@ import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
 import { isMerged, replaces } from '../merged-revokes.ts'
 import { memoize } from '../../base/memoize.ts'
+import { namedInService } from '../queries/named-in-service.ts'
 import { refusals } from '../queries/release-permission.ts'
 import { retirementOf } from '../../records/authority/control.ts'
 
@@ -291,13 +292,14 @@ function newestFrom(releases: readonly KnownRelease[], start: number): readonly 
  */
 function neededFrom(releases: readonly KnownRelease[], start: number): readonly KnownRelease[] {
   const newest = newestFrom(releases, start)
-  const named = newest.flatMap(({ body }) => inServiceOf(body).completed)
   const channel = releases
     .slice(start)
     .filter(({ body }) => body.channel === newest[0]?.body.channel)
-  const index = channel.findIndex(({ id }) => named.some((other) => equal(other, id)))
-  if (index < 0) return newest
-  return [...newest, ...channel.slice(Math.max(0, index - laterReleasesMax), index + 1)]
+  const since = namedInService(channel, newest).flatMap((release) => {
+    const index = channel.indexOf(release)
+    return channel.slice(Math.max(0, index - laterReleasesMax), index + 1)
+  })
+  return [...newest, ...since]
 }
 
 /** The evictable releases of each channel, oldest last. */

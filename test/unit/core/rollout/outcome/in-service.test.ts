@@ -83,6 +83,19 @@ test('a release names the one in service, which seeders then keep', (t) => {
   t.alike(seeded, [later[2], good])
 })
 
+function naming(id: Bytes): Partial<Release> {
+  return { ext: inServiceExtension({ completed: [id], halted: [] }) }
+}
+
+test('the release in service is kept if its successor was named, and then halted', (t) => {
+  const { fleet, publish, good } = createFleet()
+  const halted = publish(naming(good))
+  publish(naming(halted))
+  const newest = [1, 2].map(() => publish(naming(good))).at(-1)
+  const seeded = releasesToSeed(fleet.trustState, 1).map(({ id }) => id)
+  t.alike(seeded, [newest, halted, good])
+})
+
 test('rollback skips releases that failed or never ran, and ends the live rollout', (t) => {
   const { fleet, publish, deploy, good } = createFleet()
   deploy(false)
