@@ -60,7 +60,9 @@ export class LostChecker {
     if (due.length === 0) return
     const problems = readProblems(viewer, gone)
     for (const one of gone) {
-      const isListed = problems.some(({ node }) => node?.key === toZ32(one.server.key!))
+      // The status below is made up, and for the first seconds it counts as an answer.
+      const own = problems.filter(({ node }) => node?.key === toZ32(one.server.key!))
+      const isListed = own.some(({ kind }) => kind === 'lost' || one.ageMs >= listedAfterMs)
       this.#judge(viewer, one, isListed)
     }
   }
