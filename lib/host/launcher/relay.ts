@@ -85,7 +85,8 @@ export class Relay {
 
   /**
    * Closes the connections of a process: idle ones after `lingerMs`, busy ones between two requests
-   * once they keep new clients waiting, the rest at the deadline. Returns the requests cut off.
+   * once they keep new clients waiting or the deadline is near, and the rest at the deadline.
+   * Returns the requests cut off.
    */
   async drain(target: RelayTarget, limits: DrainTimeouts): Promise<number> {
     const { lingerMs } = limits
@@ -100,13 +101,14 @@ export class Relay {
       // Near the deadline, prefer a short gap between requests to a cut inside one.
       const quietMs = leftMs > lingerMs ? lingerMs : lingerMs / 10
       const isUrgent = overdueMs >= 0 || leftMs <= lingerMs
+      const seeksGap = overdueMs >= 0 || leftMs <= Math.min(lingerMs / 2, gapSearchMs)
       for (const link of target.links) {
         const isBusy = link.requests - (requestsBefore.get(link) ?? 0) >= busyRequests
-        const isInGap = (isBusy || link.isStream) && overdueMs >= 0 && link.isIdle(busyGapMs, true)
+        const isInGap = (isBusy || link.isStream) && seeksGap && link.isIdle(busyGapMs, true)
         if (leftMs <= 0 || isInGap || link.isIdle(quietMs, isUrgent)) link.cut()
         else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()
       }
-      await sleep(overdueMs >= 0 ? 10 : Math.max(5, Math.min(100, lingerMs / 4)))
+      await sleep(seeksGap ? 10 : Math.max(5, Math.min(100, lingerMs / 4)))
       // Timers run before reads, so after a stall a connection with unread bytes would look idle.
       await setImmediate()
     }

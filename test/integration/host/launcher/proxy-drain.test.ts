@@ -58,6 +58,22 @@ test('bytes: busy connections close for a waiting client; a slow request finishe
   t.ok(await waiting.receives('hello'))
 })
 
+test('bytes: a busy connection closes in a short gap before the deadline', async (t) => {
+  const app = createServer(({ url }, response) => response.end(`<${url}>`))
+  const { relay, port, target } = await relayFor(t, app)
+  const clock = stopClock(t)
+  const client = new RawClient(t, port, get('/first'))
+  await client.receives('</first>')
+  const drained = relay.drain(target, { lingerMs: 1_500, drainMaxMs: 1_000 })
+  // Every gap is shorter than a tenth of `linger`.
+  for (const path of ['/1', '/2', '/3']) {
+    client.socket.write(get(path))
+    t.ok(await client.receives(`<${path}>`))
+    clock.advance(100)
+  }
+  t.is(await drained, 0, 'the clock is still short of the deadline')
+})
+
 test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   const { relay, port, target, route } = await relayFor(
     t,
