@@ -111,7 +111,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   pruning: {
     description: 'the release in service is pruned',
-    edits: [['core/trust/intake/eviction.js', 'if (index < 0)', 'if (true)']],
+    edits: [['core/trust/intake/eviction.js', 'namedInService(channel, newest)', '[]']],
     suits: inOrder(['burst'], newServer)
   },
   report: {

@@ -1,10 +1,9 @@
 /** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { NamedOutcomes } from '../../records/authority/in-service-extension.ts'
-import { namedInService } from '../../trust/queries/named-in-service.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
-import { admittedReleases } from '../../trust/state/release-order.ts'
+import { admittedReleases, namedInService } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { outcomeOf, type FleetKnowledge } from './outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'

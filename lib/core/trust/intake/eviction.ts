@@ -15,7 +15,7 @@ import type {
   KnownRevoke
 } from '../state/known-statement.ts'
 import type { Ledger } from '../state/ledger.ts'
-import { byNumber, admittedReleases } from '../state/release-order.ts'
+import { byNumber, admittedReleases, namedInService } from '../state/release-order.ts'
 import { byChannel } from '../state/derive-state.ts'
 import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
@@ -23,7 +23,6 @@ import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
 import { isMerged, replaces } from '../merged-revokes.ts'
 import { memoize } from '../../base/memoize.ts'
-import { namedInService } from '../queries/named-in-service.ts'
 import { refusals } from '../queries/release-permission.ts'
 import { retirementOf } from '../../records/authority/control.ts'
 

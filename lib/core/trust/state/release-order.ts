@@ -1,5 +1,6 @@
 /** Ordering of releases within a channel. */
 import { equal } from '../../base/bytes.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { Release } from '../../records/authority/release.ts'
 import type { TrustState } from './trust-state.ts'
 import type { KnownRelease } from './known-statement.ts'
@@ -68,4 +69,19 @@ export function retires(control: Control, release: Release): boolean {
   const last = retirementOf(control)
   if (last?.channel !== release.channel) return false
   return compareOrder(release, last) <= 0 && release.head.trustVersion <= control.head.trustVersion
+}
+
+/**
+ * The `candidates` that may be in service according to `later` releases; both are newest first. That
+ * is the newest that any of them names, and the one that the newest names. The two differ if a
+ * release was halted after it had been named, or if a home was behind.
+ */
+export function namedInService(
+  candidates: readonly KnownRelease[],
+  later: readonly KnownRelease[]
+): readonly KnownRelease[] {
+  return [later, later.slice(0, 1)].flatMap((releases) => {
+    const named = releases.flatMap(({ body }) => inServiceOf(body).completed)
+    return candidates.find(({ id }) => named.some((other) => equal(other, id))) ?? []
+  })
 }
