@@ -3,7 +3,12 @@ import test, { type TestContext } from 'brittle'
 import { equal } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { idOfStatement, makeArtifact, makeControl, signControl } from '../../../support/core/statements.ts'
+import {
+  idOfStatement,
+  makeArtifact,
+  makeControl,
+  signControl
+} from '../../../support/core/statements.ts'
 import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 import {
   advance,
