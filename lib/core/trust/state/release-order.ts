@@ -1,4 +1,4 @@
-/** Ordering of releases within a channel. */
+/** Ordering of releases within a channel, and which of them later ones name as in service. */
 import { equal } from '../../base/bytes.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { Release } from '../../records/authority/release.ts'
