@@ -15,6 +15,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodeOptions, NodeDeps } from './dependencies.ts'
+import { clockErrorMs } from '../../net/gossip/sync-metrics.ts'
 import { measuredSinceMs } from '../../net/replica/metric-history.ts'
 import type { PersistedState } from './persisted-state.ts'
 import {
@@ -116,17 +117,19 @@ function networkFacts(
   { trustSettled, trustState }: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput['network'] {
+  const peers = gossip.peers()
   return {
-    peers: gossip.peers().length,
+    peers: peers.length,
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
     holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
-    settledSince: (sinceMs, peers) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), peers),
+    settledSince: (sinceMs, which) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), which),
     coverage: (release, resume) => gossip.coverage(release, resume),
     lacksStatements() {
-      const peers = gossip.peers().filter(({ digest }) => digest !== null)
-      return peers.length > 0 && !peers.some(hasStatementsOf(trustState))
+      const known = gossip.peers().filter(({ digest }) => digest !== null)
+      return known.length > 0 && !known.some(hasStatementsOf(trustState))
     },
     clockSkewMs: gossip.clockSkewMs(),
+    clockErrorMs: clockErrorMs(peers),
     trustSettled
   }
 }

@@ -1,6 +1,6 @@
 import type { Code } from '../../core/base/error-codes.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
-import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
+import { clockErrorMs } from '../../net/gossip/sync-metrics.ts'
 import { BoundedClock } from '../../net/replica/bounded-clock.ts'
 import { Timeline } from '../../net/replica/timeline.ts'
 import type { NodeDeps, NodePorts } from './dependencies.ts'
@@ -37,11 +37,8 @@ export class NodeTime {
   }
 
   get fault(): { readonly aheadMs: number } | null {
-    const skews = this.#deps.services.gossip.peers().map(({ skewMs }) => skewMs)
-    const [leastMs, mostMs] = skews.length < 2 ? [0, 0] : [Math.min(...skews), Math.max(...skews)]
-    const behindMs = this.calendar.behindMs + Math.max(0, leastMs)
-    if (behindMs > maxClockSkewMs) return { aheadMs: -Math.round(behindMs) }
-    return -mostMs > maxClockSkewMs ? { aheadMs: Math.round(-mostMs) } : null
+    const aheadMs = clockErrorMs(this.#deps.services.gossip.peers(), this.calendar.behindMs)
+    return aheadMs === 0 ? null : { aheadMs }
   }
 
   /** For stored timestamps and deadlines. */

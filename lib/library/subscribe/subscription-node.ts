@@ -2,6 +2,7 @@ import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
+import { clockErrorMs } from '../../net/gossip/sync-metrics.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
@@ -338,6 +339,7 @@ export class SubscriptionNode extends Resource {
         settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
         coverage: (release, resume) => gossip.coverage(release, resume),
         clockSkewMs: gossip.clockSkewMs(),
+        clockErrorMs: clockErrorMs(gossip.peers()),
         trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
       },
       memory: rollout

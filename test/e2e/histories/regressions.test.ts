@@ -19,6 +19,8 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // A rollback that a successor cancelled without end, and a release in service that was deleted.
   for (const seed of [273, 987])
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A server with a fast clock, which took the others for gone and completed the rollout alone.
+  t.is((await play(drawHistory(1869))).violation?.message, undefined, 'seed 1869')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)

@@ -205,6 +205,9 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   const { input, facts, wakeup } = context
   const { good, inFlight, retrying, required, silent } = progress
   if (good.length === 0 || inFlight.length + retrying.length + required.length > 0) return false
+  // With a wrong clock, a node cannot tell who is absent, and waits for the verdict of the others.
+  const isClockWrong = (input.network.clockErrorMs ?? 0) !== 0
+  if (isClockWrong && good.length < facts.rollout.stagePlan.nodes) return false
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears. The entry
   // may never appear: a restored home or a clone signs a second one, which cancels both.

@@ -244,6 +244,8 @@ export interface NetworkFacts {
   /** Share of the reports listed by peers that this node has, in ppm. */
   readonly coverage: (release: Bytes, resume: number) => number
   readonly clockSkewMs: number | null
+  /** How far the clock is ahead, if every one of several peers contradicts it; else 0 or absent. */
+  readonly clockErrorMs?: number
   /** Enough sources agree on the newest trust; true at once with a checkpoint. */
   readonly trustSettled: boolean
 }

@@ -50,7 +50,9 @@ export function livenessOf(
   const isFollowing = record.subject === rollout.subject
   const everyMs = isFollowing ? Math.max(presenceIntervalMs, record.everyMs) : presenceIntervalMs
   const sinceMs = isFollowing ? record.heardMs : expectedSinceMs(input, record, seenMs)
-  if (!wakeup.reached(sinceMs + missedPresenceMax * everyMs)) return 'online'
+  // A clock that is ahead takes fresh records for old ones, and one that is behind ignores them.
+  const errorMs = Math.abs(input.network.clockErrorMs ?? 0)
+  if (!wakeup.reached(sinceMs + missedPresenceMax * everyMs + errorMs)) return 'online'
   // Silence means nothing to a node that has not heard from any peer itself.
   if (wakeup.synced(input.network, sinceMs + (missedPresenceMax - 1) * everyMs, { anyPeer: true }))
     return isFollowing ? 'vanished' : 'left'
