@@ -15,6 +15,7 @@ import { updateQueue } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
 import {
   finalReportsAwaited,
+  reportDueMs,
   smallPlanProgress,
   type SmallPlanProgress
 } from '../progress/small-plan-progress.ts'
@@ -95,12 +96,28 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
     return false
+  if (waitsForUnseenMembers(context, run)) return false
   const { settleMs } = facts.rollout.policy.gate
   const isAgreed =
     input.self.shortLived === true ||
     (facts.rollout.rules.presenceConfirmsTurn && haveAllJoined(context)) ||
     wakeup.reached(run.small.nextMs + settleMs)
   return isAgreed && isSettled(context, run.small.nextMs) && input.self.member
+}
+
+function isClockWrong({ input }: RolloutContext): boolean {
+  return (input.network.clockErrorMs ?? 0) !== 0
+}
+
+/**
+ * A clock that is hours ahead takes the census for expired, so the node seems to be the first. It
+ * leaves the first node of the others the time to report.
+ */
+function waitsForUnseenMembers(context: RolloutContext, run: Run): boolean {
+  if (!isClockWrong(context)) return false
+  const { members, good } = smallPlanProgress(context, run)
+  if (good.length > 0 || members >= context.facts.rollout.stagePlan.nodes) return false
+  return !context.wakeup.reached(run.startMs + reportDueMs(context, checkpoint.success))
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {
@@ -206,8 +223,7 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   const { good, inFlight, retrying, required, silent } = progress
   if (good.length === 0 || inFlight.length + retrying.length + required.length > 0) return false
   // With a wrong clock, a node cannot tell who is absent, and waits for the verdict of the others.
-  const isClockWrong = (input.network.clockErrorMs ?? 0) !== 0
-  if (isClockWrong && good.length < facts.rollout.stagePlan.nodes) return false
+  if (isClockWrong(context) && good.length < facts.rollout.stagePlan.nodes) return false
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears. The entry
   // may never appear: a restored home or a clone signs a second one, which cancels both.
