@@ -188,6 +188,12 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     edits: [[`${guard}/stop-guard.js`, " || said === 'busy'", '']],
     search: 'busy'
   },
+  'clock-trusted': {
+    description: 'a node decides by a clock that all its peers contradict',
+    edits: [['net/gossip/sync-metrics.js', 'earlyMs > maxClockSkewMs', 'false']],
+    // The node must end the rollout alone while the others are paused.
+    suits: (history) => history.servers > 5 && inOrder(['set-clock'], releases, ['pause'])(history)
+  },
   presence: {
     description: 'a rollout waits for nodes that are gone',
     edits: [[`${state}/liveness.js`, "liveness === 'left' || liveness === 'vanished'", 'false']],
