@@ -62,7 +62,7 @@ const flowingMs = 20
 export class RelayConnection {
   readonly #client: ProxySocket
   readonly #options: LinkOptions
-  readonly #deadline: number
+  #deadline: number
   #upstream: ProxySocket | null = null
   #target: RelayTarget | null = null
   #observer: ConnectionObserver | null = null
@@ -138,11 +138,37 @@ export class RelayConnection {
   }
 
   /** Another process is active and reachable. */
-  get #canMove(): boolean {
+  get #hasSuccessor(): boolean {
     const { target, address } = this.#options
     const now = target(this.#client)
-    const isLate = performance.now() >= this.#deadline
-    return now !== null && now !== this.#target && address(now) !== null && !isLate
+    return now !== null && now !== this.#target && address(now) !== null
+  }
+
+  get #canMove(): boolean {
+    return this.#hasSuccessor && performance.now() < this.#deadline
+  }
+
+  /**
+   * Moves an HTTP/1 connection to the active process if it is between two requests. A close could
+   * cross the client's next request. Returns whether it moves.
+   */
+  moveBetweenRequests(): boolean {
+    this.flush()
+    if (this.#observer?.isBetweenRequests !== true || !this.#hasSuccessor) return false
+    if (this.#client.readableEnded || this.#client.writableNeedDrain) return false
+    this.#observer.stop()
+    this.#observer = null
+    this.#bytesUp = this.#bytesDown = 0
+    this.#requestOpen = this.#isClosing = false
+    this.#deadline = performance.now() + this.#options.findMs
+    this.#detach()
+    return true
+  }
+
+  /** The close of the upstream socket starts a new attempt. */
+  #detach(): void {
+    this.#client.pause()
+    this.#upstream?.destroy()
   }
 
   /**
@@ -152,8 +178,7 @@ export class RelayConnection {
   cut(): void {
     this.flush()
     if (this.#isConnecting || (this.#target !== null && this.#isUnused && this.#canMove)) {
-      this.#client.pause()
-      this.#upstream?.destroy()
+      this.#detach()
       return
     }
     const isRecent = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0

@@ -86,7 +86,7 @@ export class Relay {
   /**
    * Closes the connections of a process: idle ones after `lingerMs`, busy ones between two requests
    * once they keep new clients waiting or the deadline is near, and the rest at the deadline.
-   * Returns the requests cut off.
+   * Busy HTTP/1 connections move instead if another process serves. Returns the requests cut off.
    */
   async drain(target: RelayTarget, limits: DrainTimeouts): Promise<number> {
     const { lingerMs } = limits
@@ -104,6 +104,7 @@ export class Relay {
       const seeksGap = overdueMs >= 0 || leftMs <= Math.min(lingerMs / 2, gapSearchMs)
       for (const link of target.links) {
         const isBusy = link.requests - (requestsBefore.get(link) ?? 0) >= busyRequests
+        if (isBusy && isUrgent && link.moveBetweenRequests()) continue
         const isInGap = (isBusy || link.isStream) && seeksGap && link.isIdle(busyGapMs, true)
         if (leftMs <= 0 || isInGap || link.isIdle(quietMs, isUrgent)) link.cut()
         else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()

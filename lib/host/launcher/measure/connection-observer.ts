@@ -44,6 +44,11 @@ export class ConnectionObserver {
     return this.#isSettled ? 'idle' : (this.#current?.activity ?? null)
   }
 
+  /** Only HTTP/1 keeps no state from one request to the next. */
+  get isBetweenRequests(): boolean {
+    return this.#http?.isBetweenRequests === true
+  }
+
   /** Whether a response may pause for long, even if `activity` cannot follow it. */
   get mayPause(): boolean {
     return this.#isHttp

@@ -51,6 +51,11 @@ export class Http1Observer implements ProtocolObserver {
     return first.measured.isLongLived ? 'stream' : 'request'
   }
 
+  /** Every request has been sent and answered in full, and the connection stays open for more. */
+  get isBetweenRequests(): boolean {
+    return !this.#isStopped && this.#incoming === null && this.activity === 'idle'
+  }
+
   fromClient(chunk: Chunk, nowMs: number): void {
     if (!this.#followsClient) return
     this.#nowMs = nowMs

@@ -74,6 +74,41 @@ test('bytes: a busy connection closes in a short gap before the deadline', async
   t.is(await drained, 0, 'the clock is still short of the deadline')
 })
 
+test('bytes: a busy HTTP/1 connection moves to the new version between two requests', async (t) => {
+  const serve = (name: string) =>
+    createServer(({ url }, response) => response.end(`<${name} ${url}>`))
+  const { relay, port, target, route } = await relayFor(t, serve('old'))
+  const client = new RawClient(t, port, get('/0'))
+  await client.receives('<old /0>')
+  const ports = { tcp: await listen(t, serve('new')) }
+  route({ ...target, ports, links: new Set(), counts: { connections: 0, lost: 0 } })
+  const drained = relay.drain(target, { lingerMs: hour, drainMaxMs: hour })
+  // The client never pauses, so its requests also arrive while the connection moves.
+  let sent = 0
+  while (!client.text.includes('<new')) {
+    client.socket.write(get(`/${++sent}`))
+    if (!(await client.receives(` /${sent}>`))) return t.fail(`request ${sent} was lost`)
+    await setImmediate()
+  }
+  t.is(await drained, 0)
+  t.is(client.text.split('HTTP/1.1 200').length - 1, sent + 1, 'each request has one answer')
+})
+
+test('bytes: a connection does not move inside an upload that was answered early', async (t) => {
+  const app = createServer(({ url }, response) => response.end(`<${url}>`))
+  const { port, target, route } = await relayFor(t, app)
+  const head = 'PUT /file HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n'
+  const client = new RawClient(t, port, `${head}ab`)
+  await client.receives('</file>')
+  route({ ...target, links: new Set() })
+  const [link] = target.links
+  t.absent(link!.moveBetweenRequests())
+  client.socket.write('cd')
+  await until(() => link!.moveBetweenRequests())
+  client.socket.write(get('/next'))
+  t.ok(await client.receives('</next>'))
+})
+
 test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   const { relay, port, target, route } = await relayFor(
     t,
