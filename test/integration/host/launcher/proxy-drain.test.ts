@@ -20,6 +20,9 @@ import { until } from '../../../support/wait.ts'
 const hour = 3_600_000
 const get = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`
 
+const serve = (name: string) =>
+  createServer(({ url }, response) => response.end(`<${name} ${url}>`))
+
 function stallMaxOf(handover: object): number {
   const ota = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, handover }
   return decodeOtaJson(Buffer.from(JSON.stringify(ota))).handover.stallMaxMs
@@ -75,8 +78,6 @@ test('bytes: a busy connection closes in a short gap before the deadline', async
 })
 
 test('bytes: a busy HTTP/1 connection moves to the new version between two requests', async (t) => {
-  const serve = (name: string) =>
-    createServer(({ url }, response) => response.end(`<${name} ${url}>`))
   const { relay, port, target, route } = await relayFor(t, serve('old'))
   const client = new RawClient(t, port, get('/0'))
   await client.receives('<old /0>')
