@@ -15,7 +15,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodeOptions, NodeDeps } from './dependencies.ts'
-import { clockErrorMs } from '../../net/gossip/sync-metrics.ts'
+import { clockErrorMs } from '../../net/replica/bounded-clock.ts'
 import { measuredSinceMs } from '../../net/replica/metric-history.ts'
 import type { PersistedState } from './persisted-state.ts'
 import {

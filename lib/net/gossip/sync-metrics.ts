@@ -1,7 +1,6 @@
 /** Measures how well this node is in sync with its peers: rounds, coverage and clock skew. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { PPM } from '../../core/base/units.ts'
-import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import { setKey } from '../../core/records/frames/set-ref.ts'
 import type { Peer } from './peer.ts'
 import type { SetView } from '../../core/evidence/gossip-interface.ts'
@@ -48,18 +47,6 @@ export function evidenceCoverage(
       return count + missing === 0 ? PPM : Math.floor((count * PPM) / (count + missing))
     })
   return Math.min(PPM, ...shares)
-}
-
-/**
- * How far this node's clock is at least ahead of every one of several peers, negative if it is behind.
- * Zero within the tolerance, or if the peers do not agree on the direction.
- */
-export function clockErrorMs(peers: readonly Pick<Peer, 'skewMs'>[], behindMs = 0): number {
-  const skews = peers.length < 2 ? [0] : peers.map(({ skewMs }) => skewMs)
-  const lateMs = behindMs + Math.max(0, Math.min(...skews))
-  if (lateMs > maxClockSkewMs) return -Math.round(lateMs)
-  const earlyMs = -Math.max(...skews)
-  return earlyMs > maxClockSkewMs ? Math.round(earlyMs) : 0
 }
 
 /** Median clock offset of the outbound peers, or null with fewer than five. */

@@ -1,4 +1,5 @@
 import type { Clock } from '../../core/base/ports.ts'
+import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
@@ -57,4 +58,16 @@ export class BoundedClock implements Clock {
     this.#signedMs = signedMs
     this.#trustState = trustState
   }
+}
+
+/**
+ * How far this node's clock is at least ahead of every one of several peers, negative if it is behind.
+ * Zero within the tolerance, or if the peers do not agree on the direction.
+ */
+export function clockErrorMs(peers: readonly { readonly skewMs: number }[], behindMs = 0): number {
+  const skews = peers.length < 2 ? [0] : peers.map(({ skewMs }) => skewMs)
+  const lateMs = behindMs + Math.max(0, Math.min(...skews))
+  if (lateMs > maxClockSkewMs) return -Math.round(lateMs)
+  const earlyMs = -Math.max(...skews)
+  return earlyMs > maxClockSkewMs ? Math.round(earlyMs) : 0
 }

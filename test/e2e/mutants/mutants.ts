@@ -190,7 +190,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'clock-trusted': {
     description: 'a node decides by a clock that all its peers contradict',
-    edits: [['net/gossip/sync-metrics.js', 'earlyMs > maxClockSkewMs', 'false']],
+    edits: [['net/replica/bounded-clock.js', 'earlyMs > maxClockSkewMs', 'false']],
     // The node must end the rollout alone while the others are paused.
     suits: (history) => history.servers > 5 && inOrder(['set-clock'], releases, ['pause'])(history)
   },

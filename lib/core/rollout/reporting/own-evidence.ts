@@ -205,14 +205,11 @@ function canaryOutcome(
   run: Run,
   enrolled: OwnEnrolment
 ): OutcomeUpdate | null {
-  const { upgrade, running } = context.input.node
+  const { upgrade } = context.input.node
   const { facts } = context
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
-    // A node that lost its journal may have installed the release again, as its first.
-    if (running !== null && toHex(running) === facts.hex && enrolled.isReporter)
-      return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
     if (!mustWithdraw(context) && !hasYieldedTurn(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]

@@ -46,25 +46,3 @@ for (const [when, attempts] of [
     })
   }
 }
-
-// It has lost its journal and installed the release as its first, so it knows of no upgrade.
-for (const nodes of [1, 3]) {
-  for (const afterMs of [2_000, 12_000, 22_000]) {
-    test(`a canary of ${nodes} that is reinstalled after ${afterMs} ms ends its turn`, (t) => {
-      const fleet = new SimulatedFleet({ nodes })
-      const plan = readPolicyFile(file, { nodes }).policy
-      const empty = fleet.nodes.map((node) => ({ ...node, attempts: [] }))
-      fleet.installed(fleet.release(1, plan))
-      fleet.run(MINUTE)
-      const second = fleet.release(2, plan)
-      fleet.run(MINUTE, () => fleet.running(second) === 1)
-      fleet.run(afterMs)
-      const node = fleet.nodes.find(({ attempts }) => attempts.length === 1)!
-      Object.assign(node, empty[node.index], { running: second })
-      const third = fleet.release(3, plan)
-      fleet.wake()
-      fleet.run(10 * MINUTE)
-      t.is(fleet.running(third), nodes, 'the next release is installed')
-    })
-  }
-}
