@@ -21,6 +21,9 @@ test('seeds that once failed pass', { timeout }, async (t) => {
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A server with a fast clock, which took the others for gone and completed the rollout alone.
   t.is((await play(drawHistory(1869))).violation?.message, undefined, 'seed 1869')
+  // A server that returned to a superseded release, and must not report on it.
+  for (const seed of [556, 1109])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)

@@ -4,7 +4,13 @@
  */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import { drawBasicHistory, type Action, type History, type Quality } from './history.ts'
+import {
+  drawBasicHistory,
+  type Action,
+  type History,
+  type Quality,
+  type Target
+} from './history.ts'
 
 /** `late` crashes for good after some minutes. `partial` exits at start on some servers only. */
 export type Flaw = Quality | 'late' | 'partial'
@@ -33,6 +39,10 @@ export type Hardship =
   | { readonly tag: 'pause' }
   | { readonly tag: 'resume' }
   | { readonly tag: 'widen-all' }
+  /** A server dies, and is back after `downMs` with its keys and without these files. */
+  | ({ readonly tag: 'lose-files'; readonly files: LostFiles; readonly downMs: number } & Target)
+
+export type LostFiles = 'journal' | 'journal and current' | 'home'
 
 export function isFault(action: Action | Hardship): action is Fault {
   return 'forMs' in action && action.tag !== 'silence'
@@ -65,7 +75,7 @@ export interface HardHistory extends Omit<History, 'steps'> {
   readonly steps: readonly HardStep[]
 }
 
-type Drawn = Exclude<Hardship['tag'], 'widen-all' | 'break-app' | 'busy'>
+type Drawn = Exclude<Hardship['tag'], 'widen-all' | 'break-app' | 'busy' | 'lose-files'>
 
 const weights: Readonly<Record<Drawn, number>> = {
   outage: 2,

@@ -13,6 +13,7 @@ import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { FakeStore } from '../daemon/fake-store.ts'
 import { makeMembership, nodePair } from '../core/statements.ts'
 import { App, type AppWorld } from './app.ts'
+import type { LostFiles } from './hardships.ts'
 import { Host, type Process } from './network.ts'
 import type { NodeDeps, NodeOptions } from '../../../lib/daemon/node/dependencies.ts'
 
@@ -130,6 +131,14 @@ export class Server extends Host {
     this.departure = { atMs: this.network.nowMs, isOrderly }
     this.node = null
     this.kill()
+  }
+
+  /** Call it while the server is down. */
+  async lose(files: LostFiles): Promise<void> {
+    this.app.lines = []
+    this.app.notes.clear()
+    if (files !== 'journal') this.app.pointer = null
+    if (files === 'home') await this.disk.remove('home')
   }
 
   #store({ clock }: Process): FakeStore {

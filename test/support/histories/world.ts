@@ -184,7 +184,17 @@ class World implements ServerWorld, Playable<Server> {
     else if (action.tag === 'pause') await team.pause()
     else if (action.tag === 'resume') await team.resume()
     else if (action.tag === 'widen-all') await team.widenAll()
+    else if (action.tag === 'lose-files') await this.#loseFiles(action)
     else await applyAction(this, action)
+  }
+
+  async #loseFiles(action: Extract<Hardship, { tag: 'lose-files' }>): Promise<void> {
+    const server = this.pick(action)
+    await this.restart(server, { ...action, tag: 'restart', isOrderly: false })
+    await server?.lose(action.files)
+    // It may have lost the baseline that would have shown a release's errors.
+    for (const release of this.checker.releases)
+      release.isMasked ||= release.build.quality === 'errors' && !release.isStopped
   }
 
   async #race(action: Extract<Hardship, { tag: 'race' }>): Promise<void> {

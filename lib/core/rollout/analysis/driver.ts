@@ -100,7 +100,7 @@ export function followInstallation(canary: Canary, installation: Installation): 
   const { running, upgrade, verifies = false } = installation
   const last = attempt?.release === upgrade?.release ? attempt : null
   const isCompared = upgrade?.settings.policy !== 'off'
-  if (upgrade !== null && upgrade.id !== last?.id && (isCompared || verifies)) {
+  if (upgrade !== null && isNewAttempt(upgrade, last) && (isCompared || verifies)) {
     const { settings, ...identity } = upgrade
     const past = isCompared ? canary : emptyCanary
     const baseline = baselineOf(past.history, upgrade.previous)
@@ -121,6 +121,11 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (analysis.state === 'regressed') return { ...attempt, analysis: afterRollback(analysis) }
   if (!isWatching(analysis)) return attempt
   return { ...attempt, analysis: { ...analysis, watchMs: 0, resources: null, output: null } }
+}
+
+/** Ids repeat after a lost journal, so an upgrade that follows a rollback is new whatever its id. */
+function isNewAttempt({ id }: Upgrade, last: Attempt | null): boolean {
+  return id !== last?.id || ['verifying', 'outage', 'retrying'].includes(last.analysis.state)
 }
 
 /** For versions that cannot serve at the same time. */

@@ -315,20 +315,22 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
 }
 
 /**
- * A restored home may not know that it had enrolled in a small plan. The queue has passed it and
- * the fleet awaits its report, so it continues from its own reports in the pool.
+ * A restored home may not know that it had enrolled as a canary. Its turn has passed and the fleet
+ * awaits its report, so it continues from its own reports in the pool.
  */
 function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
-  if (!facts.rollout.rules.awaitsEveryMember || run.stage < 1 || isCanary(run)) return run
+  if (run.stage < 1 || isCanary(run)) return run
   const own = input.pool
     .reporters(facts.hex)
     .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
-  if (own === undefined || own.live.result === 'fail') return run
+  if (own?.arm !== 'canary' || own.live.result === 'fail') return run
   const { arm, stage, live, receivedMs: enrolMs } = own
   const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
   if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
-  const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
+  const { stratum, dataMask } = body.tag === 'enrol' ? body.enrol : body.outcome
   const enrolment = {
+    // A report with another mask would contradict the earlier ones.
+    ...(dataMask === 0 ? {} : { dataMask }),
     arm,
     stage,
     stratum,

@@ -13,7 +13,7 @@ import { restartsBaseline } from './baseline-restart.ts'
 import { checkpointMs, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
-import type { OwnEnrolment, Run } from '../state/memory.ts'
+import { isUnderWay, type OwnEnrolment, type Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import { idleObservationMs, precedentOf } from '../progress/pace.ts'
 import { isResourceHoldOverridden } from '../progress/resource-hold.ts'
@@ -210,6 +210,8 @@ function canaryOutcome(
   const delay = dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {
+    if (runsAwaitedRelease(context, run))
+      return outcomeSince(context, enrolled, context.input.nowMs)
     if (enrolled.seq > reportSeq.enrolment || !enrolled.isReporter) return null
     if (!mustWithdraw(context) && !hasYieldedTurn(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
@@ -228,6 +230,16 @@ function canaryOutcome(
   // After a resume, age counts from the new enrolment and earlier attempts are ignored.
   const sinceMs = isOwn ? upgrade.startedMs : enrolled.enrolMs
   return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? upgrade.tries : 0 })
+}
+
+/**
+ * Whether the node runs the release, and the rollout can still use its reports. If it has no record
+ * of the upgrade, it has lost its journal, and observes the release from the beginning.
+ */
+function runsAwaitedRelease({ input, facts }: RolloutContext, run: Run): boolean {
+  const { running } = input.node
+  const isOpen = isUnderWay(run) && !facts.superseded && !facts.aborted
+  return isOpen && running !== null && toHex(running) === facts.hex
 }
 
 /** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
@@ -290,10 +302,20 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
     )
     return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
   }
+  if (enrolled.sinceMs !== undefined) return outcomeSince(context, enrolled, enrolled.sinceMs)
+  if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
+  return outcomeSince(context, enrolled, restarted.atMs)
+}
+
+/** Counts the node's age from `startMs`, which the first call stores in the enrolment. */
+function outcomeSince(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  startMs: number
+): OutcomeUpdate | null {
   if (enrolled.sinceMs !== undefined)
     return checkpointOutcome(context, enrolled, { sinceMs: enrolled.sinceMs, tries: 0 })
-  if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
-  const since = { ...enrolled, sinceMs: restarted.atMs }
+  const since = { ...enrolled, sinceMs: startMs }
   const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })
   return update ?? { enrolment: since, evidence: [] }
 }

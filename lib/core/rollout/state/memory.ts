@@ -43,8 +43,9 @@ export interface OwnEnrolment {
   readonly mark?: AnalysisMark | undefined
   /** No further outcomes follow, for example after a failure or after leaving the arm. */
   readonly isFinished: boolean
-  /** The node is a baseline node that restarts first. Its age then counts from `sinceMs`. */
+  /** The node is a baseline node that restarts first. */
   readonly restarts?: true
+  /** The start of its age: that restart, or when a canary found no record of its upgrade. */
   readonly sinceMs?: number
   /** A reserve reporter records outcomes but publishes them only if a hold calls it up. */
   readonly reserve?: boolean

@@ -3,7 +3,11 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { emptyMemory } from '../../../../lib/core/rollout/state/memory.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const gate = { checkpoints: ['10s', '20s', '30s', '4h', '1d'], settle: '2s' }
 const file = { plan: 'small', prefetch: '1s', shadow: { policy: 'off' }, gate }
@@ -43,6 +47,51 @@ for (const [when, attempts] of [
         fleet.nodes.map(({ memory }) => memory.runs[toHex(second)]?.phase),
         Array.from({ length: 5 }, () => 'completed')
       )
+    })
+  }
+}
+
+class FleetWithMetrics extends SimulatedFleet {
+  override inputOf(node: SimulatedNode) {
+    const input = super.inputOf(node)
+    return { ...input, node: { ...input.node, metrics: { before: 1, buckets: [0] } } }
+  }
+}
+
+test('a canary that lost its journal does not contradict its enrolment', (t) => {
+  const fleet = new FleetWithMetrics({ nodes: 3 })
+  const withMetric = { ...file, gate: { ...gate, metrics: [{ name: 'queue', bad: 'down' }] } }
+  const plan = readPolicyFile(withMetric, { nodes: 3 }).policy
+  fleet.installed(fleet.release(1, plan))
+  fleet.run(MINUTE)
+  const second = fleet.release(2, plan)
+  fleet.run(MINUTE, () => fleet.running(second) === 1)
+  const node = fleet.nodes.find(({ attempts }) => attempts.length === 1)!
+  Object.assign(node, { memory: emptyMemory, ownUpgrade: null })
+  fleet.wake()
+  fleet.run(10 * MINUTE)
+  const own = fleet.pool.reporters(toHex(second)).find(({ hex }) => hex === node.hex)!
+  t.alike([own.conflict, own.live.dataMask, own.live.seq > 0], [false, 1, true])
+})
+
+// It has lost its journal and installed the release as its first, so it knows of no upgrade.
+for (const nodes of [1, 3]) {
+  for (const afterMs of [2_000, 12_000, 22_000]) {
+    test(`a canary of ${nodes} that is reinstalled after ${afterMs} ms ends its turn`, (t) => {
+      const fleet = new SimulatedFleet({ nodes })
+      const plan = readPolicyFile(file, { nodes }).policy
+      const empty = fleet.nodes.map((node) => ({ ...node, attempts: [] }))
+      fleet.installed(fleet.release(1, plan))
+      fleet.run(MINUTE)
+      const second = fleet.release(2, plan)
+      fleet.run(MINUTE, () => fleet.running(second) === 1)
+      fleet.run(afterMs)
+      const node = fleet.nodes.find(({ attempts }) => attempts.length === 1)!
+      Object.assign(node, empty[node.index], { running: second })
+      const third = fleet.release(3, plan)
+      fleet.wake()
+      fleet.run(10 * MINUTE)
+      t.is(fleet.running(third), nodes, 'the next release is installed')
     })
   }
 }
