@@ -45,3 +45,18 @@ for (const files of ['journal', 'journal and current', 'home'] as const) {
     }
   })
 }
+
+test('a stage whose only canary loses its journal ends', { timeout: HOUR }, async (t) => {
+  const canary = { pick: 0, canary: true, downMs: MINUTE }
+  const { violation } = await play({
+    ...history(3, 'journal'),
+    servers: 5,
+    traffic: 0,
+    isStaged: true,
+    steps: [
+      { tag: 'release', via: 'laptop', startMs: SECOND, quality: 'good', afterMs: 0 },
+      { tag: 'lose-files', files: 'journal', ...canary, afterMs: 6 * MINUTE }
+    ]
+  })
+  t.is(violation?.message, undefined)
+})

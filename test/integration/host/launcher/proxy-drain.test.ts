@@ -110,6 +110,27 @@ test('bytes: a connection does not move inside an upload that was answered early
   t.ok(await client.receives('</next>'))
 })
 
+const statefulExchanges = {
+  WebSocket: [
+    'GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n',
+    'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'
+  ],
+  'CONNECT tunnel': ['CONNECT x:1 HTTP/1.1\r\nHost: x:1\r\n\r\n', 'HTTP/1.1 200 OK\r\n\r\n'],
+  'HTTP/2': ['PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0', '\0\0\0\x04\0\0\0\0\0'],
+  TLS: ['\x16\x03\x01\0\x01\x01', '\x16\x03\x03\0\x01\x02']
+} as const
+
+for (const [protocol, [request, answer]] of Object.entries(statefulExchanges)) {
+  test(`bytes: a connection that has become ${protocol} does not move`, async (t) => {
+    const app = net.createServer((socket) => socket.once('data', () => socket.write(answer)))
+    const { port, target, route } = await relayFor(t, app)
+    t.ok(await new RawClient(t, port, request).receives(answer))
+    route({ ...target, links: new Set() })
+    const [link] = target.links
+    t.absent(link!.moveBetweenRequests())
+  })
+}
+
 test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   const { relay, port, target, route } = await relayFor(
     t,
