@@ -81,11 +81,14 @@ export class Machine {
     if (this.isOn) execFileSync('nsenter', ['-t', `${this.#launcherPid()}`, '-m', '-p', ...command])
   }
 
-  /** Why the node has not installed the newest release, in its own words. */
+  /** Why the node has not installed the newest release, and which nodes it waits for. */
   why(): string {
-    const args = [binPath('ota-node'), 'why', '--home', this.home]
-    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
-    return stdout + stderr
+    const outputs = ['why', 'status'].map((command) => {
+      const args = [binPath('ota-node'), command, '--home', this.home]
+      const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+      return stdout + stderr
+    })
+    return outputs.join('')
   }
 
   #launcherPid(): number {
