@@ -192,9 +192,6 @@ class World implements ServerWorld, Playable<Server> {
     const server = this.pick(action)
     await this.restart(server, { ...action, tag: 'restart', isOrderly: false })
     await server?.lose(action.files)
-    // It may have lost the baseline that would have shown a release's errors.
-    for (const release of this.checker.releases)
-      release.isMasked ||= release.build.quality === 'errors' && !release.isStopped
   }
 
   async #race(action: Extract<Hardship, { tag: 'race' }>): Promise<void> {
