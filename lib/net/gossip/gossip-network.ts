@@ -418,12 +418,14 @@ export class GossipNetwork extends Resource {
    * connection for each key, so the two would keep displacing each other.
    */
   #leaveSharedKey(): void {
-    const { firstPair } = this.#options
-    if (this.#usualLosses.take() || !this.status.hasClone) return
-    if (firstPair === undefined || this.#swarm.pair !== firstPair) return
+    if (this.#usualLosses.take() || !this.status.hasClone || !this.#usesFirstKey()) return
     const oldPeers = this.#connections.peers
     const onError = this.#errorLogger('renew')
     this.#swarm.renew(onError, () => this.#connections.leave(oldPeers)).catch(onError)
+  }
+
+  #usesFirstKey(): boolean {
+    return this.#swarm.pair === this.#options.firstPair
   }
 
   /** Creates the components that handle the frames of ready peers. */
@@ -512,6 +514,8 @@ export class GossipNetwork extends Resource {
     const { data, versions, broadcast, antiEntropy, statements, ...rest } = this.#handlers
     const inOrder = [data, versions, broadcast, antiEntropy, statements, ...Object.values(rest)]
     for (const handler of [...inOrder, this.#peerCache]) handler.joined(peer)
+    // Peers offer only newer records, and that of a copy which this node displaced may be older.
+    if (this.#usesFirstKey() && this.#usualLosses.waitMs() > 0) this.status.requestOwn(peer)
     if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
     this.#startAntiEntropyIfInSync(peer)
     // Statements sync first, but start anti-entropy after a delay even if the digests differ.

@@ -111,6 +111,12 @@ export class StatusGossip {
     return this.#reporter?.hasClone === true
   }
 
+  /** Asks a peer for the record that it holds of this node. */
+  requestOwn(peer: Peer): void {
+    if (this.#ownId === null || !this.#links.has(peer)) return
+    peer.send(this.#routing.frames.want, statusWantFrame.encode([fromHex(this.#ownId)]))
+  }
+
   refresh(): void {
     this.#reporter?.refresh()
   }
@@ -136,8 +142,7 @@ export class StatusGossip {
     const { clock } = this.#context
     const unconfirmed = new Set(this.#links.keys())
     this.#final = { record: own, unconfirmed }
-    const want = statusWantFrame.encode([fromHex(this.#ownId)])
-    for (const peer of unconfirmed) peer.send(this.#routing.frames.want, want)
+    for (const peer of unconfirmed) this.requestOwn(peer)
     const [startMs, asked] = [clock.steadyMs(), unconfirmed.size]
     const isWaiting = (): boolean =>
       [...unconfirmed].some((peer) => this.#links.has(peer)) &&
@@ -191,12 +196,14 @@ export class StatusGossip {
     const sizeBefore = this.table.size
     for (const record of records) {
       const id = this.table.idOf(record.key)
-      if (!this.table.wants(id, record.seq) || !this.#verifyLimit.take()) continue
+      const isForeign = this.#reporter?.isForeign(record) === true
+      if (!(isForeign || this.table.wants(id, record.seq)) || !this.#verifyLimit.take()) continue
       const isUpdate = this.table.get(id) !== null
       const result = this.table.add(record)
       if (result === 'rejected') throw new OtaError('BAD_SIGNATURE', 'invalid status signature')
+      // The table ignores a clone's record unless it is the newest.
+      if (isForeign && this.table.verifies(record)) this.#reporter?.observe(record)
       if (result === 'ignored') continue
-      this.#reporter?.observe(record)
       this.#forward(id, peer)
       if (isUpdate && this.table.reportOf(record.key)?.hasStopped === true) this.#passOn(id, peer)
     }

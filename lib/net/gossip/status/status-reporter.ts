@@ -4,6 +4,7 @@ import { HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { statusSigningInput, type StatusRecord } from '../../../core/records/frames/status.ts'
 import { encodeStatusReport, type StatusReport } from '../../../core/records/status-report.ts'
 import { sign, type KeyPair } from '../../../core/trust/keys.ts'
+import { evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import { TimerGroup } from '../timer-group.ts'
 
@@ -16,6 +17,7 @@ const transitMs = SECOND
 const confirmMs = 3 * SECOND
 /** A server that has no member as a peer for longer may have been cut off, and so missed others. */
 const aloneMaxMs = HOUR
+const signaturesMax = 32
 
 export interface StatusSource {
   readonly pair: KeyPair
@@ -34,6 +36,8 @@ export class StatusReporter {
   readonly #publish: Publish
   readonly #timers: TimerGroup
   readonly #startedMs: number
+  /** The signatures of this process's latest records, by their numbers. */
+  readonly #signatures = new Map<number, Bytes>()
   #listensSinceMs: number
   #accompaniedMs: number
   #cloneSeenMs = -Infinity
@@ -80,13 +84,28 @@ export class StatusReporter {
     this.refresh()
   }
 
-  /** Supersedes a record that this key signed earlier, for example while its clock was ahead. */
-  observe({ key, seq, ageMs }: StatusRecord): void {
-    if (seq <= this.#seq || !equal(key, this.#source.pair.key)) return
-    this.#seq = seq
+  /**
+   * Whether another process signed a record with this key. A clone's record may have the number of
+   * one signed here, or a lower one. False if it is older than all that this process remembers.
+   */
+  isForeign({ key, seq, signature }: StatusRecord): boolean {
+    if (!equal(key, this.#source.pair.key)) return false
+    const own = this.#signatures.get(seq)
+    if (own !== undefined) return !equal(own, signature)
+    const [oldest = this.#seq] = this.#signatures.keys()
+    return seq > oldest
+  }
+
+  /**
+   * Takes a verified record. Supersedes one that this key signed elsewhere or earlier, for example
+   * while its clock was ahead.
+   */
+  observe(record: StatusRecord): void {
+    if (!this.isForeign(record)) return
+    this.#seq = Math.max(this.#seq, record.seq)
     const nowMs = this.#context.clock.steadyMs()
     // A record from before this start may come from the same home, since moved or restored.
-    if (nowMs - ageMs > this.#startedMs + transitMs) {
+    if (nowMs - record.ageMs > this.#startedMs + transitMs) {
       const text = 'another machine uses this node key: run ota-node reset-identity on the copy'
       if (!this.hasClone) this.#context.log('alarm', { code: 'SLOT_CLASH', text })
       this.#cloneSeenMs = nowMs
@@ -156,6 +175,8 @@ export class StatusReporter {
     this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
     const signed = { key: pair.key, seq: this.#seq, body }
     const signature = sign(statusSigningInput(network, signed), pair)
+    this.#signatures.set(this.#seq, signature)
+    evictOldest(this.#signatures, signaturesMax)
     return { ...signed, signature, ageMs: 0 }
   }
 }

@@ -102,12 +102,16 @@ export class StatusTable {
     }
     const evicted = known === undefined ? this.#nextEvicted() : null
     if (evicted !== null && !this.#isPreferred(entry, evicted)) return 'ignored'
-    if (!verify(statusSigningInput(this.#network, record), signature, key)) return 'rejected'
+    if (!this.verifies(record)) return 'rejected'
     if (evicted !== null) this.#entries.delete(evicted.id)
     this.#entries.set(id, entry)
     this.#version += 1
     this.#worst = null
     return 'accepted'
+  }
+
+  verifies(record: StatusRecord): boolean {
+    return verify(statusSigningInput(this.#network, record), record.signature, record.key)
   }
 
   /** Whether an offered record could be accepted. */

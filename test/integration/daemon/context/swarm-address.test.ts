@@ -20,8 +20,9 @@ import { makeReport } from '../../../support/publisher/dashboard/samples.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 const network = makeNetwork()
-/** Status records are numbered by the clock, so it must run. */
-const wallMs = (): number => nowMs + Math.round(performance.now())
+const slow = { timeout: 120_000 }
+/** Status records are numbered by the clock. */
+const runningMs = (): number => nowMs + Math.round(performance.now())
 
 async function addressAfterStart(home: string, swarm: object): Promise<string> {
   const flags = { network: formatJoin(network.id), swarm: { host: '127.0.0.1', ...swarm } }
@@ -65,21 +66,34 @@ test('a node with a DHT tries its last port again', async (t) => {
   t.alike(kept, [[`port ${other}`, 'a cached peer']], 'and saves another if that one is taken')
 })
 
-test('two copies of a machine that start with one key both stay connected', async (t) => {
+test('two copies of a machine that start with one key both stay connected', slow, async (t) => {
   const knows = [network.first]
-  const hub = await makeNode(t, network, { knows })
-  const options = { knows, wallMs, peers: [hub.gossip.address()!], firstPair: pairOf('first') }
-  const copies = [await makeNode(t, network, options), await makeNode(t, network, options)]
-  for (const [index, { gossip }] of copies.entries())
-    gossip.status.report({
-      pair: pairOf('web'),
-      read: () => makeReport({ state: `copy ${index}` })
-    })
-  await waitFor(
-    'two connections',
-    () => hub.gossip.peers().filter(({ ready }) => ready).length === 2
-  )
-  t.absent(equal(copies[0]!.gossip.key, copies[1]!.gossip.key))
+  const connect = async (name: string, wallMs: () => number, reportsLosses: boolean) => {
+    const hub = await makeNode(t, network, { knows })
+    const options = { knows, wallMs, peers: [hub.gossip.address()!], firstPair: pairOf('first') }
+    const copies = [await makeNode(t, network, options), await makeNode(t, network, options)]
+    for (const [index, { gossip }] of copies.entries()) {
+      let losses = 0
+      const read = () => makeReport({ name: `copy ${index} ${losses}` })
+      gossip.status.report({ pair: pairOf('web'), read })
+      gossip.onChange((change) => {
+        if (!reportsLosses || change !== 'peers' || gossip.peers().some(({ ready }) => ready))
+          return
+        losses += 1
+        gossip.status.refresh()
+      })
+    }
+    await waitFor(
+      `two connections (${name})`,
+      () => hub.gossip.peers().filter(({ ready }) => ready).length === 2
+    )
+    t.absent(equal(copies[0]!.gossip.key, copies[1]!.gossip.key), name)
+  }
+  await Promise.all([
+    connect('they start together', runningMs, false),
+    connect('their records have equal numbers', () => nowMs, false),
+    connect('each has the newer record when it connects', runningMs, true)
+  ])
 })
 
 test('a node answers the broadcast request of its own network only', async (t) => {

@@ -1,8 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'brittle'
-import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
+import { alloc } from '../../../../lib/core/base/bytes.ts'
+import { DAY, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import { encodeHello, HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
+import { statusFrame, type StatusRecord } from '../../../../lib/core/records/frames/status.ts'
 import { makeRecord, makeReport } from '../../../support/publisher/dashboard/samples.ts'
-import { dialAsRogue } from '../../../support/net/rogue-peer.ts'
+import { dialAsRogue, hello } from '../../../support/net/rogue-peer.ts'
 import {
   makeNetwork,
   makeNode,
@@ -61,4 +65,28 @@ test('a new peer receives the records of 1,000 nodes with their ages', timeout, 
   const { table } = (await makeNode(t, network, via(relay))).gossip.status
   await waitFor('all records', () => table.size === 1_000)
   t.ok(table.list().every(({ ageMs }) => ageMs >= DAY && ageMs < DAY + MINUTE))
+})
+
+test('an older record shows a clone only if its signature is valid', timeout, async (t) => {
+  let wallMs = nowMs
+  const node = await makeNode(t, network, { knows, wallMs: () => wallMs })
+  const { status } = node.gossip
+  status.report({ pair, read: () => makeReport({ name: `at ${wallMs}` }) })
+  await status.flush()
+  wallMs += MINUTE
+  await status.flush()
+  const greeting = encodeHello({ ...hello, features: HELLO_FEATURE.status })
+  const peer = await dialAsRogue(t, network, { address: node.gossip.address()!, greeting })
+  await waitFor('an offer', () => peer.frames.some(({ number }) => number === FRAME.statusHave))
+  // A record from the first second may be of the node's last run.
+  await sleep(2 * SECOND)
+  const send = (...records: StatusRecord[]) =>
+    peer.channel.send(FRAME.status, statusFrame.encode(records))
+  const older = makeRecord('web', nowMs + 1, network.id)
+  send({ ...older, signature: alloc(64) }, makeRecord('other', 1, network.id))
+  await waitFor('the other record', () => status.table.size === 2)
+  t.absent(status.hasClone)
+  send(older)
+  await waitFor('the alarm', () => status.hasClone)
+  t.is(node.events.filter(({ event }) => event === 'alarm').length, 1)
 })
