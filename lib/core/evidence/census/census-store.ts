@@ -82,8 +82,9 @@ export class CensusStore {
 
   /** Adds a verified record. */
   add(evidence: Evidence, id: Bytes, { set, ticket }: CensusPlacement, anchor: Bytes): boolean {
-    this.#sets.set(`${toHex(anchor)} ${evidence.interval}`, set)
-    if (this.#sets.size > setsMax) this.#dropOldest()
+    const key = `${toHex(anchor)} ${evidence.interval}`
+    if (!this.#sets.has(key) && this.#sets.size >= setsMax) this.#makeRoom()
+    this.#sets.set(key, set)
     const changed = set.add(evidence, id, ticket)
     if (changed) this.version++
     return changed
@@ -181,9 +182,26 @@ export class CensusStore {
     return [...this.#sets.values()].map((set) => set.view())
   }
 
-  #dropOldest(): void {
-    const oldest = [...this.#sets].toSorted(([, a], [, b]) => a.ref.a - b.ref.a)[0]
-    if (oldest !== undefined) this.#drop(oldest[0])
+  /**
+   * Evicts the oldest census that is not needed, or else the oldest of all. A node whose newest
+   * record is evicted may get no turn until its next one, and is not waited for. Idle nodes join the
+   * network's census at any time.
+   */
+  #makeRoom(): void {
+    const sets = [...this.#sets].map(([key, set]) => ({ key, entries: [...set.members()] }))
+    const newestMs = new Map<string, number>()
+    for (const { hex, signedMs } of sets.flatMap(({ entries }) => entries))
+      newestMs.set(hex, Math.max(signedMs, newestMs.get(hex) ?? 0))
+    const [evicted] = sets
+      .map(({ key, entries }) => ({
+        key,
+        lastMs: Math.max(0, ...entries.map(({ signedMs }) => signedMs)),
+        isNeeded:
+          key.startsWith(toHex(this.#network)) ||
+          entries.some(({ hex, signedMs }) => newestMs.get(hex) === signedMs)
+      }))
+      .toSorted((a, b) => Number(a.isNeeded) - Number(b.isNeeded) || a.lastMs - b.lastMs)
+    if (evicted !== undefined) this.#drop(evicted.key)
   }
 
   #drop(key: string): void {
