@@ -35,7 +35,7 @@ import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
 import { saveKeyBackup } from '../identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from '../identity/open-identity.ts'
 import { dialEnvironment } from './dial-environment.ts'
-import { openHomeAuthority } from './open-authority.ts'
+import { openHomeAuthority, openUnrepairedAuthority } from './open-authority.ts'
 import type { Own } from '../../net/replica/replication.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
@@ -59,13 +59,14 @@ export interface DaemonContext {
 /**
  * Reads a home's keys and statements. Throws the errors of `resolveNetwork`. An `anonymous` context
  * has a temporary key, so that preparing a machine image creates no identity. The self-update home
- * trusts the certificate authorities of its `mainHome`.
+ * trusts the certificate authorities of its `mainHome`. `repairsStatements` is false for a home that
+ * cannot be written.
  */
 export async function openDaemonContext(
   home: string,
   config: NodeConfig,
   log: Log,
-  { anonymous = false, mainHome = home } = {}
+  { anonymous = false, mainHome = home, repairsStatements = true } = {}
 ): Promise<DaemonContext> {
   compileLess()
   const clock = new BoundedClock(realClock())
@@ -84,7 +85,8 @@ export async function openDaemonContext(
         keyring: new Keyring(null)
       }
     : await openHomeIdentity({ disk, random, nowMs }, home, enrolment)
-  const authority = await openHomeAuthority({ clock, disk, log }, home, networkJoin)
+  const openAuthority = repairsStatements ? openHomeAuthority : openUnrepairedAuthority
+  const authority = await openAuthority({ clock, disk, log }, home, networkJoin)
   clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const ports = { clock, random, disk, log, proxyEnv: dialEnvironment(mainHome, config.swarm) }

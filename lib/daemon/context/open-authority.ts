@@ -2,10 +2,12 @@ import { join } from 'node:path'
 import { Authority } from '../../core/authority/authority.ts'
 import { restoreStatements } from '../../core/authority/statement-backup.ts'
 import { isOtaError } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
 import type { Clock, Disk, Log } from '../../core/base/ports.ts'
 import { setAside } from '../../host/deploy/repair/set-aside.ts'
 import type { Join } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { readOnlyDisk } from '../../net/offline/read-trust-state.ts'
 
 export function statementBackupPath(home: string): string {
   return join(home, 'daemon', 'statements')
@@ -40,4 +42,21 @@ export async function openHomeAuthority(
       })
     }
   }
+}
+
+/**
+ * Opens a home's statements without the writes that repair them, as after a power failure. A new
+ * statement still counts only once it is stored.
+ */
+export async function openUnrepairedAuthority(
+  { clock, disk }: { readonly clock: Clock; readonly disk: Disk },
+  home: string,
+  networkJoin: Join
+): Promise<Authority> {
+  const options = { folder: home, join: networkJoin, nowMs: () => clock.wallMs() }
+  const files = readOnlyDisk(disk)
+  const authority = await Authority.open(files, noop, options)
+  // From here on, writes reach the disk.
+  Object.assign(files, disk)
+  return authority
 }

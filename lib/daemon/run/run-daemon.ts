@@ -8,9 +8,9 @@ import { inBackground, type Closable } from '../../core/base/resource.ts'
 import { isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Own } from '../../net/replica/replication.ts'
 import { detectShutdown } from './shutdown.ts'
-import { waitForDisk } from './wait-for-disk.ts'
+import { openOrWaitForDisk, waitForDisk } from './wait-for-disk.ts'
 import { launchedUser } from './launched-user.ts'
-import { openDaemonContext, withResources } from '../context/context.ts'
+import { withResources } from '../context/context.ts'
 import { SelfUpdater } from '../self-update/self-updater.ts'
 import { statementBackupPath } from '../context/open-authority.ts'
 import { openNode } from '../assembly/open-node.ts'
@@ -37,7 +37,8 @@ export async function runDaemon(
   }
 ): Promise<void> {
   const { log, signal, rest } = options
-  const context = await openDaemonContext(home, config, log)
+  const context = await openOrWaitForDisk(home, config, log, signal)
+  if (context === null) return
   const fatal = new AbortController()
   // The launcher starts the daemon again, and the app keeps running.
   const restart = new AbortController()

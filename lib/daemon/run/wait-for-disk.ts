@@ -3,17 +3,25 @@
  * leaves the app to the launcher, and stays in the network only to report the fault.
  */
 import { join } from 'node:path'
+import { orNull } from '../../core/base/errors.ts'
 import { VERSION } from '../../core/base/package-version.ts'
+import type { Log } from '../../core/base/ports.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Pointer } from '../../core/records/current-pointer.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
 import { requestFallback } from '../../host/launcher/launcher-client.ts'
 import { readPointer } from '../../host/launcher/self-update/home-files.ts'
 import { trackAuthority } from '../../net/replica/replication.ts'
 import { plainReason } from '../../net/replica/wait-reason.ts'
-import { createNodeNetwork, withResources, type DaemonContext } from '../context/context.ts'
+import {
+  createNodeNetwork,
+  openDaemonContext,
+  withResources,
+  type DaemonContext
+} from '../context/context.ts'
 import { detectShutdown } from './shutdown.ts'
 import { findWriteFault, type WriteFault } from '../status/disk-check.ts'
 import { publicName } from '../status/publish-status.ts'
@@ -21,6 +29,25 @@ import { publicName } from '../status/publish-status.ts'
 const pollMs = 2 * SECOND
 /** The start may have failed for another reason too, so it is repeated at least this often. */
 const waitMaxMs = 5 * MINUTE
+
+/** Opening a home can need a write too. Resolves to null when the daemon should be started again. */
+export async function openOrWaitForDisk(
+  home: string,
+  config: NodeConfig,
+  log: Log,
+  signal: AbortSignal
+): Promise<DaemonContext | null> {
+  try {
+    return await openDaemonContext(home, config, log)
+  } catch (error) {
+    const hasWaited = await orNull(async () => {
+      const context = await openDaemonContext(home, config, log, { repairsStatements: false })
+      return await waitForDisk(context, signal)
+    })
+    if (hasWaited === true) return null
+    throw error
+  }
+}
 
 /**
  * Call it after a failed start. Resolves to true when the daemon should be started again, and at

@@ -174,8 +174,21 @@ const noClock: Fault = {
 /** The power fails while the newest release is on trial. */
 export const duringTrial: Fault = { name: 'power:trial', affectsApp: false, begin: () => ({}) }
 
+/** The power fails after a statement is stored, and before the files that summarise the statements. */
+export const duringWrite: Fault = {
+  name: 'power:write',
+  affectsApp: false,
+  begin({ home }) {
+    const seen = join(home, 'seen')
+    fs.writeFileSync(seen, fs.readFileSync(seen, 'utf8').replace(/ \d+\n$/, ' 0\n'))
+    fs.rmSync(join(home, 'digests'))
+    return {}
+  }
+}
+
 /** In the order in which they can be applied to one folder. */
 export const allFaults: readonly Fault[] = [
+  duringWrite,
   ...folders.slice(1).map(missing),
   ...folders.map(damaged),
   ...folders.map(full),

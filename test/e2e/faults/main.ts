@@ -13,7 +13,7 @@ import { SECOND } from '../../../lib/core/base/units.ts'
 import { readFlags } from '../../support/flags.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { waitFor } from '../../support/wait.ts'
-import { allFaults, duringTrial, type Fault } from './faults.ts'
+import { allFaults, duringTrial, duringWrite, type Fault } from './faults.ts'
 import { Machine } from './machine.ts'
 import { Team } from './team.ts'
 
@@ -88,7 +88,8 @@ async function tryFaults(team: Team, machine: Machine, faults: readonly Fault[])
       machine.boot()
       if (!faults.some(({ affectsApp }) => affectsApp))
         await expect(machine, 'the app', 45, async () => (await machine.serves()) === installed)
-      const { listedAs } = faults.length === 1 ? faults[0]! : {}
+      const lasting = faults.filter((fault) => fault !== duringWrite)
+      const { listedAs } = lasting.length === 1 ? lasting[0]! : {}
       if (listedAs !== undefined) {
         const isListed = async () => (await team.problemsOf(machine.name)).includes(listedAs)
         await expect(machine, `the problem "${listedAs}"`, 60, isListed)

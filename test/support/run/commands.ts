@@ -28,7 +28,10 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
   'test:chaos': { short: '--releases 1 --quick', lane: 'fleet' },
-  'test:faults': { short: '--only home:read-only+clock:1970,daemon:full+port:udp', lane: 'fleet' },
+  'test:faults': {
+    short: '--only home:read-only+clock:1970,daemon:full+port:udp,power:write+home:read-only',
+    lane: 'fleet'
+  },
   'bench:age': { short: '--untimed', lane: 'fleet' },
   'test:long': {},
   'test:encoder': {},
