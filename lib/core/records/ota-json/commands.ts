@@ -135,7 +135,9 @@ function readArgv(field: Field, isImage: boolean): readonly string[] {
   const program = argv[0] ?? ''
   if (program === '') field.fail('must start with a program name')
   if (!isImage && (program.startsWith('/') || hasParentSegment(program))) {
-    const hint = 'an operator can override the command in the local configuration'
+    const hint = program.startsWith('/')
+      ? `to run a program that is installed on the servers, begin with "env", ${JSON.stringify(program)}`
+      : 'an operator can override the command in the local configuration'
     field.fail(`program "${program}" is neither a name on PATH nor a path inside the tree`, hint)
   }
   return argv

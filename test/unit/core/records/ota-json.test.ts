@@ -247,3 +247,15 @@ test('check output is parsed strictly', (t) => {
     }
   }
 })
+
+test('the hint for a program outside the tree gives a command that is accepted', (t) => {
+  const program = '/usr/share/tomcat10/bin/catalina.sh'
+  try {
+    decode({ ...minimal, start: [program, 'run'] })
+    t.fail('accepted')
+  } catch (error) {
+    const [, words] = /begin with (.*)/.exec(isOtaError(error) ? (error.hint ?? '') : '') ?? []
+    const start = JSON.parse(`[${words}, "run"]`) as string[]
+    t.alike(decode({ ...minimal, start }).start, ['env', program, 'run'])
+  }
+})
