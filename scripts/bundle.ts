@@ -8,6 +8,8 @@ import { build, type Plugin } from 'esbuild'
 
 const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
+/** An update starts this thread twice, and would spend a tenth of its CPU time loading the modules. */
+const treeThread = join(outdir, 'tree-thread.bundle')
 /** These have no CommonJS form, and Node 22 cannot `require` them before 22.12. */
 const esmOnly = new Set(['p-limit'])
 
@@ -25,6 +27,7 @@ const moduleLocations: Plugin = {
         .replaceAll('import.meta.url', `new URL('${file}', import.meta.url).href`)
         .replaceAll('import.meta.dirname', `__join(import.meta.dirname, '${dirname(file)}')`)
         .replaceAll('import.meta.filename', `__join(import.meta.dirname, '${file}')`)
+        .replaceAll("'tree-thread.js'", `'${relative(dirname(path), treeThread)}.mjs'`)
       return { contents }
     })
   }
@@ -52,7 +55,8 @@ const { outputFiles } = await build({
   absWorkingDir: dist,
   entryPoints: {
     'ota-node.bundle': './lib/cli/node/main.js',
-    'ota-publish.bundle': './lib/cli/publish/main.js'
+    'ota-publish.bundle': './lib/cli/publish/main.js',
+    'tree-thread.bundle': './lib/host/workers/tree-thread.js'
   },
   outdir,
   outExtension: { '.js': '.mjs' },

@@ -1,8 +1,11 @@
 /** Checks that the programs run from their bundles, and only from current ones. */
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import test, { type TestContext } from 'brittle'
+import { packFolder, writeTree } from '../support/core/artifact/trees.ts'
 import { distPath, repoRoot } from '../support/paths.ts'
 
 /** Runs a program whose standard output throws, and returns the trace that it prints. */
@@ -67,4 +70,15 @@ test('the bundles are ASCII, and still recognise other characters', async (t) =>
   const args = [distPath('bin/ota-node.js'), 'config', 'check', '--home', home]
   const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   t.ok(/typographic|U\+201C/.test(stdout + stderr), stdout + stderr)
+})
+
+test('the bundled daemon starts a bundled thread, which packs a tree as the modules do', async (t) => {
+  const code = fs.readFileSync(distPath('bin/ota-node.bundle.mjs'), 'utf8')
+  const [, file = ''] = /"([./]+bin\/tree-thread\.bundle\.mjs)"/.exec(code) ?? []
+  const folder = await writeTree(join(await t.tmp(), 'tree'), { 'a/b': 'text', c: { link: 'a' } })
+  const workerData = { do: 'pack', folder, platform: '', earlier: null }
+  const thread = new Worker(join(distPath('lib/host/workers'), file), { workerData })
+  t.teardown(() => thread.terminate())
+  const [{ pack }] = await once(thread, 'message')
+  t.alike(pack.core, (await packFolder(folder)).pack.core)
 })

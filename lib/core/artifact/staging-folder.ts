@@ -6,7 +6,7 @@ import { formatSize, MIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { hashFile } from './scan.ts'
 import { forEachConcurrent } from './task-pool.ts'
-import { entriesByPath, type TreeEntry, type LinkEntry } from './manifest.ts'
+import { type TreeEntry, type LinkEntry } from './manifest.ts'
 import { ancestorFolders, forbiddenOnWindows } from './path-rules.ts'
 import { looksExecutable, magicBytes } from './executables.ts'
 import { planLinkCopies } from './link-copies.ts'
@@ -81,8 +81,14 @@ export async function makeLinks(
 
 /** Every folder of a tree, parents first. */
 function allFolders(entries: readonly TreeEntry[]): string[] {
-  const all = [...entriesByPath({ entries }).values()]
-  return all.filter(({ tag }) => tag === 'folder').map(({ path }) => path)
+  const folders = new Set<string>()
+  for (const { tag, path } of entries) {
+    const folder = tag === 'folder' ? path : path.slice(0, Math.max(path.lastIndexOf('/'), 0))
+    if (folder === '' || folders.has(folder)) continue
+    for (const parent of ancestorFolders(folder)) folders.add(parent)
+    folders.add(folder)
+  }
+  return [...folders]
 }
 
 /** Syncs every folder and makes it read-only. The root stays writable so it can be renamed. */
