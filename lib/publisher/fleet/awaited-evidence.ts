@@ -18,7 +18,7 @@ const texts: Readonly<Record<AwaitedKind, (awaits: AwaitedEvidence) => string>> 
   verify: () => 'running verify.run',
   requests: ({ requests, needed }) => `${count(requests)} of ${count(needed)} requests`,
   time: ({ leftMs }) => `no regression so far, observed for another ${roundedUp(leftMs ?? 0)}`,
-  idle: () => 'too little traffic to compare, watched for crashes',
+  idle: () => 'too little measured traffic to compare, watched for crashes',
   workers: () => 'checking for failed jobs and idle workers',
   doubt: () => 'may be worse than the old version, measured for longer'
 }

@@ -27,6 +27,8 @@ export class TrafficSampler {
   readonly #store: Pick<AnalysisStore, 'canary'>
   readonly #running: () => string
   #apps: readonly AppMeasurement[] = []
+  /** It outlasts the gap of an `exclusive` handover, in which no version serves. */
+  #lastRouted: AppMeasurement | undefined
   #readMs: number
 
   constructor(
@@ -44,7 +46,7 @@ export class TrafficSampler {
 
   /** Why the serving version's requests cannot be counted, or null. */
   get unmeasured(): string | null {
-    const app = this.#apps.find(({ isRouted }) => isRouted)
+    const app = this.#lastRouted
     const hasConnections = Object.keys(app?.routes ?? {}).length > 0
     return app?.unmeasured && !hasConnections ? unmeasuredText[app.unmeasured] : null
   }
@@ -108,6 +110,7 @@ export class TrafficSampler {
     this.errors = watchErrors(this.errors, samples.get(span.release) ?? emptySample, span)
     this.#readMs += durationMs
     this.#apps = apps
+    this.#lastRouted = apps.find(({ isRouted }) => isRouted) ?? this.#lastRouted
     return window
   }
 
