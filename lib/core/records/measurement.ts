@@ -101,6 +101,13 @@ export interface MetricTotals {
   readonly sumOfSquares: number
 }
 
+/** WebSockets, and connections that are neither HTTP nor TLS. */
+export interface StreamCounts {
+  readonly open: number
+  /** Cumulative: those that the app closed within seconds of their start. */
+  readonly dropped: number
+}
+
 /** One running version. Its counters continue when the process restarts after a crash. */
 export interface AppMeasurement {
   readonly slot: 'a' | 'b'
@@ -115,6 +122,8 @@ export interface AppMeasurement {
   /** Absent without a proxy or with an old launcher. TLS and TCP have routes but no `http`. */
   readonly routes?: RouteTotals
   readonly outcomes?: OutcomeTotals
+  /** Absent until the proxy has had one, and with a launcher before 0.25.0. */
+  readonly streams?: StreamCounts
   /** Absent with an old launcher. */
   readonly output?: OutputCounts
   /** The sum for the release's further long-running processes. Absent if none runs on this server. */

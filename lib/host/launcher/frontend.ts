@@ -47,8 +47,8 @@ export class Frontend {
     this.#options = options
     this.#routes = new Routes(options.slots)
     this.#relay = new Relay((client) => this.#routes.targetFor(client))
-    this.#hold = new HoldSupervisor(options.pids, (key, counts, outcomes) => {
-      if (key === 'a' || key === 'b') options.slots[key].meter.add(counts, outcomes)
+    this.#hold = new HoldSupervisor(options.pids, (key, ...taken) => {
+      if (key === 'a' || key === 'b') options.slots[key].meter.add(...taken)
     })
   }
 

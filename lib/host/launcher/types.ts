@@ -4,6 +4,7 @@ import type {
   OutcomeTotals,
   OutputCounts,
   RequestCounts,
+  StreamCounts,
   TrafficSplit,
   UnmeasuredReason
 } from '../../core/records/measurement.ts'
@@ -225,6 +226,7 @@ export interface SlotRequests {
   /** Present if the command `routes` has more. Older launchers omit this and `output`. */
   readonly outcomes?: OutcomeTotals
   readonly output?: OutputCounts
+  readonly streams?: StreamCounts
   /** The sum over the further processes that have no schedule; absent if there are none. */
   readonly processOutput?: OutputCounts
   /** The same by name. Launchers before 0.23.0 omit it. */

@@ -117,6 +117,8 @@ export class AnalysedNode {
       cpuMs: times * (usage.cpuMs ?? 0),
       errorLines: times * (usage.errorLines ?? 0),
       processErrorLines: times * (usage.processErrorLines ?? 0),
+      droppedStreams: times * (usage.droppedStreams ?? 0),
+      openStreams: usage.openStreams ?? 0,
       memoryBytes: usage.memoryBytes ?? 5e7
     }
     const window = {

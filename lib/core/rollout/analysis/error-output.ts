@@ -1,9 +1,10 @@
 /**
  * Looks for a lasting rise in the error output of processes whose requests are not measured. For a
- * queue worker, that is the only sign that its jobs fail.
+ * queue worker, that is the only sign that its jobs fail. Dropped connections count as errors too.
  */
 import { MINUTE } from '../../base/units.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { heldConnections, unusualDrops, type HeldConnections } from './dropped-connections.ts'
 import { describeErrorRise, errorLineLimit, type Usage } from './resources.ts'
 
 export const outputSignal = 'error output'
@@ -15,6 +16,9 @@ export interface OutputCheck {
   /** The old version's mean rate, and that of its busiest block. */
   readonly usualRate: number
   readonly peakRate: number
+  readonly held: HeldConnections | null
+  /** Whether dropped connections have been counted. */
+  readonly hasDrops: boolean
   /** How long the serving version has been observed. */
   readonly ageMs: number
   /** Since the last comparison. */
@@ -34,6 +38,10 @@ function linesOf(usage: Usage, includesMain: boolean): number {
   return (includesMain ? usage.errorLines : usage.processErrorLines) ?? 0
 }
 
+function errorsOf({ includesMain, held }: OutputCheck, usage: Usage): number {
+  return linesOf(usage, includesMain) + unusualDrops(held, usage)
+}
+
 /** `blocks` are those of the old version. Null if its output was not counted. */
 export function beginOutputCheck(
   blocks: readonly Usage[],
@@ -47,13 +55,15 @@ export function beginOutputCheck(
     includesMain,
     usualRate: sum(lines) / sum(({ durationMs }) => durationMs),
     peakRate: Math.max(...blocks.map((block) => lines(block) / Math.max(block.durationMs, MINUTE))),
+    held: heldConnections(blocks),
+    hasDrops: false,
     risenRate: 0
   })
 }
 
 /** The same limits, for a process that has just started. */
 export function restarted(
-  check: Pick<OutputCheck, 'includesMain' | 'usualRate' | 'peakRate' | 'risenRate'>
+  check: Omit<OutputCheck, 'ageMs' | 'lines' | 'durationMs' | 'rises' | 'isHigh'>
 ): OutputCheck {
   return { ...check, ageMs: 0, lines: 0, durationMs: 0, rises: 0, isHigh: false }
 }
@@ -61,7 +71,8 @@ export function restarted(
 function add(check: OutputCheck, usage: Usage): OutputCheck {
   return {
     ...check,
-    lines: check.lines + linesOf(usage, check.includesMain),
+    lines: check.lines + errorsOf(check, usage),
+    hasDrops: check.hasDrops || unusualDrops(check.held, usage) > 0,
     durationMs: check.durationMs + usage.durationMs
   }
 }
@@ -80,7 +91,7 @@ export function observeOutput(
   const ageMs = before.ageMs + usage.durationMs
   const isStarting = ageMs - usage.durationMs / 2 < settings.watchWindowMs / 2
   const limit = errorLineLimit(before, settings.watchWindowMs) * usage.durationMs
-  const isHigh = linesOf(usage, before.includesMain) > limit
+  const isHigh = errorsOf(before, usage) > limit
   const check = { ...(isStarting ? before : add(before, usage)), ageMs, isHigh }
   if (!isComparisonDue(check, settings)) return check
   const rate = check.lines / check.durationMs
@@ -119,6 +130,7 @@ export function checkOutputRecovery(
   return [{ ...next, rises: check.rises + 1 }, check.rises === 0 ? null : 'affected']
 }
 
-export function describeOutput({ usualRate, risenRate }: OutputCheck): string {
-  return describeErrorRise(usualRate, risenRate)
+export function describeOutput({ usualRate, risenRate, hasDrops }: OutputCheck): string {
+  const what = hasDrops ? 'errors and dropped connections' : 'errors'
+  return describeErrorRise(usualRate, risenRate, what)
 }

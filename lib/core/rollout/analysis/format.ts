@@ -6,6 +6,7 @@ import type { Analysis, Verification } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
 import { noCoverage } from './coverage.ts'
 import type { Attempt, Canary } from './driver.ts'
+import type { HeldConnections } from './dropped-connections.ts'
 import type { OutputCheck } from './error-output.ts'
 import type { Histogram } from './histogram.ts'
 import type { ActivityCheck, WatchedWorker } from './idle-workers.ts'
@@ -67,6 +68,8 @@ const usage = json.object<Usage>({
   cpuMs: ['cpuMs', json.number],
   errorLines: ['errorLines', json.nullable(json.count)],
   processErrorLines: ['processErrorLines', json.withDefault(json.count, 0)],
+  droppedStreams: ['droppedStreams', json.withDefault(json.count, 0)],
+  openStreams: ['openStreams', json.withDefault(json.count, 0)],
   memoryBytes: ['memoryBytes', json.number]
 })
 
@@ -80,10 +83,14 @@ const resources = json.object<ResourceCheck>({
   hold: ['hold', json.nullable(json.string)]
 })
 
+const held: json.Format<HeldConnections> = json.struct({ open: json.count, dropRate: json.number })
+
 const output = json.object<OutputCheck>({
   includesMain: ['includesMain', json.boolean],
   usualRate: ['usualRate', json.number],
   peakRate: ['peakRate', json.number],
+  held: ['held', json.withDefault(json.nullable(held), null)],
+  hasDrops: ['hasDrops', json.withDefault(json.boolean, false)],
   ageMs: ['ageMs', json.number],
   lines: ['lines', json.count],
   durationMs: ['durationMs', json.number],

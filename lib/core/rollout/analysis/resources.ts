@@ -16,7 +16,9 @@ export interface Usage {
   readonly errorLines: number | null
   /** Those of them that the release's further `processes` printed. */
   readonly processErrorLines: number
-  /** The highest reading. */
+  readonly droppedStreams: number
+  /** The highest readings. */
+  readonly openStreams: number
   readonly memoryBytes: number
 }
 
@@ -41,6 +43,8 @@ const noUsage: Usage = {
   cpuMs: 0,
   errorLines: 0,
   processErrorLines: 0,
+  droppedStreams: 0,
+  openStreams: 0,
   memoryBytes: 0
 }
 
@@ -52,7 +56,10 @@ const peakRatio = 1.5
 /** A version says little about the memory of one that has run this many times as long. */
 const comparableAge = 3
 
-type Counters = Pick<AppMeasurement, 'cpuMs' | 'memoryBytes' | 'output' | 'processOutput'>
+type Counters = Pick<
+  AppMeasurement,
+  'cpuMs' | 'memoryBytes' | 'output' | 'processOutput' | 'streams'
+>
 
 /** The difference between two readings of one series; null unless a process ran at both. */
 export function usageBetween(
@@ -70,6 +77,8 @@ export function usageBetween(
     cpuMs: Math.max(0, after.cpuMs - before.cpuMs),
     errorLines: after.output === undefined ? null : errorsIn('output') + processErrorLines,
     processErrorLines,
+    droppedStreams: Math.max(0, (after.streams?.dropped ?? 0) - (before.streams?.dropped ?? 0)),
+    openStreams: after.streams?.open ?? 0,
     memoryBytes: after.memoryBytes ?? 0
   }
 }
@@ -81,6 +90,8 @@ function addUsage(a: Usage, b: Usage): Usage {
     cpuMs: a.cpuMs + b.cpuMs,
     errorLines: a.errorLines === null || b.errorLines === null ? null : a.errorLines + b.errorLines,
     processErrorLines: a.processErrorLines + b.processErrorLines,
+    droppedStreams: a.droppedStreams + b.droppedStreams,
+    openStreams: Math.max(a.openStreams, b.openStreams),
     memoryBytes: Math.max(a.memoryBytes, b.memoryBytes)
   }
 }
@@ -195,8 +206,8 @@ export function errorLineLimit(
   return Math.max(usual * load, usualRate + errorLineMargins.lines / durationMs)
 }
 
-export function describeErrorRise(oldRate: number, newRate: number): string {
-  return `from ${figure(oldRate * MINUTE)} to ${figure(newRate * MINUTE)} errors a minute`
+export function describeErrorRise(oldRate: number, newRate: number, what = 'errors'): string {
+  return `from ${figure(oldRate * MINUTE)} to ${figure(newRate * MINUTE)} ${what} a minute`
 }
 
 /** Two or three significant digits. */

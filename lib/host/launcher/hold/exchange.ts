@@ -1,5 +1,6 @@
 import { hasResponseBody, keepsConnection, type Head } from '../http/head.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
+import { MeasuredStream } from '../measure/measured-stream.ts'
 import type { Chunk } from '../socket-io.ts'
 import { batchTimeMs, flushSoon } from '../write-batch.ts'
 import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
@@ -40,6 +41,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #app: AppConnection | null = null
   /** Null until the first part of the request is sent. */
   #measured: MeasuredRequest | null = null
+  #tunnel: MeasuredStream | null = null
   #isSent = false
   #isContinued = false
   /** The client's FIN has been passed on. */
@@ -129,6 +131,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     if (status >= 200) return this.#onResponse(head)
     if (status === 101 && request.isUpgrade && head.isUpgrade) {
       this.#onAnswered(status, '')
+      this.#tunnel = new MeasuredStream(this.#options.backend.meter, performance.now())
       this.#output.addText(interimHead(head))
       this.#client.startTunnel()
       this.onAppWritable()
@@ -155,6 +158,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
 
   onAppGone(cause: GoneCause): void {
     if (cause === 'stale' && !this.#isHalfClosed) this.#options.backend.onClosedIdle()
+    if (!this.#client.hasEnded) this.#tunnel?.endedByApp(performance.now())
     this.#isComplete ||= this.#status === 101
     this.#wantsBody = false
     if (this.#isComplete) this.#writeResponse()
@@ -294,6 +298,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     if (this.#isEnded) return false
     this.#isEnded = true
     this.#measured?.cancel()
+    this.#tunnel?.ended()
     this.#client.listener = null
     this.#app?.detach()
     this.#app?.close()

@@ -9,7 +9,7 @@ import type { RequestCounts } from '../../../core/records/measurement.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { busyCloseMs, drainLeftMs } from '../drain-timeouts.ts'
 import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
-import { RequestMeter } from '../measure/request-meter.ts'
+import { RequestMeter, type StreamTotals } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
 import { batchTimeMs } from '../write-batch.ts'
 import type { Assets, Asset } from './assets.ts'
@@ -39,7 +39,12 @@ export interface HoldCounts {
   readonly turnedAway: number
 }
 
-export type TakenRequests = [key: string, counts: RequestCounts, outcomes: OutcomeBatch]
+export type TakenRequests = [
+  key: string,
+  counts: RequestCounts,
+  outcomes: OutcomeBatch,
+  streams: StreamTotals
+]
 
 /** A request that has not been sent to the app yet. */
 interface Entry {
@@ -98,7 +103,7 @@ export class HoldProxy {
       meter.checkOpen(performance.now())
       const outcomes = meter.outcomes.take()
       if (meter.isEmpty && outcomes.length === 0) continue
-      taken.push([key, meter.counts, outcomes])
+      taken.push([key, meter.counts, outcomes, meter.streams])
       meter.clear()
     }
     return taken

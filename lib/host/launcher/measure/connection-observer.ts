@@ -4,6 +4,7 @@ import { bytesOf, type Chunk } from '../socket-io.ts'
 import { FrameReader } from '../http/frame-reader.ts'
 import { Http1Observer } from './http1-observer.ts'
 import { Http2Observer } from './http2-observer.ts'
+import { MeasuredStream } from './measured-stream.ts'
 import type { Activity, ProtocolObserver } from './protocol-observer.ts'
 import type { RequestMeter } from './request-meter.ts'
 import { outcomes } from './outcomes.ts'
@@ -24,6 +25,7 @@ export class ConnectionObserver {
   #unknown: StreamObserver | null = null
   /** The observer, once it has seen an HTTP/1 request. */
   #http: Http1Observer | null = null
+  #stream: MeasuredStream | null = null
   /** What each side sent before the protocol was known. */
   #opening = nothing
   #greeting = nothing
@@ -62,6 +64,7 @@ export class ConnectionObserver {
   fromApp(chunk: Chunk, nowMs: number): void {
     if (this.#http !== null) this.#http.fromApp(chunk, nowMs)
     else if (!this.#isStopped) this.#fromApp(bytesOf(chunk), nowMs)
+    if (this.#http?.isTunnel === true) this.#stream ??= new MeasuredStream(this.#meter, nowMs)
   }
 
   /** The proxy has stopped or resumed reading from the app, because the client is slow. */
@@ -92,6 +95,7 @@ export class ConnectionObserver {
       this.stop()
     } else {
       this.#meter.unreadable('not-http')
+      this.#stream = new MeasuredStream(this.#meter, nowMs)
       this.#unknown.fromApp(bytes, nowMs)
       this.stop()
     }
@@ -103,6 +107,7 @@ export class ConnectionObserver {
   }
 
   clientClosed(nowMs: number): void {
+    this.#stream?.ended()
     this.#current?.clientClosed(this.#clientEndedMs ?? nowMs)
     this.stop()
   }
@@ -128,6 +133,9 @@ export class ConnectionObserver {
   }
 
   #appClosed(nowMs: number, isOrderly: boolean): boolean | null {
+    const isUnanswered = this.#unknown !== null && !this.#isStopped
+    if (isUnanswered) this.#stream ??= new MeasuredStream(this.#meter, nowMs)
+    if (this.#clientEndedMs === null) this.#stream?.endedByApp(nowMs)
     // A client may still send a TLS closing alert, or the rest of an upload that was refused.
     if (this.#isSettled) return false
     const isLost = this.#current?.appClosed(nowMs, isOrderly, this.#clientEndedMs) ?? null

@@ -51,6 +51,10 @@ export class Http1Observer implements ProtocolObserver {
     return first.measured.isLongLived ? 'stream' : 'request'
   }
 
+  get isTunnel(): boolean {
+    return this.#isTunnel
+  }
+
   /** Every request has been sent and answered in full, and the connection stays open for more. */
   get isBetweenRequests(): boolean {
     return !this.#isStopped && this.#incoming === null && this.activity === 'idle'

@@ -13,10 +13,18 @@ export interface OpenRequest extends Listed {
   check(nowMs: number): void
 }
 
+/** See `MeasuredStream`. Dropped streams are among the closed ones. */
+export interface StreamTotals {
+  opened: number
+  closed: number
+  dropped: number
+}
+
 /** Counts the requests of one version over all routes, and keeps track of the open ones. */
 export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
   readonly outcomes: Sink
   counters = zeroCounts()
+  streams = zeroStreams()
   readonly open = new ActiveList<OpenRequest>()
   #unreadable: UnmeasuredReason | null = null
 
@@ -30,7 +38,8 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
 
   get isEmpty(): boolean {
     const { requests, serverErrors, resets, aborted } = this.counters
-    return requests + serverErrors + resets + aborted === 0
+    const { opened, closed } = this.streams
+    return requests + serverErrors + resets + aborted + opened + closed === 0
   }
 
   /** Set if the app has answered connections, but none of them in readable HTTP. */
@@ -40,6 +49,7 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
 
   clear(): void {
     this.counters = zeroCounts()
+    this.streams = zeroStreams()
     this.#unreadable = null
   }
 
@@ -53,7 +63,8 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
   }
 
   /** Adds counts taken in another process. */
-  add(more: RequestCounts): void {
+  add(more: RequestCounts, streams = zeroStreams()): void {
+    for (const key of ['opened', 'closed', 'dropped'] as const) this.streams[key] += streams[key]
     const counts = this.counters
     for (const key of ['requests', 'serverErrors', 'resets', 'aborted', 'latencySumMs'] as const) {
       counts[key] += more[key]
@@ -69,6 +80,10 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
     this.counters.latencySumMs += ms
     return bucket
   }
+}
+
+function zeroStreams(): StreamTotals {
+  return { opened: 0, closed: 0, dropped: 0 }
 }
 
 function zeroCounts() {

@@ -2,7 +2,7 @@ import type { RequestCounts } from '../../../core/records/measurement.ts'
 import type { ServingMode, SlotRequests } from '../types.ts'
 import { ErrorOutput } from './error-output.ts'
 import { replay, type OutcomeBatch } from './outcomes.ts'
-import { RequestMeter } from './request-meter.ts'
+import { RequestMeter, type StreamTotals } from './request-meter.ts'
 import { RouteCounters, type RoutePage } from './route-counters.ts'
 import type { RouteMemory } from './route-memory.ts'
 
@@ -27,7 +27,9 @@ export class SlotMeter {
     const { unmeasured, counts } = this.requests
     this.requests.checkOpen(performance.now())
     const http = unmeasured === null ? counts : null
-    return { ...view, http, unmeasured, outcomes: this.#routes.totals }
+    const { opened, closed, dropped } = this.requests.streams
+    const streams = opened > 0 && { streams: { open: Math.max(0, opened - closed), dropped } }
+    return { ...view, http, unmeasured, outcomes: this.#routes.totals, ...streams }
   }
 
   routes(after: number): RoutePage & { readonly generation: number } {
@@ -41,9 +43,9 @@ export class SlotMeter {
     return (bytes) => reader.write(bytes)
   }
 
-  /** Adds what the hold proxy has counted. After a downgrade in place, it sends no outcomes. */
-  add(counts: RequestCounts, outcomes: OutcomeBatch = []): void {
-    this.requests.add(counts)
+  /** Adds what the hold proxy has counted. After a downgrade in place, it may send only `counts`. */
+  add(counts: RequestCounts, outcomes: OutcomeBatch = [], streams?: StreamTotals): void {
+    this.requests.add(counts, streams)
     replay(outcomes, this.#routes, performance.now())
   }
 

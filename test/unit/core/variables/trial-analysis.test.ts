@@ -27,7 +27,15 @@ function judge(old: Behaviour, next: (ageMs: number) => Behaviour, installed = '
   for (; trialOutcome(attempt.analysis) === 'pending'; ageMs += durationMs) {
     const { routes = {}, usage } = next(ageMs)
     const sample = sampleBetween(null, { http: null, metrics: {}, routes }, durationMs)
-    const idle = { requests: 0, cpuMs: 0, memoryBytes: 0, errorLines: 0, processErrorLines: 0 }
+    const idle = {
+      requests: 0,
+      cpuMs: 0,
+      memoryBytes: 0,
+      errorLines: 0,
+      processErrorLines: 0,
+      droppedStreams: 0,
+      openStreams: 0
+    }
     const used = new Map([['old', { ...idle, durationMs, ...usage }]])
     const window = { durationMs, samples: new Map([['old', sample]]), usage: used }
     attempt = observeTraffic(attempt, window, settings)
