@@ -8,6 +8,10 @@ import { AnalysedNode, route, type Behaviour } from '../../../../support/core/an
 const broker = (openStreams: number, droppedStreams = 0): Behaviour => ({
   usage: { cpuMs: 200, openStreams, droppedStreams }
 })
+const site = (open: number, dropped: number): Behaviour => ({
+  ...broker(open, dropped),
+  routes: { 'GET /': route(100) }
+})
 
 function upgraded(old: Behaviour): AnalysedNode {
   return new AnalysedNode({ isPaced: true }).serve(old, 30 * MINUTE).upgrade()
@@ -23,10 +27,6 @@ test('a version that refuses all clients is rolled back, and fails once they are
 })
 
 test('WebSockets are judged beside measured requests too', (t) => {
-  const site = (open: number, dropped: number): Behaviour => ({
-    ...broker(open, dropped),
-    routes: { 'GET /': route(100) }
-  })
   t.is(upgraded(site(200, 1)).serve(site(1, 100)).view.state, 'regressed')
 })
 
@@ -50,10 +50,18 @@ test('good releases that resemble it stay', (t) => {
 test('a version stays if it holds a quarter of the connections, or drops no more than before', (t) => {
   const count = fc.nat(2_000)
   fc.assert(
-    fc.property(count, count, count, count, fc.boolean(), (open, dropped, a, b, isHolding) => {
-      const next = isHolding ? broker(Math.ceil(open / 4) + a, b) : broker(a, Math.min(b, dropped))
-      return upgraded(broker(open, dropped)).serve(next, 10 * MINUTE).view.state === 'not-measured'
-    })
+    fc.property(
+      fc.tuple(count, count, count, count),
+      fc.boolean(),
+      ([open, dropped, a, b], isHolding) => {
+        const next = isHolding
+          ? broker(Math.ceil(open / 4) + a, b)
+          : broker(a, Math.min(b, dropped))
+        return (
+          upgraded(broker(open, dropped)).serve(next, 10 * MINUTE).view.state === 'not-measured'
+        )
+      }
+    )
   )
   t.pass()
 })
