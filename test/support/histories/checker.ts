@@ -282,7 +282,8 @@ export class Checker {
     const judged = online.filter(({ isHeld, app }) => !isHeld && app.pointer !== null)
     const common = this.find(judged[0]?.runs)
     const isDivided =
-      judged.some(({ runs }) => runs !== common?.name) ||
+      // A server that has returned after a failed rollback has not accepted the release.
+      judged.some(({ runs, app }) => runs !== common?.name || app.state.op?.state === 'stuck') ||
       online.some(
         (server) =>
           server.side !== online[0]!.side ||
