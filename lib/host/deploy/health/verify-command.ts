@@ -100,17 +100,20 @@ export class VerifyCommand implements VerifyPort {
     const paths = { ...app.paths, tree: home.places(release, app.gen).tree }
     const stop = { signal: 'SIGTERM', graceMs: 0, tag: newProcessTag() } as const
     let name: string | null = null
+    let hasPassed = false
     try {
-      return await runners.programOf(app.spec).exec({ ...app, paths }, run, {
+      const result = await runners.programOf(app.spec).exec({ ...app, paths }, run, {
         timeMs: timeoutMs,
         outputBytesMax: Infinity,
         signal,
         tag: stop.tag,
         onSpawn: (pid) => writePidFile(this.#pids, (name = String(pid)), pid, stop)
       })
+      hasPassed = result.end.exit === 0 && !result.end.timedOut
+      return result
     } finally {
-      // A browser driver starts its browser in a session of its own.
-      await stopDescendants(stop.tag, 0)
+      // A browser driver that fails leaves its browser, which has a session of its own.
+      if (!hasPassed) await stopDescendants(stop.tag, 0)
       if (name !== null) removePidFile(this.#pids, name)
     }
   }
