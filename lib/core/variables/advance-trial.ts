@@ -1,10 +1,19 @@
 /** Moves a trial of new values through its phases, and votes with its result. */
 import type { Step, VariablesInput, VariablesState, Vote } from './state.ts'
-import { beginWatch, failureOf, hasPassed, observe, type Failure, type Trial } from './trial.ts'
+import {
+  beginWatch,
+  excuseWorker,
+  failureOf,
+  hasPassed,
+  observe,
+  type Failure,
+  type Trial
+} from './trial.ts'
 import { applyChanges, haveSameValues, type VariableSet } from './values.ts'
 import { isFinal, isVotingOver } from './verdict.ts'
 
-export function advanceTrial(input: VariablesInput, state: VariablesState, before: Trial): Step {
+export function advanceTrial(given: VariablesInput, state: VariablesState, before: Trial): Step {
+  const input = { ...given, app: excuseWorker(before, given.app) }
   const { app, nowMs } = input
   const trial = observe(before, app, nowMs)
   if (trial.queue === 'in-doubt') return testQueue(input, state, trial)

@@ -202,7 +202,14 @@ function beginTrial(
   const release = state.workingRelease ?? ''
   return {
     ...state,
-    trial: { ...plan, ...beginWatch(app), phase: 'watching', sinceMs: nowMs, release }
+    trial: {
+      ...plan,
+      ...beginWatch(app),
+      phase: 'watching',
+      sinceMs: nowMs,
+      release,
+      ...(app.worker?.isCrashing === true && { brokenWorker: app.worker.name })
+    }
   }
 }
 

@@ -23,6 +23,8 @@ export interface AppFacts {
   /** The app is failing, and other members cannot stop theirs until it works again. */
   readonly blocksGroup: boolean
   readonly health: 'healthy' | 'starting' | 'bad'
+  /** The further process that `health` is about, if the main process is healthy. */
+  readonly worker?: { readonly name: string; readonly isCrashing: boolean }
   /** The time of the serving process's last unplanned exit, or 0. */
   readonly exitMs: number
   /** The canary analysis of the values on trial. It passes them if it has nothing to compare. */
@@ -52,12 +54,20 @@ export interface Trial extends Watch {
    * jobs. `empty`: it had none, so the new values get a second trial.
    */
   readonly queue?: 'in-doubt' | 'empty'
+  /** A further process that kept crashing with the previous values too. */
+  readonly brokenWorker?: string
 }
 
 export type Failure = Extract<TrialResult['cause'], 'start' | 'health' | 'errors'>
 
 export function beginWatch({ exitMs }: AppFacts): Watch {
   return { healthyMs: null, exitMs, exits: 0 }
+}
+
+/** New values are not blamed for a worker that was broken before them. */
+export function excuseWorker({ brokenWorker }: Trial, app: AppFacts): AppFacts {
+  const isExcused = brokenWorker !== undefined && app.worker?.name === brokenWorker
+  return isExcused ? { ...app, health: 'healthy' } : app
 }
 
 /** What the old process does during the handover does not count. */

@@ -253,9 +253,9 @@ export class VariablesController {
         analysis.isJudging ||
         (op !== null && op.from !== null && !isSettingsHandover(op)),
       blocksGroup: this.#deps.stops?.facts.blocksGroup === true,
-      health: isFailureExcused(state)
-        ? 'starting'
-        : healthForTrial(versionHealth(state, routed ?? live)),
+      ...(isFailureExcused(state)
+        ? { health: 'starting' }
+        : healthForTrial(versionHealth(state, routed ?? live))),
       exitMs: slot?.exits.at(-1) ?? 0
     }
   }
@@ -288,9 +288,15 @@ export class VariablesController {
 }
 
 /** A trial counts the exits of the main process itself, since earlier values may have caused them. */
-function healthForTrial({ status, isServing }: VersionHealth): AppFacts['health'] {
-  if (status === 'working') return 'healthy'
-  return status === 'unready' || (status === 'crashing' && isServing) ? 'bad' : 'starting'
+function healthForTrial({
+  status,
+  isServing,
+  process: name
+}: VersionHealth): Pick<AppFacts, 'health' | 'worker'> {
+  if (status === 'working') return { health: 'healthy' }
+  const isCrashing = status === 'crashing' && isServing
+  const health = status === 'unready' || isCrashing ? 'bad' : 'starting'
+  return isServing ? { health, worker: { name, isCrashing } } : { health }
 }
 
 /** The fault to show in the node's status if the variables need an operator's attention. */

@@ -51,3 +51,28 @@ test('its failure with the change does not count against the change', (t) => {
   const { votes, running } = decide({ handover: 'failed' }, decide({}).state)
   t.alike([votes.map(({ result }) => result), running.changes], [['skipped'], []])
 })
+
+/** The vote on the change, if the workers are in these states before and during its trial. */
+function voteWith(before: AppFacts['worker'], during: NonNullable<AppFacts['worker']>): string {
+  const changes = [{ ...change, reports: [], position: 0 }]
+  let state = installed
+  for (let ms = nowMs; ms < nowMs + 120_000; ms += 1_000) {
+    const worker = state.trial === null ? before : during
+    const health = worker === undefined ? 'healthy' : worker.isCrashing ? 'bad' : 'starting'
+    const app = { ...failing, blocksGroup: false, health, ...(worker && { worker }) } as const
+    const facts = { nowMs: ms, changes, isComplete: true, own: {}, isServedElsewhere: true }
+    const decision = decideVariables({ ...facts, app }, state)
+    const vote = decision.votes.find(({ result }) => result !== 'trying')
+    if (vote !== undefined) return vote.result
+    state = decision.state
+  }
+  return 'none'
+}
+
+test('a change is not blamed for a worker that kept crashing before it', (t) => {
+  const mailer = { name: 'mailer', isCrashing: true }
+  const starting = { ...mailer, isCrashing: false }
+  t.alike([voteWith(mailer, mailer), voteWith(mailer, starting)], ['passed', 'passed'])
+  t.alike([voteWith(undefined, mailer), voteWith(starting, mailer)], ['failed', 'failed'])
+  t.is(voteWith(mailer, { ...mailer, name: 'other' }), 'failed')
+})
