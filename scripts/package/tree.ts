@@ -43,7 +43,7 @@ export function commandScript({
 }
 
 /** Goes by the sources, because `dist` may hold the output of deleted ones. */
-function addProgram(tree: string): void {
+export function addProgram(tree: string): void {
   for (const folder of ['bin', 'lib']) {
     for (const name of listFiles(join(repository, folder))) {
       const source = join(folder, name)
@@ -54,11 +54,9 @@ function addProgram(tree: string): void {
       write(join(tree, script), code.replace(/^\/\/# sourceMappingURL=.*\n?/m, ''))
     }
   }
-  for (const name of commands.flatMap((command) => [
-    `${command}.bundle.mjs`,
-    `${command}.bundle.mjs.map`
-  ])) {
-    copy(join(repository, 'dist/bin', name), join(tree, 'dist/bin', name))
+  for (const name of listFiles(join(repository, 'dist/bin'))) {
+    if (/\.bundle\.mjs(?:\.map)?$/.test(name))
+      copy(join(repository, 'dist/bin', name), join(tree, 'dist/bin', name))
   }
   // Messages refer to pages of the manual.
   const manual = ['docs', 'spec'].flatMap((folder) =>

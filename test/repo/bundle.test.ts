@@ -5,6 +5,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import test, { type TestContext } from 'brittle'
+import { addProgram } from '../../scripts/package/tree.ts'
 import { packFolder, writeTree } from '../support/core/artifact/trees.ts'
 import { distPath, repoRoot } from '../support/paths.ts'
 
@@ -72,12 +73,15 @@ test('the bundles are ASCII, and still recognise other characters', async (t) =>
   t.ok(/typographic|U\+201C/.test(stdout + stderr), stdout + stderr)
 })
 
-test('the bundled daemon starts a bundled thread, which packs a tree as the modules do', async (t) => {
-  const code = fs.readFileSync(distPath('bin/ota-node.bundle.mjs'), 'utf8')
+test('the packaged daemon has its bundled thread, which packs a tree as the modules do', async (t) => {
+  const installed = await t.tmp()
+  addProgram(installed)
+  fs.symlinkSync(join(repoRoot, 'node_modules'), join(installed, 'node_modules'))
+  const code = fs.readFileSync(join(installed, 'dist/bin/ota-node.bundle.mjs'), 'utf8')
   const [, file = ''] = /"([./]+bin\/tree-thread\.bundle\.mjs)"/.exec(code) ?? []
   const folder = await writeTree(join(await t.tmp(), 'tree'), { 'a/b': 'text', c: { link: 'a' } })
   const workerData = { do: 'pack', folder, platform: '', earlier: null }
-  const thread = new Worker(join(distPath('lib/host/workers'), file), { workerData })
+  const thread = new Worker(join(installed, 'dist/lib/host/workers', file), { workerData })
   t.teardown(() => thread.terminate())
   const [{ pack }] = await once(thread, 'message')
   t.alike(pack.core, (await packFolder(folder)).pack.core)
