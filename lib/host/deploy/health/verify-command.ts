@@ -100,7 +100,7 @@ export class VerifyCommand implements VerifyPort {
     const paths = { ...app.paths, tree: home.places(release, app.gen).tree }
     const stop = { signal: 'SIGTERM', graceMs: 0, tag: newProcessTag() } as const
     let name: string | null = null
-    let hasPassed = false
+    let hasExited = false
     try {
       const result = await runners.programOf(app.spec).exec({ ...app, paths }, run, {
         timeMs: timeoutMs,
@@ -109,11 +109,11 @@ export class VerifyCommand implements VerifyPort {
         tag: stop.tag,
         onSpawn: (pid) => writePidFile(this.#pids, (name = String(pid)), pid, stop)
       })
-      hasPassed = result.end.exit === 0 && !result.end.timedOut
+      hasExited = !result.end.timedOut && !signal.aborted
       return result
     } finally {
-      // A browser driver that fails leaves its browser, which has a session of its own.
-      if (!hasPassed) await stopDescendants(stop.tag, 0)
+      // A browser driver that is killed leaves its browser, which has a session of its own.
+      if (!hasExited) await stopDescendants(stop.tag, 0)
       if (name !== null) removePidFile(this.#pids, name)
     }
   }

@@ -102,16 +102,19 @@ test('a command is killed at its time limit, and when its daemon has ended', asy
   t.is(startTime(Number(readFileSync(path, 'utf8'))), null)
 })
 
-test('a detached helper ends with a command that fails, or with its daemon', async (t) => {
+test('a detached helper outlives a command that fails, but ends with its daemon', async (t) => {
   const script = `const { spawn } = await import('child_process'), fs = await import('fs')
     const path = process.argv[3] + '/pid', isFirst = !fs.existsSync(path)
     fs.writeFileSync(path, String(spawn('sleep', ['60'], { detached: true, stdio: 'ignore' }).pid))
     if (isFirst) process.exit(1)`
   const { host, verify } = await openHost(t, { a: script })
   const helper = () => Number(readFileSync(join(host.daemon.deployer.home.appTemp, 'pid'), 'utf8'))
-  t.alike([(await verify(a, a))?.failure, startTime(helper())], ['exited with code 1', null])
+  t.is((await verify(a, a))?.failure, 'exited with code 1')
+  const first = helper()
+  t.not(startTime(first), null)
+  process.kill(first)
   const running = verify(a, a).catch(() => null)
-  await waitFor('the second helper', () => startTime(helper()) !== null)
+  await waitFor('the second helper', () => helper() !== first && startTime(helper()) !== null)
   await host.start()
   await running
   t.is(startTime(helper()), null)
