@@ -1,47 +1,23 @@
 /** Gitea on PostgreSQL as a release, and its clients, who reach it through Caddy. */
 import assert from 'node:assert/strict'
-import { copyFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { writeTree } from '../../support/core/artifact/trees.ts'
+import { repoRoot } from '../../support/paths.ts'
 import { giteaProgram } from './debian.ts'
 
 /** Caddy issues certificates for such a name itself. */
 export const domain = 'git.localhost'
 export const clientAddress = '127.0.0.77'
 
-/** Gitea reads its settings only from a file. Two versions run at once, so none uses a lock. */
-const script = `#!/bin/sh
-settings=$(mktemp)
-cat > "$settings" <<END
-APP_NAME = site-$(cat version)
-WORK_PATH = $OTA_STATE_DIR
-[server]
-HTTP_ADDR = 127.0.0.1
-HTTP_PORT = \${PORT:-3000}
-ROOT_URL = https://${domain}/
-DISABLE_SSH = true
-[database]
-DB_TYPE = postgres
-HOST = 127.0.0.1:5432
-NAME = gitea
-USER = $DB_USER
-PASSWD = $DB_PASSWORD
-DB_RETRIES = 1
-[security]
-INSTALL_LOCK = true
-REVERSE_PROXY_LIMIT = 2
-[queue]
-TYPE = channel
-[indexer]
-ISSUE_INDEXER_TYPE = db
-[cron.update_checker]
-ENABLED = false
-END
-exec ./gitea --config "$settings" "$@"
-`
+/** The recipe's script, with the variables that the scenario does not change. */
+const script = readFileSync(join(repoRoot, 'fixtures/examples/gitea/gitea.sh'), 'utf8').replace(
+  /^settings=/m,
+  `ROOT_URL=https://${domain}/\nDB_HOST=127.0.0.1:5432\n$&`
+)
 
 /** `extra` is the part of `ota.json` that the guide prescribes. */
 export async function writeGitea(

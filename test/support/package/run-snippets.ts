@@ -9,6 +9,7 @@ import { readExamples } from '../docs/markdown-examples.ts'
 import { manualPages } from '../docs/pages.ts'
 import { installedProject } from './install-packed.ts'
 import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-process.ts'
+import { waitForDetachedChecks } from '../library/detached-checks.ts'
 import { immediatePolicy, LoopbackPublisher } from '../library/loopback-publisher.ts'
 import { longBakePolicy, quickSmallPolicy } from '../library/updater-helpers.ts'
 import { runPublish } from './run-publish-snippet.ts'
@@ -106,6 +107,7 @@ async function runTool(t: TestContext, folder: string, snippet: string): Promise
     rmSync(result, { force: true })
     const output = await app.runOnce()
     await waitFor('the detached check', () => existsSync(result))
+    await waitForDetachedChecks(join(folder, 'updates'))
     return output
   }
   await publisher.release(1, appTree(1), immediate)

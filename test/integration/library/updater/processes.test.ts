@@ -5,13 +5,13 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { join } from 'node:path'
 import test from 'brittle'
 import { buildSync } from 'esbuild'
+import { waitForDetachedChecks } from '../../../support/library/detached-checks.ts'
 import {
   installVersions,
   offlineOptions,
   storedState
 } from '../../../support/library/installed-folder.ts'
 import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
-import { waitFor } from '../../../support/wait.ts'
 
 const entry = new URL('../../../../lib/library/updater/bundle.js', import.meta.url)
 
@@ -94,7 +94,8 @@ test(
         t.ok((await readBriefly(via, launcher(options, code))).includes('EPIPE'))
       t.is((await launch(options, 'process.exit(1)')).out, '2.0.0', `${second}, ${via}: ${code}`)
       t.is(storedState(folder).current?.confirmedMs === null, second === 'staged')
-      if (background) await waitFor('the check', () => existsSync(join(folder, 'last-check.json')))
+      await waitForDetachedChecks(folder)
+      t.is(existsSync(join(folder, 'last-check.json')), background === 'detached')
     })
     await Promise.all(results)
   }
@@ -106,7 +107,8 @@ test('a tool checks in another process, once per interval', socketTimeout, async
   const options = { folder, background: 'detached', intervalMs: 3_600_000 }
   const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
   await launch(options, "updater.metric('errors', 1); process.exit(0)")
-  await waitFor('the check', () => existsSync(join(folder, 'last-check.json')))
+  await waitForDetachedChecks(folder)
+  t.ok(existsSync(join(folder, 'last-check.json')), 'the check was made')
   t.ok(storedState(folder).current?.hasRun, 'the exit confirmed the version')
   t.ok(read('metrics.log').includes('"errors"'), 'and kept its readings')
   const schedule = read('schedule.json')
