@@ -8,6 +8,8 @@ import { signalGroup } from '../system/signal-group.ts'
 const pollMs = 10
 /** A process in uninterruptible I/O can outlast SIGKILL. */
 const killWaitMs = 2_000
+/** For the children of a worker that has run out of time, once they too have the signal. */
+const childrenGraceMs = 10_000
 
 /**
  * Stops the processes that an earlier launcher left running. `graceMs` applies to a process for
@@ -33,13 +35,17 @@ export async function stopCommand(pid: number, options: StopOptions): Promise<vo
 
 /**
  * Signals only the program at first, since its children may be doing the job that it is about to
- * finish. Kills the processes that remain after the grace period.
+ * finish. They get the signal after the grace period, and then all that remains is killed.
  */
 export async function stopTree(
   tree: ProcessTree,
   { signal, graceMs, tag }: StopOptions
 ): Promise<void> {
-  if (graceMs > 0) await withDeadline(graceMs, async (until) => await tree.stop(signal, until))
+  if (graceMs > 0) {
+    await withDeadline(graceMs, async (until) => await tree.stop(signal, until))
+    const extraMs = Math.min(graceMs, childrenGraceMs)
+    await withDeadline(extraMs, async (until) => await tree.stopChildren(signal, until))
+  }
   if (tree.hasGroup) await stopGroup(tree.pid, { signal: 'SIGKILL', graceMs: 0 })
   await stopDescendants(tag, 0)
 }

@@ -4,7 +4,7 @@ import { deliver, deliverToEach } from '../system/deliver-signal.ts'
 import { listPids, readChildren, readStat, runningSince } from '../system/proc.ts'
 import { isRunningWithTag, signalEach } from '../system/process-tag.ts'
 import { signalGroup } from '../system/signal-group.ts'
-import { catches } from '../system/signal-role.ts'
+import { actsOn, catches, scriptHasKill } from '../system/signal-role.ts'
 
 const pollMs = 20
 const { SIGTERM } = constants.signals
@@ -50,6 +50,34 @@ export class ProcessTree {
     const number = constants.signals[signal]
     if (this.hasGroup) await deliver(this.pid, number, { until })
     await stopOrphans(() => this.roots(), { signal: number, group: this.pid, until })
+  }
+
+  /**
+   * For a worker that has run out of time: signals its children that handle the signal, such as a task
+   * that saves a checkpoint, and waits for them. The worker is suspended first, or it would record
+   * their jobs as failed, which its queue would then not deliver again.
+   */
+  async stopChildren(signal: NodeJS.Signals, until: AbortSignal): Promise<void> {
+    if (!hasProc || !this.hasGroup) return
+    const number = constants.signals[signal]
+    const isMember = (pid: number): boolean => readStat(pid)?.group === this.pid
+    /** The last process of each branch that handles the signal. */
+    const handlersBelow = (pid: number): readonly number[] =>
+      readChildren(pid).flatMap((child) => {
+        const below = handlersBelow(child)
+        return below.length === 0 && isMember(child) && actsOn(child, number) ? child : below
+      })
+    // A script with a `kill` has passed the signal on already.
+    const workers = listPids().filter(
+      (pid) => isMember(pid) && actsOn(pid, number) && scriptHasKill(pid) !== true
+    )
+    const children = [...new Set(workers.flatMap(handlersBelow))]
+    signalEach(
+      workers.filter((pid) => !children.includes(pid)),
+      'SIGSTOP'
+    )
+    signalEach(children, signal)
+    while (!until.aborted && children.some((pid) => runningSince(pid) !== null)) await sleep(pollMs)
   }
 
   async #stopWithoutProc(signal: NodeJS.Signals, until: AbortSignal): Promise<void> {

@@ -128,3 +128,36 @@ test('what outlasts the grace period is killed', options, async (t) => {
   const script = `trap '' TERM; sleep 60 & echo ready >events; wait; echo finished >>events`
   t.is(await stopped(t, ['sh', 'run.sh'], script, { graceMs: 100 }), '')
 })
+
+/** Its task saves a checkpoint at the signal. The worker would record the task's end as a failure. */
+const poolWorker = `node -e "
+  const note = (text) => fs.appendFileSync('events', text + ' ')
+  if (process.argv[1] === 'task') {
+    process.on('SIGTERM', () => setTimeout(() => process.exit(note('saved')), 100))
+    setInterval(() => {}, 1000)
+    note('ready')
+  } else {
+    process.on('SIGTERM', () => note('draining'))
+    child_process.spawn('node', [...process.execArgv, 'task']).on('exit', () => note('failed'))
+  }"`
+
+test('a task that handles the signal gets it before the kill', options, async (t) => {
+  const scripts = [
+    `exec ${poolWorker}`,
+    `${poolWorker}; exit`,
+    `trap 'kill $!' TERM\n${poolWorker} & wait; wait`
+  ]
+  const seen = scripts.map(
+    async (script) => await stopped(t, ['sh', 'run.sh'], script, { graceMs: 5_000 })
+  )
+  for (const events of await Promise.all(seen)) t.is(events, 'draining saved')
+})
+
+test('a worker that hangs gets no second signal before the kill', options, async (t) => {
+  const hanging = `node -e "
+    process.on('SIGTERM', () => fs.appendFileSync('events', 'draining '))
+    setInterval(() => {}, 1000)
+    fs.appendFileSync('events', 'ready ')"`
+  const script = `trap 'kill $!' TERM\n${hanging} & wait; wait`
+  t.is(await stopped(t, ['sh', 'run.sh'], script, { graceMs: 5_000 }), 'draining')
+})
