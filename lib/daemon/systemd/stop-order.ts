@@ -23,22 +23,26 @@ export interface OrderedNode {
 
 type Order = readonly [before: string, after: string]
 
-/** Seen from `/etc/systemd/system`. */
-const packageFolders = ['../../../usr/lib/systemd/system', '../../../lib/systemd/system']
+/** The other folders with units, as seen from `/etc/systemd/system`. Init scripts get generated ones. */
+const otherFolders = [
+  'run/systemd/system',
+  'run/systemd/generator',
+  'run/systemd/generator.late',
+  'usr/local/lib/systemd/system',
+  'usr/lib/systemd/system',
+  'lib/systemd/system'
+].map((folder) => join('../../..', folder))
 const dropInFile = '50-stop-order.conf'
 
 /**
- * Leaves out what the operator has ordered after the node, since systemd breaks a cycle by not starting
+ * Leaves out what any unit file orders after the node, since systemd breaks a cycle by not starting
  * one of its units. A service that the node activates may be given that order at any time.
  */
 export async function databasesBefore(node: OrderedNode): Promise<readonly string[]> {
   if (node.allowActivate.length > 0) return []
   const first = [serviceFile(node.name), 'ota-node@.service', 'multi-user.target']
-  const own = await readOrder(node.folder)
-  // The packages' units matter only below one that the operator has ordered, and there are hundreds.
-  const folders = unitsAfter(first, own).size > first.length ? packageFolders : []
-  const packaged = await Promise.all(folders.map((one) => readOrder(join(node.folder, one))))
-  const later = unitsAfter(first, [...own, ...packaged.flat()])
+  const orders = ['.', ...otherFolders].map((one) => readOrder(join(node.folder, one)))
+  const later = unitsAfter(first, (await Promise.all(orders)).flat())
   return databaseUnits.filter((unit) => !later.has(unit))
 }
 

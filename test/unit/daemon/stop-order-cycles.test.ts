@@ -36,3 +36,19 @@ for (const [unit, text, expected] of [
     t.is(left.join(' ').replaceAll('.service', ''), expected)
   })
 }
+
+for (const place of ['usr/lib/systemd/system', 'run/systemd/generator.late']) {
+  test(`a unit in ${place} that starts last does not become a cycle`, async (t) => {
+    const root = await t.tmp()
+    await writeTree(root, {
+      'etc/systemd/system/ota-node@shop.service': '',
+      [`${place}/docker.service`]: '[Unit]\nAfter=multi-user.target\n'
+    })
+    const folder = join(root, 'etc/systemd/system')
+    const kept = await databasesBefore({ name: 'shop', folder, allowActivate: [] })
+    t.alike(
+      databaseUnits.filter((one) => !kept.includes(one)),
+      ['docker.service']
+    )
+  })
+}
