@@ -151,18 +151,18 @@ function copyIfChanged(from: string, to: string): void {
 export function withInit(
   { argv, env }: Command,
   imageHas: (path: string) => boolean,
-  outlivesCommand = false
+  outlivesCommand?: ContainerJob['image']['outlivesCommand']
 ): Command & { readonly hasShell: boolean } {
   const hasSockets = 'LISTEN_FDS' in env
   // Some shells drop other variables, such as `discovery.type`.
   const areNamesPlain = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
   const program = basename(argv[0] ?? '')
-  const isWrapped = outlivesCommand && minimalInits.test(program)
+  const isWrapped = outlivesCommand === 'always' && minimalInits.test(program)
   const hasInit = (initPrograms.test(program) && !isWrapped) || imageHas(s6Overlay)
   if (hasInit || !areNamesPlain || !imageHas('/bin/sh')) {
     return { argv, env: { ...env, ...(hasSockets && { LISTEN_PID: '1' }) }, hasShell: false }
   }
-  if (outlivesCommand) {
+  if (outlivesCommand !== undefined) {
     // Without it, tini warns that it is not process 1.
     const reaper = isWrapped && { TINI_SUBREAPER: '1' }
     return { argv: [...lastingInit, ...argv], env: { ...reaper, ...env }, hasShell: true }

@@ -25,8 +25,9 @@ export interface ImageOptions {
   /**
    * The container outlives its command, if the image has a shell. It writes the exit code to the
    * starter's descriptor 3, a socket, and exits when that is closed. It inherits no other descriptor.
+   * `unless-init` leaves tini or dumb-init as process 1, where a worker can end itself with `kill 1`.
    */
-  readonly outlivesCommand?: true
+  readonly outlivesCommand?: 'always' | 'unless-init'
 }
 
 export type BindMount = HostMount

@@ -90,7 +90,7 @@ async function start(
 ): Promise<Started | string | null> {
   const container = order.run.container && {
     ...order.run.container,
-    outlivesCommand: true as const
+    outlivesCommand: order.runs === 'scheduled' ? ('always' as const) : ('unless-init' as const)
   }
   const run = { ...order.run, ...(container && { container }) }
   const confine = await host.confinement.confine(key, run)

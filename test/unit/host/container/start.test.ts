@@ -43,6 +43,14 @@ test("the image's shell is the first process, unless that would change the app",
   t.alike(['SIGQUIT', 'SIGRTMIN+3', 'SIGNONE'].map(signalNumber), [3, 37, 15])
 })
 
+test("a worker can signal the image's init, and a scheduled run outlives it", (t) => {
+  const first = (program: string, outlives: 'always' | 'unless-init'): string | undefined =>
+    withInit({ argv: [program], env: {} }, (path) => path === '/bin/sh', outlives).argv[0]
+  t.is(first('dumb-init', 'unless-init'), 'dumb-init')
+  t.is(first('dumb-init', 'always'), '/bin/sh')
+  t.is(first('node', 'unless-init'), '/bin/sh')
+})
+
 test("no variable of the app reaches root's programs under its own name", (t) => {
   const env = { LD_PRELOAD: '/x.so', NODE_OPTIONS: '-r x', PATH: '/x', 'a.b': 'c=d\n' }
   const where = { home: '/h', name: 'a', release: 'r', state: null, configGroup: null }
