@@ -58,9 +58,10 @@ export async function checkSchedule(shop: Shop): Promise<number> {
   await shop.until('the scheduled job', async () => Math.max(...(await reportMinutes(shop))) >= now)
   const minutes = await reportMinutes(shop)
   const times = minutes.map((minute) => new Date(minute * MINUTE).toISOString().slice(11, 16))
-  assert.ok(
-    minutes.every((minute, index) => minute - index === minutes[0]),
-    `the scheduled job ran at ${times.join(' ')}`
+  const [first = 0, last = 0] = [minutes[0], minutes.at(-1)]
+  const expected = Array.from({ length: last - first + 1 }, (_, index) => first + index).filter(
+    (minute) => minutes.includes(minute) || !shop.optionalMinutes.has(minute)
   )
+  assert.deepEqual(minutes, expected, `the scheduled job ran at ${times.join(' ')}`)
   return minutes.length
 }

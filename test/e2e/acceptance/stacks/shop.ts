@@ -51,6 +51,8 @@ export class Shop {
   /** One for each server. */
   readonly loads: Load[] = []
   readonly missingOutput: RegExp[] = []
+  /** The minutes since 1970 in which the scheduled job need not run. */
+  readonly optionalMinutes = new Set<number>()
   /** The version that should be in service. */
   version = ''
   readonly #options: ShopOptions

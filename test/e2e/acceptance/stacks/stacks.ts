@@ -20,6 +20,8 @@ export interface Stack {
   readonly install?: (folder: string) => Promise<unknown>
   /** The command to schedule, if the Procfile has no scheduler. */
   readonly report?: readonly string[]
+  /** It keeps its schedule itself, and so skips what is due while it moves to another server. */
+  readonly hasOwnScheduler?: true
   /** Adds the column `receipts.note`, in which the job then writes "paid". */
   readonly migration: readonly Edit[]
   /** Makes the job call a function with "pdi" for "pid" in its name, before it writes anything. */
@@ -52,6 +54,7 @@ end`
 
 const django: Stack = {
   programs: ['django-admin', 'gunicorn', 'celery'],
+  hasOwnScheduler: true,
   migration: [
     {
       file: 'shop/migrations/0002_note.py',

@@ -1,5 +1,6 @@
 /** The steps that every example app goes through. Each can also run alone. */
 import assert from 'node:assert/strict'
+import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { checkInService, checkNothingLost, checkSchedule } from './checks.ts'
 import { startLongJob } from './long-job.ts'
 import { assertExit, assertSucceeded, Shop, type ShopOptions } from './shop.ts'
@@ -62,6 +63,9 @@ async function serviceStop(shop: Shop): Promise<void> {
   const job = await startLongJob(shop)
   const load = shop.loads[job.server] ?? assert.fail()
   await load.stop()
+  const now = Math.floor(Date.now() / MINUTE)
+  // Another server takes over within two minutes.
+  if (shop.stack.hasOwnScheduler) for (const ahead of [1, 2]) shop.optionalMinutes.add(now + ahead)
   await Promise.all([cluster.stopNode(job.server), job.finish()])
   await cluster.startNode(job.server)
   await cluster.until('the app', () => cluster.nodes[job.server]?.status?.app?.health === 'well')
