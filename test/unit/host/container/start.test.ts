@@ -43,12 +43,14 @@ test("the image's shell is the first process, unless that would change the app",
   t.alike(['SIGQUIT', 'SIGRTMIN+3', 'SIGNONE'].map(signalNumber), [3, 37, 15])
 })
 
+function firstProcess(program: string, outlives: 'always' | 'unless-init'): string | undefined {
+  return withInit({ argv: [program], env: {} }, (path) => path === '/bin/sh', outlives).argv[0]
+}
+
 test("a worker can signal the image's init, and a scheduled run outlives it", (t) => {
-  const first = (program: string, outlives: 'always' | 'unless-init'): string | undefined =>
-    withInit({ argv: [program], env: {} }, (path) => path === '/bin/sh', outlives).argv[0]
-  t.is(first('dumb-init', 'unless-init'), 'dumb-init')
-  t.is(first('dumb-init', 'always'), '/bin/sh')
-  t.is(first('node', 'unless-init'), '/bin/sh')
+  t.is(firstProcess('dumb-init', 'unless-init'), 'dumb-init')
+  t.is(firstProcess('dumb-init', 'always'), '/bin/sh')
+  t.is(firstProcess('node', 'unless-init'), '/bin/sh')
 })
 
 test("no variable of the app reaches root's programs under its own name", (t) => {
