@@ -78,7 +78,7 @@ export const EXIT = {
   SHADOW_WRITE: 20, // The shadow tried to write to the live state.
   MIGRATION_FAILED: 20, // The migration, its check or the release command failed.
   HOOK_FAILED: 20, // A hook failed or timed out.
-  TAKE_BACK_FAILED: 22, // The rollback failed. An operator must intervene.
+  TAKE_BACK_FAILED: 22, // The rollback failed, or there is no previous version. An operator must intervene.
   NOTHING_PERMITTED: 22, // No permitted release is available. The current process keeps running.
   QUARANTINED: 23, // See `quarantine ls`.
   NO_SPACE: 30, // Not enough disk space.

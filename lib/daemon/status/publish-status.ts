@@ -34,6 +34,7 @@ import { checksOf } from '../../core/rollout/analysis/coverage.ts'
 import { localProcesses } from './local-processes.ts'
 import { verifySignal } from '../../core/rollout/analysis/verification.ts'
 import { readLastRegressions } from '../node/analysis/last-regression.ts'
+import { hasOnlyOneRelease } from '../../core/cutover/only-release.ts'
 import { returnedText } from '../../core/cutover/edges/failed-rollback.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex, toHex } from '../../core/base/bytes.ts'
@@ -195,10 +196,9 @@ function busyState({ faults, undo }: StatusView): ReportedState | null {
 }
 
 function activeState(status: StatusView): ReportedState | null {
-  const { state, undo, analysis, faults, previous, next } = status
+  const { state, undo, analysis, faults } = status
   if (state === 'stuck') {
-    const isOnly = previous === null && next === null
-    const failure = isOnly
+    const failure = hasOnlyOneRelease(status)
       ? 'it failed its trial, and has no previous version'
       : 'the rollback failed'
     const text = faults?.hasReturned ? returnedText : failure

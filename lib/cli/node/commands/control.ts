@@ -18,7 +18,7 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   context.out.result('status', view, context.out.completeHints(lines.join('\n')))
   const { worst } = view
   if (worst === null) return { data: view }
-  return { data: view, code: worst, message: describeAlarm(worst) }
+  return { data: view, code: worst, message: describeAlarm(worst, view) }
 }
 
 /** `ota-node why`. */

@@ -1,4 +1,5 @@
 import type { Code } from '../../../core/base/error-codes.ts'
+import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
 
 /** The meaning and remedy of each alarm code, as shown by `status`. */
 const descriptions: Partial<Readonly<Record<Code, string>>> = {
@@ -40,8 +41,12 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
   JOURNAL_DAMAGED: 'the journal cannot be used: check the disk and the Upswell version, and restart'
 }
 
+export const noPreviousText = 'the release failed, and there is no previous version'
+
 /** Returns the description of an alarm, or a pointer to the documentation. */
-export function describeAlarm(code: string): string {
+export function describeAlarm(code: string, node?: OtherReleases): string {
+  if (code === 'TAKE_BACK_FAILED' && node !== undefined && hasOnlyOneRelease(node))
+    return `${noPreviousText}: release a fix, or correct the machine or its settings`
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
 }
 

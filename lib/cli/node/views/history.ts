@@ -56,8 +56,11 @@ const edgeDescriptions: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], stri
 }
 
 /** Describes a transition. Returns null for a number that this version does not know. */
-export function describeEdge(edge: number): string | null {
-  return Object.hasOwn(EDGES, edge) ? edgeDescriptions[EDGES[edge as keyof typeof EDGES]] : null
+export function describeEdge(edge: number, state: unknown): string | null {
+  if (!Object.hasOwn(EDGES, edge)) return null
+  const what = EDGES[edge as keyof typeof EDGES]
+  if (what === 'take-back' && state === 'stuck') return 'failed, with no version to roll back to'
+  return edgeDescriptions[what]
 }
 
 /** Decodes a journal into history entries. Notes hold internal state and are skipped. */
@@ -93,7 +96,7 @@ function toEntry(line: JournalLine, reports: readonly ShadowReport[]): HistoryEn
       const what = Object.hasOwn(EDGES, edge) ? EDGES[edge as keyof typeof EDGES] : `edge ${edge}`
       const shadow = what === 'checked' ? shadowText(line, reports) : ''
       const why = reason === null ? shadow : `: ${describeFailureReason(reason)}`
-      return { atMs, release, what, text: `${describeEdge(edge) ?? state}${why}` }
+      return { atMs, release, what, text: `${describeEdge(edge, state) ?? state}${why}` }
     }
     case 'exec':
       return {

@@ -1,7 +1,9 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
+import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
 import { stateName } from '../../shared/success-text.ts'
+import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
 
 const upgradeSteps: Readonly<Record<string, string>> = {
@@ -68,12 +70,15 @@ function releaseText(view: ReleaseView | null): string {
   return view === null ? 'nothing' : `${escapeText(view.label)}  ${view.release.slice(0, 8)}`
 }
 
-function stateText({ state, hold, undo, next, machine }: NodeStatus): string {
+function stateText(view: NodeStatus): string {
+  const { state, hold, undo, next, machine } = view
   const idle = undo ? ['the running release is withdrawn'] : []
   const settings = machine?.settings?.state
   const isSettings =
     settings === 'trial' || (settings === 'pending' && state === 'cutover' && !next)
-  const busy = isSettings ? 'handing over to new settings' : (upgradeSteps[state] ?? state)
+  const upgrade =
+    state === 'stuck' && hasOnlyOneRelease(view) ? noPreviousText : (upgradeSteps[state] ?? state)
+  const busy = isSettings ? 'handing over to new settings' : upgrade
   const step = state === 'idle' ? idle : [busy]
   return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')
 }

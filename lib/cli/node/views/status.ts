@@ -94,7 +94,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     rows.push(['mirror', `${escapeText(url)}${state}`])
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
-  for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
+  for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
   return [...rows, ...failureRows(view.failures)]
 }
 

@@ -19,7 +19,8 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'canary-group': ({ text }) => `${text}`,
   'stop-waits': ({ text }) => `${text}`,
   'restart-requested': () => 'a signer has asked for a restart',
-  edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
+  edge: ({ edge, state, release }) =>
+    `${shortId(release)} ${describeEdge(Number(edge), state) ?? state}`,
   built: ({ release, commit }) =>
     `${shortId(release)} was built here, from commit ${shortId(commit)}`,
   'not-built': ({ release, message }) =>

@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
+import { describeEdge } from '../../../../lib/cli/node/views/history.ts'
 import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { formatStatus as linesAt } from '../../../../lib/cli/node/views/status.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
@@ -199,6 +200,20 @@ test('the worst state is shown once, with or without an alarm', (t) => {
   const once = statusLines({ ...fresh, worst: 'TRUST_FORK', alarms: ['TRUST_FORK'] })
   t.is(once.filter((line) => line.startsWith('alarm')).length, 1)
   t.ok(describeAlarm('NO_SUCH_CODE').includes('exit-codes.md'))
+})
+
+test('a failed first install is not said to have had a rollback', (t) => {
+  const running = release('b', '2.0.0')
+  const first: NodeStatus = { ...fresh, running, state: 'stuck', worst: 'TAKE_BACK_FAILED' }
+  const upgrade = { ...first, previous: release('a', '1.0.0') }
+  for (const format of [linesAt, formatPlainStatus]) {
+    const text = format(first, nowMs).join('\n')
+    t.ok(text.includes('there is no previous version'), text)
+    t.absent(text.includes('rollback failed'), text)
+    t.ok(format(upgrade, nowMs).join('\n').includes('the rollback failed'))
+  }
+  t.is(describeEdge(31, 'stuck'), 'failed, with no version to roll back to')
+  t.is(describeEdge(31, 'back'), 'failed, rolling back')
 })
 
 test('a rollout shows its phase, its counts and each reason on a line of its own', (t) => {
