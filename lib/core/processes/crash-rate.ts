@@ -41,6 +41,14 @@ const shortRunMs = 4 * MINUTE
 const provenRuns = 8
 /** Crashes that are further apart than this on average are no loop. */
 const longRunMs = 15 * MINUTE
+/**
+ * After runs of at least this mean length, these exits are recycling, even if they are new: Laravel's
+ * at its memory limit, and that of timeout(1).
+ */
+const recyclingRunMs: ReadonlyMap<string, number> = new Map([
+  [recycleExit, shortRunMs],
+  ['124', 20 * SECOND]
+])
 /** For each unusual crash, the process must then run at least this long. */
 const suspectMs = 30 * SECOND
 const suspectMaxMs = 5 * MINUTE
@@ -59,11 +67,14 @@ export function compareCrashes(now: CrashHistory, before: CrashHistory): CrashVe
   const rate = toleratedRise * usualRate(before)
   const observedMs = runTime(before.crashes) + before.quietMs
   let verdict: CrashVerdict = 'usual'
-  for (let count = 1; count <= now.crashes.length; count++) {
-    const recent = now.crashes.slice(-count)
-    const ranMs = runTime(recent)
+  for (let last = 1; last <= now.crashes.length; last++) {
+    const ranMs = runTime(now.crashes.slice(-last))
+    const recent = now.crashes
+      .slice(-last)
+      .filter(({ exit }) => ranMs / last < (recyclingRunMs.get(exit) ?? Infinity))
+    const count = recent.length
     const meanMs = ranMs / count
-    if (meanMs > longRunMs || now.quietMs >= Math.max(MINUTE, 3 * meanMs)) continue
+    if (count === 0 || meanMs > longRunMs || now.quietMs >= Math.max(MINUTE, 3 * meanMs)) continue
     // An exit that the previous version never had is unusual at any rate.
     const isProven = observedMs >= provenRuns * meanMs || meanMs < loadMs
     const novel = recent.filter(
