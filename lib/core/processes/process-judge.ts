@@ -35,6 +35,8 @@ export interface Exit {
   readonly exit: string
   /** It ended with code 1 after printing an error, as a program does that has not caught one. */
   readonly isUncaughtError: boolean
+  /** Its last output says that it cannot reach another service. */
+  readonly lacksService?: boolean
 }
 
 /** One instance of a further process of the installed version, which should run all the time. */
@@ -83,6 +85,7 @@ export class ProcessJudge {
   #observedMs: number | null = null
   #isServing = false
   #isMainRecycling = false
+  #mainLacksService = false
 
   constructor(record: CrashRecord) {
     this.record = record
@@ -121,9 +124,10 @@ export class ProcessJudge {
    * that has only recycled itself in its usual way.
    */
   countMainCrash(
-    { exit, isUncaughtError }: Exit,
+    { exit, isUncaughtError, lacksService = false }: Exit,
     { isWorker }: { readonly isWorker: boolean }
   ): boolean {
+    this.#mainLacksService = lacksService
     this.#update(main, (known) => ({ ...addCrash(known, exit), isBroken: this.record.isStuck }))
     const earlier = this.#previousOf(mainProcess).find(({ isBroken }) => !isBroken)?.crashes ?? []
     const isHabit = exit === recycleExit || earlier.filter((one) => one.exit === exit).length > 1
@@ -152,7 +156,14 @@ export class ProcessJudge {
     const [finding] = ['crashing', 'unready', 'starting'].flatMap((worst) =>
       findings.filter(({ status }) => status === worst)
     )
-    return { finding, isUpgrade: isNew && !isRestart, troubles }
+    const isUpgrade = isNew && !isRestart && !this.#lacksService(finding?.process)
+    return { finding, isUpgrade, troubles }
+  }
+
+  /** A version that has passed its trial has reached its services, so an outage is the likelier cause. */
+  #lacksService(process: string | undefined): boolean {
+    if (process === mainProcess) return this.#mainLacksService
+    return this.#instances.some(({ name, lacksService }) => name === process && lacksService)
   }
 
   /** Outside the time in which a version is judged, only a process that does no work counts. */

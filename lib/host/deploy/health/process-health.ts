@@ -17,6 +17,7 @@ import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import { endsInError } from '../../launcher/measure/error-output.ts'
 import type { ProcessExit, ProcessView } from '../../launcher/types.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
+import { reportsMissingService } from '../requirements/error-hints.ts'
 import { installationOf } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { ProcessProbes, type ProcessProbesDeps } from './process-probes.ts'
@@ -186,6 +187,7 @@ export class ProcessHealth {
 function exitOf({ code, signal, errno, isStarved, output = '' }: End): Exit {
   return {
     exit: isStarved === true ? starvedExit : (errno ?? signal ?? String(code)),
-    isUncaughtError: code === 1 && endsInError(output)
+    isUncaughtError: code === 1 && endsInError(output),
+    lacksService: reportsMissingService(output)
   }
 }

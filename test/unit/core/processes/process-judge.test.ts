@@ -104,6 +104,20 @@ test('after the trial, a loop rolls a release back only until its rollout has co
   })
 })
 
+const cutOff: Worker = (second) => ({ ...exits(5, '1')(second), lacksService: true })
+
+test('after the trial, an outage of a service rolls nothing back, but is shown', (t) => {
+  for (const seconds of [20, 600]) {
+    const server = committed().run(seconds, cutOff)
+    t.is(server.sim.serving, releaseB)
+    t.is(versionHealth(server.sim.state).status, 'crashing')
+    t.ok(appHealth(server.sim.state, 0)?.isUnproven, 'the node reports no success meanwhile')
+    t.is(versionHealth(server.run(120, good).sim.state).status, 'working')
+    t.is(server.run(60, exits(5, '1')).result, 'crash-loop', 'a later loop of its own')
+  }
+  t.is(serving(good).upgrade().run(60, cutOff).result, 'crash-loop', 'in the trial')
+})
+
 test('crashes with new variables do not roll the release back', (t) => {
   const server = serving(good, 5).upgrade().run(10, good).changeSettings().run(40, exits(8, '1'))
   t.alike([server.sim.serving, versionHealth(server.sim.state).status], [releaseB, 'crashing'])
