@@ -13,6 +13,8 @@ const launchers =
 /** These stop their own children, and lose a job if a child gets the signal too. */
 const poolWorkers =
   /^(?:celery (?:\S+ )*worker|rq worker(?:-pool)?|(?:manage\.py )?rqworker|(?:rake|rails) (?:\S+ )*resque:work)(?: |$)/
+/** A shell script goes on to another program while the first runs. */
+const secondProgram = /(?<![&<>|])&(?![&>])\s*(?!wait\b)\S/
 
 /**
  * A wrapper script may rely on the signal reaching its whole process group, and looks like a worker
@@ -21,6 +23,7 @@ const poolWorkers =
 export function defaultStopTarget(argv: readonly string[]): StopTarget {
   const [program = '', option, script = ''] = argv
   const isInline = /(?:^|\/)(?:ba)?sh$/.test(program) && option === '-c'
+  if (isInline && secondProgram.test(script)) return 'group'
   const command = isInline ? script.trim().split(/ +/) : argv
   const words = command.map((word) => word.replace(/^[^=]*\/(?=.)/, '').replaceAll(/\s/g, '_'))
   return poolWorkers.test(words.join(' ').replace(launchers, '')) ? 'process' : 'group'

@@ -60,6 +60,10 @@ test('only known pool workers lose the group signal by default', (t) => {
     for (const line of all) t.is(defaultStopTarget(line.split(' ')), target, line)
   t.is(defaultStopTarget(['sh', '-c', 'cd app/ && A=b exec celery -A shop worker']), 'process')
   t.is(defaultStopTarget(['sh', '-c', 'trap cleanup TERM; celery worker']), 'group')
+  for (const end of ['& wait', '2>&1 | tee log', '&>log', '&& echo done'])
+    t.is(defaultStopTarget(['sh', '-c', `celery -A shop worker ${end}`]), 'process', end)
+  for (const end of ['& npm start', '-Q a &celery worker & wait'])
+    t.is(defaultStopTarget(['sh', '-c', `celery -A shop worker ${end}`]), 'group', end)
 })
 
 test('a worker whose job could be cut short is pointed out', (t) => {
