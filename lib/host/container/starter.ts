@@ -27,6 +27,8 @@ const forwarded = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2
 /** The signals that end this process without a core dump. */
 const mirrored = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'] as const
 
+const pidPollMs = 20
+
 const inMemoryWarning =
   'the home is full or read-only, so the container keeps what it writes outside its volumes in memory until it is restarted'
 
@@ -80,8 +82,13 @@ async function start(job: ContainerJob, relay: StreamRelay | null): Promise<numb
   adoptOrphans()
   const streams = relay?.stdio ?? ([hasTerminal ? 0 : 'ignore', 1, 2] as const)
   const runtime = spawn(program, args, { env: helperEnv, stdio: [...streams, ...passed] })
-  // The container's terminal hangs up when the runtime, which holds it, is gone.
-  if (hasTerminal) process.on('SIGHUP', () => runtime.kill('SIGKILL'))
+  // The container's terminal hangs up when the runtime, which holds it, is gone. The runtime writes
+  // the PID only after the command has started, and without it the command could not be awaited.
+  const hangUp = (): void => {
+    if (existsSync(pidFile)) runtime.kill('SIGKILL')
+    else setTimeout(hangUp, pidPollMs).unref()
+  }
+  if (hasTerminal) process.on('SIGHUP', hangUp)
   for (const fd of new Set(relay?.stdio)) closeSync(fd)
   await once(runtime, 'exit')
   // The runtime may notice a hangup and exit before this process has handled the signal.
