@@ -46,13 +46,9 @@ test('a mirror carries the verdict of the fleet', { timeout: 600_000 }, async (t
     })
     const closed = once(node, 'close')
     const stop = (): Promise<unknown> => (node.kill(), closed)
-    t.teardown(
-      async () => {
-        await stop()
-        removeTree(signers.file(home))
-      },
-      { order: -1 }
-    )
+    // Several nodes use one home in turn, and the last may still run.
+    t.teardown(stop, { order: -2 })
+    t.teardown(() => removeTree(signers.file(home)), { order: -1 })
     return stop
   }
   const says = (command: string, text: RegExp): Promise<void> =>
