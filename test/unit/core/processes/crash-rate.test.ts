@@ -77,19 +77,21 @@ for (const kind of ['regular', 'random']) {
   })
 }
 
+const regular = (seconds: number, exit: string): Worker => ({
+  exit,
+  nextRunMs: () => seconds * SECOND
+})
+
+function verdicts(old: Worker, next: Worker): Set<string> {
+  const before = run(old, 48 * HOUR).at(-1)!
+  return new Set(run(next, HOUR).map((now) => compareCrashes(now, before)))
+}
+
 test('a release may begin to recycle its worker, but not to crash it', (t) => {
-  const every = (seconds: number, exit: string): Worker => ({
-    exit,
-    nextRunMs: () => seconds * SECOND
-  })
-  const verdicts = (old: Worker, next: Worker) => {
-    const before = run(old, 48 * HOUR).at(-1)!
-    return new Set(run(next, HOUR).map((now) => compareCrashes(now, before)))
-  }
-  for (const old of [stable, every(36_000, '1')]) {
-    for (const next of [every(25, '124'), every(300, '124'), every(300, '12')])
+  for (const old of [stable, regular(36_000, '1')]) {
+    for (const next of [regular(25, '124'), regular(300, '124'), regular(300, '12')])
       t.alike([...verdicts(old, next)], ['usual'], `code ${next.exit} after ${next.nextRunMs()} ms`)
-    for (const next of [every(5, '124'), every(75, '12'), every(300, '1')])
+    for (const next of [regular(5, '124'), regular(75, '12'), regular(300, '1')])
       t.ok(verdicts(old, next).has('worse'), `code ${next.exit} after ${next.nextRunMs()} ms`)
   }
   const mixed = ['124', '1', '124', '1', '124', '1'].reduce(
