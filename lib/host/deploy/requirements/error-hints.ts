@@ -37,22 +37,6 @@ const detailPattern = /^(?:\s|[}\]]|$|Node\.js v\d|Emitted 'error' event|npm (?:
 const codePattern = /^\s+"?(?:code|errno)"?: /
 const errorPattern = /(?:Error|Exception)\b|\bpanic\b/
 
-/** How runtimes and database drivers report a service that is down, starting or not resolvable. */
-const serviceErrors = [
-  /\b(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH)\b/,
-  /connection (?:refused|timed out|terminated|to server)|connect(?:ion)? ?timeout|i\/o timeout/i,
-  /(?:could not|couldn't|cannot|can't|unable to|failed to|error) (?:connect|reach|resolve)/i,
-  /no route to host|network is unreachable|no such host|UnknownHostException/i,
-  /name or service not known|failure in name resolution|could not translate host name/i,
-  /database system is (?:starting up|shutting down|in recovery|not yet accepting)/,
-  /communications link failure|server has gone away|ServerSelection|ConnectionNotEstablished/i
-]
-
-/** Whether `output` says that another service, such as a database, cannot be reached. */
-export function reportsMissingService(output: string): boolean {
-  return serviceErrors.some((pattern) => pattern.test(output))
-}
-
 /**
  * The system error at the end of `output`, followed by at most `slack` other messages. An earlier
  * one was survived, so it does not explain the failure.

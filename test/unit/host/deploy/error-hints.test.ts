@@ -1,8 +1,6 @@
 import test from 'brittle'
-import {
-  findErrorHint,
-  reportsMissingService
-} from '../../../../lib/host/deploy/requirements/error-hints.ts'
+import { findErrorHint } from '../../../../lib/host/deploy/requirements/error-hints.ts'
+import { reportsMissingService } from '../../../../lib/host/launcher/measure/missing-service.ts'
 
 const nodeTail = "\n    at open (node:fs:1:1) {\n  code: 'ENOENT'\n}\n\nNode.js v22.0.0\n"
 
