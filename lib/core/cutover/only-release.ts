@@ -1,3 +1,5 @@
+/** Tells a failed first install from a failed rollback, for the texts of a status. */
+
 /** The releases that a node's status shows beside the running one. */
 export interface OtherReleases {
   readonly previous: object | null

@@ -1,3 +1,5 @@
+/** Recognises an outage of another service in a program's output. Add a driver's wording here. */
+
 /** How runtimes and database drivers report a service that is down, starting or not resolvable. */
 const serviceErrors = [
   /\b(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH)\b/,
