@@ -99,9 +99,9 @@ export async function decide(
   const plan = await planDecision(context, publisher, draft)
   const asksSigners = flags.isGiven('ask')
   const isAsked = isAskedToPublish(context)
-  // A script that drafts for several signers has never been asked for a passphrase.
+  // A script that drafts for several signers expects no prompt.
   const mayPrompt =
-    !(plan.isShort && context.yes) &&
+    !(plan.isShort && (context.yes || (await context.terminal.isInScript?.()) === true)) &&
     needsOnlyPassphrases(plan) &&
     hasTerminal(context) &&
     (await context.terminal.isInBackground?.()) !== true
@@ -144,8 +144,11 @@ export async function decide(
     out.note(wroteMessage(context, path))
   }
   out.warn(`nothing is published yet; ${nextSteps(signing, rest)}`, plan.isShort ? ['sign'] : [])
-  if (!plan.isShort && needsOnlyPassphrases(plan) && !flags.has('output'))
-    out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
+  if (needsOnlyPassphrases(plan) && !flags.has('output')) {
+    if (!plan.isShort)
+      out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
+    else if (!mayPrompt) out.note('with --key LABEL, this command also adds your own signature')
+  }
   return { data: { ...data, published: false } }
 }
 

@@ -22,6 +22,8 @@ export interface Terminal {
   readonly signal: AbortSignal
   /** Whether another job has the terminal, so that a prompt would suspend this process. */
   readonly isInBackground?: () => Promise<boolean>
+  /** Whether a script runs the command, although it may have a terminal. */
+  readonly isInScript?: () => Promise<boolean>
   /** Opens the terminal's keyboard, for a command whose standard input is a pipe. */
   readonly openKeyboard?: () => Promise<InputStream | null>
 }

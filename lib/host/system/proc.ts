@@ -94,9 +94,23 @@ export function readStat(pid: Pid): ProcessStat | null {
 
 /** Whether this process has a terminal that another process group holds. False without `/proc`. */
 export function isInBackground(): boolean {
+  const { group, foreground } = ownProcessGroups()
+  return foreground > 0 && foreground !== group
+}
+
+/**
+ * Whether a script has started this process. An interactive shell gives each command a process group
+ * of its own, and a script does not. False without `/proc`.
+ */
+export function isInScript(): boolean {
+  const { group } = ownProcessGroups()
+  return group > 0 && group !== process.pid
+}
+
+function ownProcessGroups(): { readonly group: number; readonly foreground: number } {
   const text = readProc('self/stat')
-  const [, , group, , , foreground = '-1'] = text.slice(text.lastIndexOf(')') + 2).split(' ')
-  return Number(foreground) > 0 && foreground !== group
+  const [, , group = -1, , , foreground = -1] = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  return { group: Number(group), foreground: Number(foreground) }
 }
 
 /** The `startTime` of a process; null unless it is running. */

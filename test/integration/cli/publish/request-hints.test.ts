@@ -1,13 +1,18 @@
 /** What the commands say and sign when several people pass request files. */
 import test from 'brittle'
+import { spawn } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
 import {
   errorOf,
   hintOf,
   InProcessSigners,
+  loopback,
   runInProcess,
   useFastKeyDerivation
 } from '../../../support/cli/in-process-cli.ts'
+import { distPath } from '../../../support/paths.ts'
+import { skipWithout } from '../../../support/programs.ts'
+import { typeAt } from '../../../support/terminal.ts'
 
 useFastKeyDerivation()
 
@@ -135,4 +140,19 @@ test('a draft from before pyproject.toml gave a label is continued', async (t) =
   writeFileSync(team.file('build/pyproject.toml'), '[project]\nversion = "0.1.0"\n')
   t.is((await team.must('a', ...release))['seq'], 1)
   t.is((await team.must('a', ...release, '--again', '--dry-run'))['label'], '0.1.0')
+})
+
+test('a script with a terminal drafts without a prompt, and a typed command offers to sign', async (t) => {
+  if (skipWithout(t, 'script')) return
+  const team = new InProcessSigners(await t.tmp())
+  await team.createNetwork(['a', 'b'])
+  const env = { ...process.env, NODE: process.execPath, PROGRAM: distPath('bin/ota-publish.js') }
+  for (const hasJobControl of [false, true]) {
+    const line = `set ${hasJobControl ? '-m' : '+m'}; "$NODE" "$PROGRAM" era announce next --home home-a ${loopback.join(' ')}; exit $?`
+    const child = spawn('script', ['-qec', line, '/dev/null'], { cwd: team.folder, env })
+    const typed = typeAt(child, (last) => (/\[y\/N\]/.test(last) ? 'n' : null))
+    t.is(await typed.exit, 0)
+    t.is(typed.output().includes('[y/N]'), hasJobControl, typed.output())
+    t.is(typed.output().includes('--key LABEL'), !hasJobControl)
+  }
 })
