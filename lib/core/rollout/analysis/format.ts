@@ -206,16 +206,34 @@ function wordsCheck(first: OutputCheck): OutputCheck {
   return { ...first, kind: 'words', held: null }
 }
 
+/** Older versions count dropped connections in the first check, so it is stored with their limits. */
+function withConnections(first: OutputCheck, others: readonly OutputCheck[]): OutputCheck {
+  return { ...first, held: first.held ?? connectionLimits(others) }
+}
+
+function withoutConnections(first: OutputCheck, others: readonly OutputCheck[]): OutputCheck {
+  return connectionLimits(others) === null ? first : { ...first, held: null }
+}
+
+function connectionLimits(checks: readonly OutputCheck[]): HeldConnections | null {
+  return checks.find((check) => check.held !== null)?.held ?? null
+}
+
 export const analysisFormat = json.converted(
   storedAnalysis,
   ({ firstOutput, otherOutputs, ...rest }): Analysis => ({
     ...rest,
     outputs:
-      firstOutput === null ? [] : [firstOutput, ...(otherOutputs ?? [wordsCheck(firstOutput)])]
+      firstOutput === null
+        ? []
+        : [
+            withoutConnections(firstOutput, otherOutputs ?? []),
+            ...(otherOutputs ?? [wordsCheck(firstOutput)])
+          ]
   }),
   ({ outputs: [firstOutput = null, ...otherOutputs], ...rest }) => ({
     ...rest,
-    firstOutput,
+    firstOutput: firstOutput && withConnections(firstOutput, otherOutputs),
     otherOutputs
   })
 )

@@ -139,3 +139,17 @@ test('an analysis that 0.25.0 began still counts the lines that mention failures
   node.serve({ usage: { cpuMs: 200, errorLines: 40, wordLines: 40 } })
   t.ok(node.analysis.question?.text.includes('lines about failures'))
 })
+
+test('the fields that 0.25.0 reads still hold the check of dropped connections', (t) => {
+  const node = upgraded({ usage: { cpuMs: 200, openStreams: 20 } })
+  const text = json.stringify(daemonFormat, node.canary)
+  t.alike(
+    json.parse(daemonFormat, text, 'the file').attempt?.analysis.outputs,
+    node.analysis.outputs
+  )
+  const older = JSON.stringify(JSON.parse(text), (key, value: unknown) =>
+    ['otherOutputs', 'kind'].includes(key) ? undefined : value
+  )
+  node.canary = json.parse(daemonFormat, older, 'the file')
+  t.is(node.serve({ usage: { cpuMs: 200, droppedStreams: 18 } }).view.state, 'regressed')
+})
