@@ -6,6 +6,8 @@ import { PendingOutcome, stallMs } from './pending-outcome.ts'
 import type { RequestMeter } from './request-meter.ts'
 
 const eventStream = /^text\/event-stream/i
+/** A later cut is probably a write timeout, which a short baseline may not have shown yet. */
+const brokenWithinMs = 60_000
 
 /** Follows one HTTP request of any version, and counts it overall and on its route. */
 export class MeasuredRequest {
@@ -102,8 +104,8 @@ export class MeasuredRequest {
     if (this.status === 0) counters.requests++
     if (!isServerError(this.status)) counters.resets++
     const isEventStream = this.isLongLived && this.status === 200 && this.method !== 'CONNECT'
-    if (isEventStream) this.#outcome.markBroken(nowMs)
-    else this.#outcome.end(outcomes.failure, nowMs)
+    if (!isEventStream) this.#outcome.end(outcomes.failure, nowMs)
+    else if (nowMs - this.#sentMs < brokenWithinMs) this.#outcome.markBroken(nowMs)
   }
 
   /** The client left before the end of the response. */
