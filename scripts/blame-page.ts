@@ -67,6 +67,10 @@ export function blamePage(describe: (fact: string) => string | undefined): Row {
           '`member-down`',
           "Another node of the canary's cluster fails its probe or does not answer."
         ],
+        [
+          '`late-failure`',
+          "A failure after the trial, which `wait` leaves out of the node's reports."
+        ],
         ['`traffic`', 'A window of measurements, which `wait` leaves out of the analysis.']
       ]
     ),

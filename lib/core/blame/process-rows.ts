@@ -65,9 +65,28 @@ const withOldVersion: readonly Row[] = [
     action: 'retry',
     fault: 'unknown'
   },
+  // The outage may have returned. The plan grants no retry to a canary that has announced a delay.
+  {
+    name: 'second-start-after-outage',
+    when: { signal, oldVersion: 'works', symptom: 'present', followsOutage: true },
+    action: 'retry',
+    fault: 'unknown'
+  },
   {
     name: 'no-way-to-test',
-    when: { signal, oldVersion: 'untestable', symptom: 'present', hasWorked },
+    when: { signal, oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
+    action: 'wait',
+    fault: 'unknown'
+  },
+  // Three exits take only seconds, and so does the restart of a service.
+  {
+    name: 'brief-crashes-without-rollback',
+    when: {
+      signal: ['exit', 'crash-loop'],
+      oldVersion: 'untestable',
+      symptom: 'present',
+      group: 'none'
+    },
     action: 'wait',
     fault: 'unknown'
   },
@@ -199,7 +218,26 @@ const indirect: readonly Row[] = [
     action: 'wait',
     fault: 'host'
   },
-  { name: 'traffic-counts', when: { signal: 'traffic' }, action: 'continue', fault: 'unknown' }
+  { name: 'traffic-counts', when: { signal: 'traffic' }, action: 'continue', fault: 'unknown' },
+  {
+    name: 'late-host-fault',
+    when: { signal: 'late-failure', hasHostFault: true },
+    action: 'wait',
+    fault: 'host'
+  },
+  // A completed release is blamed only by its rollback, however long an outage lasts.
+  {
+    name: 'late-after-completion',
+    when: { signal: 'late-failure', stage: 'completed', oldVersion: 'untested' },
+    action: 'wait',
+    fault: 'unknown'
+  },
+  {
+    name: 'late-failure-counts',
+    when: { signal: 'late-failure' },
+    action: 'continue',
+    fault: 'unknown'
+  }
 ]
 
 export const processRows: readonly Row[] = [

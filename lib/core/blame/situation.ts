@@ -20,8 +20,9 @@ export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
 /**
  * `failed-rollback`: the old version does not start after a rollback. `member-down`: another member
  * of the canary's group fails its probe or does not answer. `traffic`: a window of measurements.
+ * `late-failure`: the report of a failure after the trial.
  */
-type IndirectSignal = 'failed-rollback' | 'member-down' | 'traffic'
+type IndirectSignal = 'failed-rollback' | 'member-down' | 'traffic' | 'late-failure'
 
 export type BlameSignal =
   | IndirectSignal
@@ -52,6 +53,8 @@ export interface Circumstances {
   readonly symptom: 'present' | 'ended' | 'returned' | 'lasting'
   /** The release has used up its attempts on this node. */
   readonly isLastAttempt: boolean
+  /** An earlier attempt on this node has ended in an outage. */
+  readonly followsOutage: boolean
   /** The release was published with `--now`. */
   readonly isHotfix: boolean
   /** The release returns to files that have been in service. */
@@ -90,6 +93,7 @@ export const defaultCircumstances: Circumstances = {
   oldVersion: 'untested',
   symptom: 'present',
   isLastAttempt: false,
+  followsOutage: false,
   isHotfix: false,
   isRollback: false,
   hasOldWorker: false,

@@ -129,7 +129,12 @@ export type Event =
   /** Releases that an active era forbids. The app stops until another release is installed. */
   | { readonly tag: 'suspend'; readonly releases: readonly ReleaseName[] }
   /** `acceptLoss`: data written since the handover may be left behind. */
-  | { readonly tag: 'rollback'; readonly acceptLoss?: boolean }
+  | {
+      readonly tag: 'rollback'
+      readonly acceptLoss?: boolean
+      /** The release whose canary analysis has no result, and may get another attempt. */
+      readonly underAnalysis?: ReleaseName | null
+    }
   | { readonly tag: 'keep' }
   /** Remove the previous version now, making rollback impossible. */
   | { readonly tag: 'forget' }

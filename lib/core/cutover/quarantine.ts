@@ -29,6 +29,12 @@ export function isQuarantined(
   )
 }
 
+/** Whether the operator has rolled the release back. */
+export function isRejected(state: CutoverState, release: ReleaseName): boolean {
+  const entry = find(state, release, 'own')
+  return entry?.active === true && entry.code === 'operator'
+}
+
 /** The line that quarantines `release`; null if such a quarantine is already active. */
 export function quarantineLine(
   state: CutoverState,

@@ -181,7 +181,7 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
       builder.set({ noRollbackTo: event.noRollbackTo, dead: event.dead ?? [] })
       return true
     case 'rollback':
-      return onManualRollback(builder, event.acceptLoss === true)
+      return onManualRollback(builder, event)
     case 'keep':
       return keepInstalled(builder)
     case 'clear':

@@ -90,6 +90,8 @@ export type NodeFaults = {
     readonly state: string
     readonly text: string
   }
+  /** This release has exited or failed its probe here, and an outage has not been ruled out. */
+  readonly unexplained?: { readonly release: string }
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

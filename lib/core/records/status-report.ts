@@ -194,6 +194,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   canary: [171, struct({ forMs: uint, members: awaitedMembers })],
   finding: [173, struct({ state: clipped(16), text: clipped(160) })],
   command: [174, struct({ release: clipped(52), state: clipped(16), forMs: uint })],
+  unexplained: [179, struct({ release: clipped(52) })],
   parts: [148, parts],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]

@@ -1,18 +1,18 @@
 /** Derives what the fleet and the operator are told about the installed release's health. */
 import type { Code } from '../../core/base/error-codes.ts'
 import { isBefore } from '../../core/cutover/edges/operation.ts'
-import {
-  describeFailureReason,
-  quarantineKind,
-  reasonCode
-} from '../../core/cutover/failure-reasons.ts'
+import { describeFailureReason, reasonCode } from '../../core/cutover/failure-reasons.ts'
 import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
 import type { Health, NodeFacts } from '../../core/rollout/state/input.ts'
-import { awaitsTraffic, versionHealth } from '../../core/cutover/version-health.ts'
-import { isCompleted, isFailureExcused } from '../../core/cutover/failure-blame.ts'
-import { isLateFailureBlamed } from '../../core/cutover/edges/late-failure.ts'
+import { awaitsTraffic, isWorking, versionHealth } from '../../core/cutover/version-health.ts'
+import { isFailureExcused } from '../../core/cutover/failure-blame.ts'
+import {
+  isLateFailureBlamed,
+  isLateFailureUnreported
+} from '../../core/cutover/edges/late-failure.ts'
 import { openSuspicion } from '../../core/cutover/edges/suspected-failure.ts'
+import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 
 /**
@@ -58,32 +58,46 @@ function supervisedHealth(state: CutoverState): Health | null {
   // A member's failing trial is committed when a fix is about to replace it.
   if (lateFailure === null && state.group !== null && !isServing && !isBad) return undecided
   if (lateFailure === null) return { loopedMs: null, isBad }
-  const { isCrashLoop, phase, reason } = lateFailure
+  const { isCrashLoop } = lateFailure
   return {
     loopedMs: isCrashLoop ? (slot.exits.at(-1) ?? null) : null,
     isBad,
     isUndecided: !isLateFailureBlamed(state, lateFailure),
-    // A completed release is blamed only by its rollback, however long an outage lasts.
-    isHostFault: quarantineKind(reason) === 'host' || (isCompleted(state) && phase !== 'no-target')
+    isHostFault: isLateFailureUnreported(state, lateFailure)
   }
 }
 
 /** The release whose failure is neither counted nor explained so far. */
-export function unexplainedFailure(state: CutoverState): Pick<NodeFacts, 'unexplained'> {
+function unexplainedRelease(state: CutoverState): string | undefined {
   const { op, pointer, lateFailure, group } = state
   const suspected = openSuspicion(state)
   const staysInstalled =
     group === null &&
     lateFailure !== null &&
     (lateFailure.phase === 'no-target' || lateFailure.sharedFailures > 0)
-  const release =
-    op?.state === 'stuck'
-      ? op.release
-      : (suspected?.release ?? (staysInstalled ? pointer?.release : undefined))
+  return op?.state === 'stuck'
+    ? op.release
+    : (suspected?.release ?? (staysInstalled ? pointer?.release : undefined))
+}
+
+export function unexplainedFailure(state: CutoverState): Pick<NodeFacts, 'unexplained'> {
+  const release = unexplainedRelease(state)
   if (release === undefined) return {}
+  const suspected = openSuspicion(state)
   return {
     unexplained: { release: fromZ32(release), isTestingOldVersion: suspected?.phase === 'testing' }
   }
+}
+
+/** Leaves out an attempt that works so far, and includes a release that has used up its attempts. */
+export function unexplainedFault(state: CutoverState): Pick<NodeFaults, 'unexplained'> {
+  const { pointer, quarantine, workedHere } = state
+  const abandoned = quarantine.find(
+    ({ active, code, release }) => active && code === 'baseline-bad' && workedHere.includes(release)
+  )
+  const release = unexplainedRelease(state) ?? abandoned?.release
+  if (release === undefined || (release === pointer?.release && isWorking(state))) return {}
+  return { unexplained: { release } }
 }
 
 const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {

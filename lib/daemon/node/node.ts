@@ -338,8 +338,15 @@ export class Node extends Resource {
     force = false,
     ...options
   }: RollbackOptions = {}): Promise<RollbackResult> {
-    const previous = this.#executor.state.pointer?.prev?.release ?? ''
-    const run = () => rollBack(this.#executor, { ...options, to: to && this.#idOf(to, [previous]) })
+    const { pointer } = this.#executor.state
+    const previous = pointer?.prev?.release ?? ''
+    const facts = {
+      canMigrateDown:
+        pointer?.prev?.back !== 'snapshot' || (await this.#services.canMigrateDown?.(pointer)),
+      underAnalysis: this.#controller.analysis.releaseToRetry
+    }
+    const run = () =>
+      rollBack(this.#executor, { ...options, to: to && this.#idOf(to, [previous]) }, facts)
     return await (force ? this.overridingGuard(previous, run) : run())
   }
 

@@ -53,6 +53,7 @@ import {
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
+import { UnresolvedFindings, type UnresolvedTimes } from './unresolved-findings.ts'
 import { thisPlatform } from '../pack/platform.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'
@@ -87,6 +88,7 @@ export interface ChannelStatus {
   readonly state: RolloutState
   /** For how long this observer has seen the release in that state. */
   readonly stateAgeMs: number
+  readonly unresolved?: UnresolvedTimes
   /** The verdict in a sentence. Escape it for a terminal. */
   readonly summary: string
   readonly progress: RolloutSummary
@@ -122,6 +124,7 @@ export class RolloutObserver {
   >()
   /** By release and node, the last row with rates. */
   readonly #measured = new Map<string, Map<string, NodeRow>>()
+  readonly #unresolved = new Map<string, UnresolvedFindings>()
   #syncedMs = -Infinity
   readonly nodes: NodePoller
   readonly steps: StepTimes
@@ -263,6 +266,7 @@ export class RolloutObserver {
       view,
       state,
       stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
+      unresolved: this.#unresolvedTimes(channel, observed, state),
       summary: progress.summary,
       progress,
       nodeRows,
@@ -325,6 +329,16 @@ export class RolloutObserver {
     const canaries = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'canary')
     const withdrawn = canaries.filter(isWithdrawn).map(({ key }) => toZ32(key))
     return { count: canaries.length - withdrawn.length, withdrawn: new Set(withdrawn) }
+  }
+
+  #unresolvedTimes(
+    channel: string,
+    rollout: ObservedRollout,
+    state: RolloutState
+  ): UnresolvedTimes {
+    const findings = this.#unresolved.get(channel) ?? new UnresolvedFindings()
+    this.#unresolved.set(channel, findings)
+    return findings.observe(rollout, state, this.#publisher.clock.steadyMs())
   }
 
   #stateAgeMs(channel: string, state: string): number {

@@ -2,14 +2,15 @@ import { equal } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { SECOND } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isVerifyFinding } from '../../core/rollout/analysis/verification.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { lackingNodes, type LackingNode } from './lacking-nodes.ts'
 import { releaseName } from './select.ts'
 import { firstInstallProvenMs } from '../../core/rollout/reporting/fault-attribution.ts'
@@ -41,6 +42,11 @@ const resultCodes = {
 
 /** Longer than one round of polls, so that a stall never rests on outdated reports. */
 const stallConfirmMs = 12 * SECOND
+/**
+ * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
+ * finding counts as a stall after these times.
+ */
+const unresolvedMs = { whileWaiting: 10 * MINUTE, atTimeout: 2 * MINUTE }
 
 export interface RolloutVerdict {
   readonly result: RolloutResult
@@ -65,7 +71,7 @@ type Status = Pick<
   | 'attested'
   | 'attestNeed'
 > &
-  Partial<Pick<ChannelStatus, 'releases'>>
+  Partial<Pick<ChannelStatus, 'releases' | 'unresolved'>>
 
 /**
  * Returns null while the release is queued or rolling out. `status` describes its channel, and
@@ -77,7 +83,7 @@ export function rolloutVerdict(
   outcome: ObservedRollout['outcome']
 ): RolloutVerdict | null {
   const result = status === undefined ? 'replaced' : rolloutResult(release, status, outcome)
-  if (result === null) return null
+  if (result === null) return unresolvedVerdict(release, status, 'whileWaiting')
   const isFailedTest = result === 'failed' && status?.state === 'completed'
   const failure = isFailedTest ? 'is installed, but fails verify.run' : 'failed to install'
   const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
@@ -90,9 +96,27 @@ export function rolloutVerdict(
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
 }
 
+function unresolvedVerdict(
+  release: KnownRelease,
+  status: Status | undefined,
+  when: keyof typeof unresolvedMs
+): RolloutVerdict | null {
+  if (status?.unresolved === undefined || !equal(status.release.id, release.id)) return null
+  const { failureMs, questionMs } = status.unresolved
+  const hasFailure = failureMs >= unresolvedMs[when]
+  // A question ends by itself, except in a hotfix.
+  const countsQuestion = when === 'atTimeout' || planRules(release.body.policy).provesFirstNode
+  if (!hasFailure && !(countsQuestion && questionMs >= unresolvedMs[when])) return null
+  const advice = hasFailure
+    ? `It keeps failing, but an outage would look the same, so the nodes keep trying. If the release is at fault, run: ota-publish abort ${toShortZ32(release.id)}`
+    : 'The finding has not been answered.'
+  const summary = `${status.summary} ${advice}`
+  return { result: 'stalled', code: 'STALLED', message: escapeText(summary), summary, lacking: [] }
+}
+
 /**
- * The success of a first install that works so far, for a caller whose time has run out. Its limit
- * may be meant for 0.22.0, which did not watch the install.
+ * The verdict for a caller whose time has run out. A first install that works so far is a success,
+ * since the limit may be meant for 0.22.0, which did not watch the install.
  */
 export function lastVerdict(
   release: KnownRelease,
@@ -100,7 +124,7 @@ export function lastVerdict(
   outcome: ObservedRollout['outcome']
 ): RolloutVerdict | null {
   const verdict = rolloutVerdict(release, status && { ...status, stateAgeMs: Infinity }, outcome)
-  return verdict?.result === 'completed' ? verdict : null
+  return verdict?.result === 'completed' ? verdict : unresolvedVerdict(release, status, 'atTimeout')
 }
 
 /** A success, judged again from newer reports. It stands unless they show another result. */

@@ -19,6 +19,7 @@ test('workers that crash on several nodes during their trials halt nothing', slo
   const history: OutageHistory = {
     seed: 1,
     servers: 3,
+    followers: 0,
     rollout: 'default',
     handover: 'overlap',
     web: 'none',
@@ -36,4 +37,10 @@ test('workers that crash on several nodes during their trials halt nothing', slo
     t.alike([violation, count('report failed')], [null, 0])
     t.ok(count('suspected-failure') >= 2, 'several nodes were affected')
   }
+})
+
+test('a bad release is halted after an outage that has delayed its canary', slow, async (t) => {
+  const { violation, trace } = await playOutage(drawOutageHistory(34, 'bad'))
+  t.is(violation, null)
+  t.ok(trace.filter((line) => line.includes('suspected-failure')).length > 2)
 })

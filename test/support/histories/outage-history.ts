@@ -8,12 +8,14 @@ import type { VerifyPort } from '../../../lib/core/rollout/analysis/verification
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { Process } from './network.ts'
 import { OutageApp, type OutageWorld, type Symptoms } from './outage-app.ts'
-import type { Server } from './server.ts'
+import { Follower, type Server } from './server.ts'
 import { World } from './world.ts'
 
 export interface OutageHistory extends Symptoms {
   readonly seed: number
   readonly servers: number
+  /** Nodes without an invite, which make the network public. They need the same service. */
+  readonly followers: number
   readonly rollout: 'default' | 'hotfix' | 'staged' | 'open'
   readonly handover: 'overlap' | 'exclusive'
   /** The outage begins `afterMs` after the first handover, the second one, or the completion. */
@@ -39,6 +41,7 @@ export function drawOutageHistory(seed: number, quality: 'good' | 'bad'): Outage
   const history: OutageHistory = {
     seed,
     servers,
+    followers: rollout !== 'open' && seed % 4 === 2 ? 1 : 0,
     rollout,
     web,
     worker,
@@ -62,6 +65,7 @@ class ServiceWorld extends World implements OutageWorld {
   isCompleted = false
   /** Null until the outage is scheduled. */
   endMs: number | null = null
+  readonly followers: Follower[] = []
   readonly #upgraded = new Set<Server>()
   #isDown = false
   #switchedMs = 0
@@ -80,10 +84,14 @@ class ServiceWorld extends World implements OutageWorld {
     this.symptoms = history
   }
 
-  /** How many servers serve the release with this number, and have not switched of late. */
+  get nodes(): readonly Server[] {
+    return [...this.online, ...this.followers]
+  }
+
+  /** How many nodes serve the release with this number, and have not switched of late. */
   settledOn(seq: number): number {
     if (this.network.nowMs < this.#switchedMs + aftermathMs) return 0
-    return this.online.filter(
+    return this.nodes.filter(
       ({ runs, app }) =>
         this.checker.find(runs)?.seq === seq &&
         app.pointer?.release === runs &&
@@ -135,7 +143,7 @@ class ServiceWorld extends World implements OutageWorld {
 
   #setDown(isDown: boolean): void {
     this.log(isDown ? 'the outage begins' : 'the outage ends')
-    const apps = this.online.map(({ app }) => app as OutageApp)
+    const apps = this.nodes.map(({ app }) => app as OutageApp)
     for (const app of apps) app.count()
     this.#isDown = isDown
     for (const app of apps) app.wake()
@@ -151,37 +159,33 @@ export async function playOutage(
 ): Promise<{ violation: string | null; trace: readonly string[] }> {
   const world = new ServiceWorld(history)
   const { network, team, checker, trace } = world
-  const { servers, rollout, defectMs } = history
+  const { servers, followers, rollout, defectMs } = history
+  const nodes = servers + followers
   team.verifies = history.web === 'verify'
   await team.found()
   for (let count = 0; count < servers; count++) await world.join()
+  for (let count = 0; count < followers; count++) world.followers.push(new Follower(world))
+  for (const follower of world.followers) await follower.boot()
   await network.run(4 * MINUTE)
   if (rollout === 'hotfix') await team.hotfix('good')
   else await team.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
   const isRight = (): boolean => {
     if (defectMs !== null) {
       const hasFailed = world.isHalted || trace.some((line) => line.includes('report failed'))
-      // A canary that has had to announce a delay gets no retry, so its failure stalls the rollout.
-      const hasStalled = history.forMs > 0 && trace.some((line) => line.includes('rollout stalled'))
-      return (
-        hasFailed &&
-        world.settledOn(1) === servers &&
-        (world.isHalted || hasStalled || rollout === 'open')
-      )
+      return hasFailed && world.settledOn(1) === nodes && (world.isHalted || rollout === 'open')
     }
     const isOver = network.nowMs >= (world.endMs ?? Infinity) + aftermathMs
-    return isOver && !world.isHalted && world.isCompleted && world.settledOn(2) === servers
+    return isOver && !world.isHalted && world.isCompleted && world.settledOn(2) === nodes
   }
   const endMs = network.nowMs + limitMs
   const isLost = (): boolean => world.isHalted && defectMs === null
   while (!isRight() && !isLost() && network.nowMs < endMs) await network.run(MINUTE)
   if (checker.violation?.rule === 'crash') return { violation: checker.violation.message, trace }
   if (isRight()) return { violation: null, trace }
-  for (const { name, node } of world.online)
-    world.log(`${name} ${(await node!.why(null)).sentence}`)
+  for (const { name, node } of world.nodes) world.log(`${name} ${(await node!.why(null)).sentence}`)
   const outcome = world.isHalted ? 'halted' : world.isCompleted ? 'completed' : 'undecided'
   return {
-    violation: `${outcome}, and on ${world.settledOn(2)} servers: ${JSON.stringify(history)}`,
+    violation: `${outcome}, and on ${world.settledOn(2)} nodes: ${JSON.stringify(history)}`,
     trace
   }
 }

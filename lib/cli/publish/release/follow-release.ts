@@ -350,12 +350,12 @@ class ReleaseProgress {
     return verdict
   }
 
-  /** Null unless only the watching of a first install remains. */
+  /** The verdict, if any, once `--timeout` has passed. */
   concludeEarly(): RolloutVerdict | null {
     const [release, observer] = [this.#release, this.#observer]
     const status = observer.poll().find(({ channel }) => channel === release.body.channel)
     const verdict = lastVerdict(release, status, observer.outcomeOf(release))
-    if (verdict !== null)
+    if (verdict?.code === null)
       this.#context.out.warn(
         `${releaseName(release)} works so far, but --timeout has cut the watching of its first install short`
       )

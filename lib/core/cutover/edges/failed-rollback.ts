@@ -40,6 +40,11 @@ export function hasReturned({ op, pointer }: CutoverState): boolean {
   return op?.state === 'stuck' && op.tries > 0 && pointer?.release === op.release
 }
 
+/** Whether the rollback never left the release. */
+export function hasStayed(state: CutoverState, op: Op): boolean {
+  return state.pointer?.release === op.release && !hasReturned(state)
+}
+
 /** Whether the node may by itself start a release again that it has left for this reason. */
 export function mayReturnTo(state: CutoverState, reason: Reason | null): boolean {
   return (
@@ -50,10 +55,11 @@ export function mayReturnTo(state: CutoverState, reason: Reason | null): boolean
 
 /** When a release that could not be rolled back has recovered for long enough to repeat its trial. */
 export function recoveryDueMs(state: CutoverState): number | null {
-  const { op, pointer, healthPeriod } = state
+  const { op, healthPeriod } = state
   if (op?.state !== 'stuck' || op.deadline === null || op.from === null) return null
-  const hasStayed = pointer?.release === op.release && !hasReturned(state)
-  return hasStayed && healthPeriod?.isWorking === true ? healthPeriod.sinceMs + provenMs : null
+  return hasStayed(state, op) && healthPeriod?.isWorking === true
+    ? healthPeriod.sinceMs + provenMs
+    : null
 }
 
 /** Begins to watch a stuck op, unless its release has never run. Returns whether it does. */

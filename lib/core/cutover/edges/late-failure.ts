@@ -163,7 +163,21 @@ export function endTrialForTest(step: StepBuilder, { tag }: SlotEvent): void {
 export function isLateFailureBlamed(state: CutoverState, { phase, reason }: LateFailure): boolean {
   const oldVersion =
     phase === 'no-target' ? 'untestable' : phase === 'both-fail' ? 'fails' : 'untested'
-  return blameFailure(state, signalOf(reason), { oldVersion }).fault === 'release'
+  return (
+    blameFailure(state, signalOf(reason), { oldVersion, symptom: 'lasting' }).fault === 'release'
+  )
+}
+
+/** Whether the node keeps the failure out of every rollout's evidence, even as a baseline node. */
+export function isLateFailureUnreported(
+  state: CutoverState,
+  { phase, reason }: LateFailure
+): boolean {
+  const { action } = blameFailure(state, 'late-failure', {
+    hasHostFault: quarantineKind(reason) === 'host',
+    oldVersion: phase === 'no-target' ? 'untestable' : 'untested'
+  })
+  return action === 'wait'
 }
 
 function testOrRollBack(step: StepBuilder, failure: LateFailure, target: RollbackTarget): void {

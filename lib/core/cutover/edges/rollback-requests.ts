@@ -11,6 +11,7 @@ import { isBefore, opDefaults } from './operation.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { type StepBuilder, slotHolding } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
+import { isStoppedByOperator } from '../failure-blame.ts'
 import { openSuspicion } from './suspected-failure.ts'
 
 /** Schedules the rollback of a halted or aborted release. */
@@ -52,11 +53,14 @@ export function onResume(step: StepBuilder, event: Extract<Event, { tag: 'resume
 }
 
 /** The release that the node has left by itself, and may start again. */
-export function releaseToRetry(state: CutoverState): ReleaseName | null {
+export function releaseToRetry(
+  state: CutoverState,
+  underAnalysis: ReleaseName | null
+): ReleaseName | null {
   const { op, pointer } = state
   const isLeaving = (op?.state === 'back' || op?.state === 'stuck') && op.next === null
   if (op !== null && !isLeaving && !isBefore(op.state, 'cutover')) return null
-  const release = isLeaving ? op.release : (openSuspicion(state)?.release ?? null)
+  const release = isLeaving ? op.release : (openSuspicion(state)?.release ?? underAnalysis)
   return pointer?.prev === null && release !== pointer.release && op?.reason !== 'operator'
     ? release
     : null
@@ -77,17 +81,25 @@ function rejectRelease(step: StepBuilder, release: ReleaseName): void {
 }
 
 /** Starts an operator's rollback immediately. */
-export function onManualRollback(step: StepBuilder, loss: boolean): boolean {
+export function onManualRollback(
+  step: StepBuilder,
+  { acceptLoss = false, underAnalysis = null }: Extract<Event, { tag: 'rollback' }>
+): boolean {
   const { pointer, op } = step.state
-  const left = releaseToRetry(step.state)
+  const left = releaseToRetry(step.state, underAnalysis)
   if (left !== null) {
     rejectRelease(step, left)
     return true
   }
   if (pointer === null || op?.state === 'back' || (op?.state === 'stuck' && op.next !== null))
     return false
-  if (findRollbackTarget(step, 'operator', loss) === null || !cancelRestart(step)) return false
-  return rollBackNow(step, { release: pointer.release, atMs: step.nowMs, why: 'operator' }, loss)
+  if (findRollbackTarget(step, 'operator', acceptLoss) === null || !cancelRestart(step))
+    return false
+  return rollBackNow(
+    step,
+    { release: pointer.release, atMs: step.nowMs, why: 'operator' },
+    acceptLoss
+  )
 }
 
 /** Begins a scheduled rollback that is due, or an operator's rollback. */
@@ -133,6 +145,8 @@ export function keepInstalled(step: StepBuilder): boolean {
     return true
   }
   if (op?.state !== 'stuck' || op.next !== null || pointer === null) return false
+  if (isStoppedByOperator(step.state) && step.state.slots[live] === null)
+    step.set({ restartAt: step.nowMs })
   if (pointer.release === op.release) commit(step, 'resolveStuck')
   else finishRollback(step, live, { isKept: true })
   return true

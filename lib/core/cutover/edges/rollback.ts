@@ -4,7 +4,7 @@ import type { Pair, Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
 import type { Op, Slot, SlotName } from '../state.ts'
-import { onStuckSlotEvent, trackFailedRollback, mayReturnTo } from './failed-rollback.ts'
+import { hasStayed, onStuckSlotEvent, trackFailedRollback, mayReturnTo } from './failed-rollback.ts'
 import { restartPointer } from './handover.ts'
 import { isRestartOp } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
@@ -12,10 +12,11 @@ import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
 import { blameFailure, signalOf, isProcessFailure, type FailureFacts } from '../failure-blame.ts'
 import { suspectRelease, testOldVersion } from './suspected-failure.ts'
+import { isWorking } from '../version-health.ts'
 import { hasFailedBefore } from '../quarantine.ts'
 
 /** A stuck op has a deadline for as long as its release is not blamed. It is renewed this often. */
-const unblamedMs = 10 * MINUTE
+const unblamedMs = { bothFail: 10 * MINUTE, withoutTest: MINUTE }
 
 /** The release and generation to roll back to, and how the app's state is handled. */
 export interface RollbackTarget {
@@ -227,9 +228,20 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
   onStuckSlotEvent(step, event)
 }
 
-/** Time alone does not turn an outage into a failure of the release. */
+/** Asks the table again about a release that could not be rolled back, and still fails. */
 export function onOutageDeadline(step: StepBuilder, op: Op): void {
-  step.set({ op: { ...op, deadline: step.nowMs + unblamedMs } })
+  const { state } = step
+  // A new daemon does not know whether the release had worked.
+  const isLasting = hasStayed(state, op) && !isWorking(state) && state.recoveredMs === null
+  const facts = { oldVersion: 'untestable', symptom: 'lasting' } as const
+  if (isLasting && blameFailure(state, signalOf(op.reason), facts).fault === 'release') {
+    step.edge('updateOp', { ...op, deadline: null })
+    step.report(op, 'failed', op.reason)
+  } else step.set({ op: { ...op, deadline: outageDeadlineMs(step, op) } })
+}
+
+function outageDeadlineMs({ state, nowMs }: StepBuilder, op: Op): number {
+  return nowMs + unblamedMs[hasStayed(state, op) ? 'withoutTest' : 'bothFail']
 }
 
 function withoutTest({ state }: StepBuilder, { release }: Op): FailureFacts {
@@ -275,7 +287,7 @@ function markStuck(step: StepBuilder, edge: EdgeName, op: Op, facts: FailureFact
   const isJudged = isProcessFailure(why) && op.from !== null && !step.state.isDaemon
   const waits =
     isJudged && blameFailure(step.state, signalOf(why), { release, ...facts }).action === 'wait'
-  const deadline = waits ? step.nowMs + unblamedMs : null
+  const deadline = waits ? outageDeadlineMs(step, op) : null
   // Otherwise the fleet's rollback would be tried again, and would displace the next release.
   if ((why === 'halted' || why === 'aborted') && pointer?.release === release)
     step.set({ scheduledRollback: { release, atMs: null, why } })

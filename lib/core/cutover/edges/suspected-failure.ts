@@ -111,6 +111,7 @@ function judge(state: CutoverState, failure: SuspectedFailure): ReturnType<typeo
     release,
     process,
     ...facts,
+    followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
     isLastAttempt: attempts >= attemptsMax
   })
 }

@@ -64,8 +64,13 @@ export function isVerifyFinding(text: string): boolean {
   return text.startsWith('verify.run ')
 }
 
+const ambiguity = ': an outage, or a test that the old version cannot pass'
+
+export function isAmbiguousVerifyFinding(text: string): boolean {
+  return isVerifyFinding(text) && text.endsWith(ambiguity)
+}
+
 /** It fits the 96 bytes that a node's status has for a finding. */
 export function describeVerification({ failure, isAmbiguous }: Verification): string {
-  const doubt = isAmbiguous ? ': an outage, or a test that the old version cannot pass' : ''
-  return `verify.run ${failure ?? 'failed'}${doubt}`
+  return `verify.run ${failure ?? 'failed'}${isAmbiguous ? ambiguity : ''}`
 }

@@ -4,6 +4,7 @@ import { HOUR, MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
+import { isRejected } from '../../../core/cutover/quarantine.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
@@ -226,6 +227,8 @@ export class AnalysisController {
     if (!this.#isOpen || executor.state.op?.state === 'back') return
     await this.#updateBaseline()
     await this.#followInstallation()
+    const left = this.releaseToRetry
+    if (left !== null && isRejected(executor.state, left)) await this.#update(null)
     await this.#followVerification()
     const { attempt } = this.#store.canary
     this.#peers?.follow(attempt)
@@ -252,6 +255,15 @@ export class AnalysisController {
   /** What the analysis has found against the values on trial, if anything. */
   get trialFinding(): TrialAnalyser['finding'] {
     return this.#trials.finding
+  }
+
+  /** The release that was rolled back after a regression, and may get another attempt. */
+  get releaseToRetry(): string | null {
+    const { attempt } = this.#store.canary
+    if (attempt === null || attempt.previous !== this.#deps.executor.state.pointer?.release)
+      return null
+    const isOpen = ['regressed', 'verifying', 'outage', 'retrying'].includes(attempt.analysis.state)
+    return isOpen ? attempt.release : null
   }
 
   /** Whether a release is being compared with its predecessor. */

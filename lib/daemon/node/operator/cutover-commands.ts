@@ -33,16 +33,23 @@ export interface RollbackResult {
   readonly leaves: string | null
 }
 
+interface RollbackFacts {
+  /** The release that the canary analysis has rolled back, and may try again. */
+  readonly underAnalysis?: string | null
+  readonly canMigrateDown?: boolean | undefined
+}
+
 /** Rolls back to the previous version, or throws an error explaining why it cannot. */
 export async function rollBack(
   executor: Executor,
-  { to = null, acceptLoss = false }: RollbackOptions
+  { to = null, acceptLoss = false }: RollbackOptions,
+  { underAnalysis = null, canMigrateDown = true }: RollbackFacts = {}
 ): Promise<RollbackResult> {
   const { pointer, noRollbackTo, suspended } = executor.state
   const prev = pointer?.prev ?? null
-  const left = releaseToRetry(executor.state)
+  const left = releaseToRetry(executor.state, underAnalysis)
   const isBack = left !== null && pointer !== null && pointer.release.startsWith(to ?? '')
-  if (isBack && (await executor.dispatch({ tag: 'rollback' })))
+  if (isBack && (await executor.dispatch({ tag: 'rollback', underAnalysis })))
     return { from: left, to: pointer.release, leaves: null }
   if (pointer === null || prev === null) {
     throw new OtaError('ROLLBACK_REFUSED', 'there is no previous version to roll back to')
@@ -59,7 +66,9 @@ export async function rollBack(
   if (noRollbackTo.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')
   }
-  if (prev.back === 'none' && !acceptLoss) {
+  // `lossOk` applies only during the trial. Without this check, the app would stop for nothing.
+  const lacksMigration = prev.back === 'snapshot' && !canMigrateDown && pointer.phase !== 'trial'
+  if ((prev.back === 'none' || lacksMigration) && !acceptLoss) {
     const text = `the previous version cannot read the state of generation ${pointer.gen}`
     const consequence = `newer data stays in ${pointer.gen}`
     const hint = `roll back to generation ${prev.gen} with --accept-loss: ${consequence}`

@@ -10,6 +10,7 @@ import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { StatusView } from './views.ts'
+import { unexplainedFault } from '../app-health.ts'
 import { appHealth } from './status.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { isFailureExcused } from '../../../core/cutover/failure-blame.ts'
@@ -58,7 +59,7 @@ export class FaultMonitor {
     if (!this.#completedMs.has(release)) this.#completedMs.set(release, this.#deps.clock.steadyMs())
   }
 
-  read(nowMs: number): Pick<NodeFaults, 'app' | 'behind' | 'hasReturned'> {
+  read(nowMs: number): Pick<NodeFaults, 'app' | 'behind' | 'hasReturned' | 'unexplained'> {
     this.update()
     const state = this.#deps.state()
     const health = state.pointer === null ? 'none' : appHealth(state, nowMs)
@@ -74,6 +75,7 @@ export class FaultMonitor {
     return {
       ...(isUnserved && { app: { health, forMs, ...retry, ...excuse } }),
       ...(hasReturned(state) && { hasReturned: true }),
+      ...unexplainedFault(state),
       ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })
     }
   }

@@ -6,6 +6,8 @@ import type { Blame } from '../../../../lib/core/blame/situation.ts'
 import { isTrafficExcused } from '../../../../lib/core/cutover/edges/late-failure.ts'
 import { affectedMembers, trackDowntimes } from '../../../../lib/core/cutover/guard/group-harm.ts'
 import type { GroupFacts, HandoverPlan } from '../../../../lib/core/cutover/state.ts'
+import { appHealth, unexplainedFault } from '../../../../lib/daemon/node/app-health.ts'
+import { rollBack } from '../../../../lib/daemon/node/operator/cutover-commands.ts'
 import { advanceTrial } from '../../../../lib/core/variables/advance-trial.ts'
 import type { VariablesInput, VariablesState } from '../../../../lib/core/variables/state.ts'
 import type { Trial } from '../../../../lib/core/variables/trial.ts'
@@ -176,6 +178,30 @@ function tryVariables(changes: Partial<Trial>): string {
 const ignoresTraffic = ({ state, nowMs }: SimulatedHost): boolean => isTrafficExcused(state, nowMs)
 const fresh = (): SimulatedHost => installed(releaseA, { plan: exclusive })
 
+const isUnreported = ({ state }: SimulatedHost): unknown => appHealth(state)?.isHostFault
+
+function unhealthy(sim: SimulatedHost, cause: object = {}): SimulatedHost {
+  sim.dispatch({ tag: 'unhealthy', slot: sim.state.live, ...cause })
+  return sim
+}
+
+/** A release that has worked nowhere migrates one way, and cannot start for a while. */
+function migratedInOutage(forMs: number): SimulatedHost {
+  const sim = breakStarts(installed(releaseA, { plan: oneWay }), releaseB)
+  upgrade(sim, releaseB)
+  return repaired(after(forMs, sim))
+}
+
+function failedDownMigration(): SimulatedHost {
+  const sim = upgraded(12, { ...oneWay, back: 'snapshot' })
+  sim.rules = { ...sim.rules, down: 'migrate' }
+  sim.dispatch({ tag: 'rollback' })
+  return after(HOUR, rebooted(after(HOUR, sim)))
+}
+
+const serving = ({ state: { routed, slots } }: SimulatedHost): string | undefined =>
+  routed === null ? undefined : slots[routed]?.release
+
 type Scenario = readonly [row: string, expected: unknown, play: () => unknown]
 
 const scenarios: readonly Scenario[] = [
@@ -192,10 +218,27 @@ const scenarios: readonly Scenario[] = [
   ['start-after-outage', 'new', () => outcome(retried(withOutages(4, fresh())))],
   ['second-start', 'new', () => outcome(retried(repaired(crash(upgraded(2), releaseB))))],
   ['second-start', 'old', () => outcome(retried(breakStarts(workedElsewhere(), releaseB)))],
+  [
+    'second-start-after-outage',
+    'old',
+    () => outcome(retried(breakStarts(withOutages(1, fresh()), releaseB)))
+  ],
+  [
+    'only-new-fails',
+    'old own',
+    () => outcome(retried(retried(breakStarts(withOutages(1, fresh()), releaseB))))
+  ],
   ['no-way-to-test', 'new', () => outcome(after(HOUR, crash(upgraded(2, oneWay), releaseB)))],
   ['no-way-to-test', null, () => repaired(crash(upgraded(2, oneWay), releaseB)).state.op],
   ['only-new-fails', 'old own', () => outcome(retried(rebooted(crash(upgraded(2), releaseB))))],
   ['only-new-fails', 'old own', () => outcome(crash(completed(2), releaseB))],
+  ['brief-crashes-without-rollback', 'new', () => outcome(migratedInOutage(25 * SECOND))],
+  ['brief-crashes-without-rollback', null, () => migratedInOutage(25 * SECOND).state.op],
+  ['only-new-fails', 'new own', () => outcome(migratedInOutage(80 * SECOND))],
+  ['late-host-fault', true, () => isUnreported(unhealthy(upgraded(12), { fault: 'mount' }))],
+  ['late-after-completion', true, () => isUnreported(unhealthy(completed()))],
+  ['late-failure-counts', false, () => isUnreported(unhealthy(upgraded(12)))],
+  ['rejected-by-operator', undefined, () => serving(failedDownMigration())],
   ['host-fault', 'new', () => outcome(failProbe(completed(), { fault: 'mount' }))],
   [
     'connection-error',
@@ -271,4 +314,38 @@ test('a fault planted in any row changes what the node does', (t) => {
       Object.assign(row, right)
     }
   }
+})
+
+test('after a failed down migration, the operator chooses the version that starts', (t) => {
+  for (const [event, release] of [
+    [{ tag: 'keep' }, releaseB],
+    [{ tag: 'rollback', acceptLoss: true }, releaseA]
+  ] as const) {
+    const sim = failedDownMigration()
+    sim.dispatch(event)
+    t.alike([serving(after(SECOND, sim)), sim.state.op], [release, null])
+  }
+  const fixed = failedDownMigration()
+  upgrade(fixed, releaseC)
+  t.is(serving(fixed), releaseC)
+})
+
+const reported = ({ state }: SimulatedHost) => unexplainedFault(state).unexplained?.release
+
+test('a node reports an unexplained failure until the release works or is blamed', (t) => {
+  t.is(reported(crash(upgraded(2), releaseA, releaseB)), releaseB)
+  t.is(reported(crash(upgraded(2, oneWay), releaseB)), releaseB)
+  t.is(reported(crash(upgraded(12, oneWay), releaseB)), releaseB)
+  t.absent(reported(retried(repaired(crash(upgraded(8), releaseB)))))
+  t.absent(reported(retried(breakStarts(fresh(), releaseB))))
+})
+
+test('a rollback that lacks its down migration is refused before the app stops', async (t) => {
+  const run = (minutes: number, canMigrateDown: boolean, acceptLoss = false) => {
+    const { state } = upgraded(minutes, { ...oneWay, back: 'snapshot' })
+    return rollBack({ state, dispatch: async () => true }, { acceptLoss }, { canMigrateDown })
+  }
+  await t.exception(run(12, false), /cannot read the state/)
+  for (const allowed of [run(2, false), run(12, true), run(12, false, true)])
+    t.is((await allowed).to, releaseA)
 })

@@ -69,6 +69,7 @@ async function openNode(
     runs,
     publish,
     status,
+    rollBack: async () => await harness.node.rollback(),
     run: async (ms: number) => await advance(harness, ms),
     state: async () => [seqOf(harness.node.runs()), (await status()).analysis?.state],
     async untilRun(count: number) {
@@ -179,4 +180,21 @@ test('a command that this node skips is neither a failure nor a measurement', as
   await node.run(8 * MINUTE)
   t.alike(await node.state(), [2, 'not-measured'])
   t.is(node.runs.length, 2)
+})
+
+test('an operator can make the rollback of the analysis final', async (t) => {
+  let isDown = false
+  const node = await openNode(t, () => isDown)
+  isDown = true
+  await node.publish()
+  await node.run(8 * MINUTE)
+  t.alike(await node.state(), [1, 'outage'])
+  await node.rollBack()
+  isDown = false
+  await node.restart()
+  await node.run(40 * MINUTE)
+  t.is(node.runs.filter(({ seq }) => seq === 2).length, 1)
+  const { state, faults } = await node.report()
+  t.alike([state, faults?.regression], ['held', undefined])
+  await t.exception(node.rollBack(), /no previous version/)
 })

@@ -5,6 +5,9 @@ import { lastVerdict, rolloutVerdict } from '../../../../lib/publisher/release/r
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { describeVerification } from '../../../../lib/core/rollout/analysis/verification.ts'
+import { UnresolvedFindings } from '../../../../lib/publisher/fleet/unresolved-findings.ts'
+import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
@@ -122,4 +125,49 @@ test('a completed rollout names every node that does not serve the release', (t)
     ['offline', 'held', 'down', 'was down', 'new', 'guest']
   )
   t.is(lacking[4]?.detail, 'failed, no release: it exited (START_FAILED, exit status 1)')
+})
+
+/** The codes while waiting and at the timeout, after a node has had these faults for a minute each. */
+function codesAfter(minutes: readonly NodeFaults[], canaries = 1) {
+  const findings = new UnresolvedFindings()
+  const rollout = { release: toZ32(release.id), phase: 'filling' }
+  const times = minutes.map((faults, minute) => {
+    const nodes = [makeRow('a', { release: rollout.release, rollout, faults })]
+    return findings.observe(
+      { ...rollout, nodes, view: { canaries, resume: 0 } },
+      'filling',
+      minute * MINUTE
+    )
+  })
+  const status = { ...stalled, state: 'filling', unresolved: times.at(-1)! } as const
+  return [rolloutVerdict, lastVerdict]
+    .map((judge) => judge(release, status, null)?.code ?? '-')
+    .join(' ')
+}
+
+const lasting = (length: number, faults: NodeFaults): NodeFaults[] =>
+  Array.from({ length }, () => faults)
+
+test('a failure that may be an outage ends the wait after ten minutes', (t) => {
+  const finding = describeVerification({
+    result: 'failed',
+    failure: 'exited with code 1',
+    isAmbiguous: true,
+    replacesTraffic: true,
+    waitMs: 0
+  })
+  const regression = { state: 'outage', attempt: 1, finding }
+  for (const faults of [{ unexplained: { release: toZ32(release.id) } }, { regression }]) {
+    t.is(codesAfter(lasting(2, faults)), '- -')
+    t.is(codesAfter(lasting(10, faults)), '- STALLED')
+    t.is(codesAfter([...lasting(6, faults), {}, ...lasting(5, faults)]), 'STALLED STALLED')
+    t.is(codesAfter([...lasting(10, faults), {}]), '- -', 'the outage has ended')
+    t.is(codesAfter(lasting(30, faults), 10), '- -', 'the other canaries go on')
+  }
+  t.is(codesAfter(lasting(30, { unexplained: { release: toZ32(older.id) } })), '- -')
+  t.is(codesAfter(lasting(30, { regression: { ...regression, finding: 'errors' } })), '- -')
+})
+
+test('a question that ends by itself fails only a wait whose time has run out', (t) => {
+  t.is(codesAfter(lasting(15, { finding: { state: 'question', text: 'idle' } })), '- STALLED')
 })

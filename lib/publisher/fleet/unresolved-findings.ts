@@ -1,0 +1,56 @@
+/** Times how long a rollout has waited for findings that its nodes cannot attribute. */
+import { isAmbiguousVerifyFinding } from '../../core/rollout/analysis/verification.ts'
+import type { ObservedRollout, RolloutState } from './rollout-state.ts'
+import type { NodeRow } from './types.ts'
+
+export interface UnresolvedTimes {
+  /** The release has failed, and an outage would look the same. */
+  readonly failureMs: number
+  /** A node asks the signers about a guess. */
+  readonly questionMs: number
+}
+
+type Rollout = Pick<ObservedRollout, 'release' | 'nodes'> & {
+  readonly view: Pick<ObservedRollout['view'], 'canaries' | 'resume'>
+}
+
+const noTimes: UnresolvedTimes = { failureMs: 0, questionMs: 0 }
+
+/** The times are sums, because each new attempt interrupts a finding. */
+export class UnresolvedFindings {
+  #rollout = ''
+  #sums = noTimes
+  #last = { atMs: 0, hasFailure: false, hasQuestion: false }
+
+  /** A time is 0 unless that kind of finding delays the rollout now. */
+  observe({ release, nodes, view }: Rollout, state: RolloutState, nowMs: number): UnresolvedTimes {
+    const online = nodes.filter((node) => node.state !== 'offline')
+    const failing = online.filter((node) => hasUnexplainedFailure(node, release)).length
+    const asking = online.filter(
+      (node) => node.release === release && node.faults?.finding?.state === 'question'
+    ).length
+    const rollout = `${release} ${view.resume}`
+    const { atMs, hasFailure, hasQuestion } = this.#last
+    this.#sums =
+      rollout === this.#rollout
+        ? {
+            failureMs: this.#sums.failureMs + (hasFailure ? nowMs - atMs : 0),
+            questionMs: this.#sums.questionMs + (hasQuestion ? nowMs - atMs : 0)
+          }
+        : noTimes
+    this.#rollout = rollout
+    this.#last = { atMs: nowMs, hasFailure: failing > 0, hasQuestion: asking > 0 }
+    // A large rollout goes on without a few of its canaries.
+    const delays = (count: number): boolean =>
+      count > 0 && (state === 'hold' || 2 * count >= view.canaries)
+    return {
+      failureMs: delays(failing) ? this.#sums.failureMs : 0,
+      questionMs: delays(asking) ? this.#sums.questionMs : 0
+    }
+  }
+}
+
+function hasUnexplainedFailure({ faults, rollout }: NodeRow, release: string): boolean {
+  if (faults?.unexplained?.release === release) return true
+  return rollout?.release === release && isAmbiguousVerifyFinding(faults?.regression?.finding ?? '')
+}
