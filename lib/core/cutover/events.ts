@@ -120,11 +120,11 @@ export type Event =
   | { readonly tag: 'completed'; readonly release: ReleaseName }
   | { readonly tag: 'superseded'; readonly release: ReleaseName }
   | { readonly tag: 'hold'; readonly on: boolean }
-  /** Releases below a floor; `dead`: those of them that were aborted as well. */
+  /** Releases below a floor; `forbiddenTargets`: those of them that were aborted as well. */
   | {
       readonly tag: 'floor'
       readonly noRollbackTo: readonly ReleaseName[]
-      readonly dead?: readonly ReleaseName[]
+      readonly forbiddenTargets?: readonly ReleaseName[]
     }
   /** Releases that an active era forbids. The app stops until another release is installed. */
   | { readonly tag: 'suspend'; readonly releases: readonly ReleaseName[] }

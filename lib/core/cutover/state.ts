@@ -131,7 +131,7 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   /** Expected downtime, as measured by the pre-install check. */
   readonly pauseMs: number
   /** The operator accepted losing data written since the handover. */
-  readonly loss: boolean
+  readonly acceptsDataLoss: boolean
   /** In a rollback: the release had passed its probe, so the node can return to it. */
   readonly hasServed?: true
   /** The old process has stopped writing. Not journaled: a crash restarts the handover. */
@@ -272,7 +272,7 @@ export interface CutoverState {
   /** Releases that a floor excludes as rollback targets. Not journaled; set after each start. */
   readonly noRollbackTo: readonly ReleaseName[]
   /** Those of `noRollbackTo` that were also aborted, and are never rolled back to. */
-  readonly dead: readonly ReleaseName[]
+  readonly forbiddenTargets: readonly ReleaseName[]
   /** Releases that lack an active era and must not start. Not journaled. */
   readonly suspended: readonly ReleaseName[]
   /** Handover mode of the installed release. */

@@ -79,11 +79,11 @@ function floorEvents(state: CutoverState, trustState: TrustState): readonly Even
   const isBelow = restrictions !== null && restrictions.floor !== null
   const noRollbackTo = prev !== undefined && (isBelow || isSuspended) ? [prev] : []
   // A suspended or also aborted release is excluded even if the current one keeps crashing.
-  const isDead = isSuspended || (restrictions !== null && restrictions.aborted.length > 0)
-  const dead = isDead ? noRollbackTo : []
+  const isForbidden = isSuspended || (restrictions !== null && restrictions.aborted.length > 0)
+  const forbiddenTargets = isForbidden ? noRollbackTo : []
   const isKnown =
-    noRollbackTo.join() === state.noRollbackTo.join() && dead.join() === state.dead.join()
-  return isKnown ? [] : [{ tag: 'floor', noRollbackTo, dead }]
+    noRollbackTo.join() === state.noRollbackTo.join() && forbiddenTargets.join() === state.forbiddenTargets.join()
+  return isKnown ? [] : [{ tag: 'floor', noRollbackTo, forbiddenTargets }]
 }
 
 function haltEvents(

@@ -46,7 +46,7 @@ export const opDefaults: Omit<Op, 'op' | 'release' | 'from'> = {
   reason: null,
   verdicts: null,
   pauseMs: 0,
-  loss: false,
+  acceptsDataLoss: false,
   isQuiesced: false,
   next: null
 }

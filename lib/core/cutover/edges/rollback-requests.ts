@@ -103,19 +103,19 @@ export function onManualRollback(
 }
 
 /** Begins a scheduled rollback that is due, or an operator's rollback. */
-export function rollBackNow(step: StepBuilder, due: ScheduledRollback, loss = false): boolean {
+export function rollBackNow(step: StepBuilder, due: ScheduledRollback, acceptsDataLoss = false): boolean {
   const { pointer, op } = step.state
   if (pointer === null || pointer.release !== due.release) return false
   if (op !== null && op.release !== due.release) {
     if (op.state === 'cutover') return false
     if (op.state !== 'stuck') step.drop('superseded', 'superseded')
   }
-  if (findRollbackTarget(step, due.why, loss) === null) {
+  if (findRollbackTarget(step, due.why, acceptsDataLoss) === null) {
     reportNoTarget(step, due)
     return true
   }
   const current = step.state.op
-  step.set({ op: { ...(current ?? committedOp(step, due.release, pointer.gen)), loss } })
+  step.set({ op: { ...(current ?? committedOp(step, due.release, pointer.gen)), acceptsDataLoss } })
   beginRollback(step, current?.state === 'stuck' ? 'resolveStuck' : 'rollBackOnRequest', due.why)
   return true
 }

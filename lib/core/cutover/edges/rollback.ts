@@ -29,16 +29,16 @@ export interface RollbackTarget {
 export function findRollbackTarget(
   step: StepBuilder,
   reason: Reason,
-  loss = false
+  acceptsDataLoss = false
 ): RollbackTarget | null {
-  const { pointer, noRollbackTo, dead } = step.state
+  const { pointer, noRollbackTo, forbiddenTargets } = step.state
   const prev = pointer?.prev ?? null
-  if (prev === null || dead.includes(prev.release)) return null
+  if (prev === null || forbiddenTargets.includes(prev.release)) return null
   if (noRollbackTo.includes(prev.release) && !isLivenessFailure(reason)) return null
   const pair = { release: prev.release, gen: prev.gen }
   if (prev.back === 'code') return { pair, how: 'code' }
   if (prev.back === 'snapshot') return { pair, how: 'down' }
-  return loss ? { pair, how: 'loss' } : null
+  return acceptsDataLoss ? { pair, how: 'loss' } : null
 }
 
 /** Like `findRollbackTarget`, except that a baseline restart returns to its old process. */
@@ -50,7 +50,7 @@ export function rollbackTargetForOp(
   const { from } = op
   return from !== null && isRestartOp(op)
     ? { pair: from, how: 'code' }
-    : findRollbackTarget(step, reason, op.loss)
+    : findRollbackTarget(step, reason, op.acceptsDataLoss)
 }
 
 /**
@@ -140,7 +140,7 @@ export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean 
   const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
   // A regression may be an outage, so it never justifies losing writes.
-  const mayLose = op.loss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
+  const mayLose = op.acceptsDataLoss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
   if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
   const from = { release: op.from.release, gen }
   const next = rollbackPointer(step, op, from)
@@ -154,7 +154,7 @@ export function onDownMigrationFailed(step: StepBuilder, op: Op): boolean {
   const { pointer } = step.state
   if (op.from === null || pointer === null || op.next !== null) return false
   if (pointer.release === op.from.release) return false
-  if (op.loss) return onDownMigrated(step, op, op.from.gen)
+  if (op.acceptsDataLoss) return onDownMigrated(step, op, op.from.gen)
   markStuck(step, 'rollbackFailed', op, withoutTest(step, op))
   return true
 }
@@ -282,7 +282,7 @@ export function finishRollback(step: StepBuilder, slot: SlotName, { isKept = fal
  * is reported unless it may be an outage.
  */
 function markStuck(step: StepBuilder, edge: EdgeName, op: Op, facts: FailureFacts): void {
-  const { dead, noRollbackTo, pointer } = step.state
+  const { forbiddenTargets, noRollbackTo, pointer } = step.state
   const { release, reason: why } = op
   const isJudged = isProcessFailure(why) && op.from !== null && !step.state.isDaemon
   const waits =
@@ -293,7 +293,7 @@ function markStuck(step: StepBuilder, edge: EdgeName, op: Op, facts: FailureFact
     step.set({ scheduledRollback: { release, atMs: null, why } })
   step.edge(edge, { ...op, state: 'stuck', next: null, deadline })
   const prev = pointer?.prev?.release ?? ''
-  const isForbidden = dead.includes(prev) || noRollbackTo.includes(prev)
+  const isForbidden = forbiddenTargets.includes(prev) || noRollbackTo.includes(prev)
   step.command({ tag: 'alarm', what: isForbidden ? 'kept' : 'stuck', release: op.release })
   // The analysis reports a regression itself, if it lasts.
   if (deadline === null && op.reason !== 'suspected-regression')

@@ -245,7 +245,7 @@ test('a rollback that loses data needs acceptLoss', (t) => {
 test('there is no rollback to an aborted version below the floor', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], forbiddenTargets: [releaseA] })
   sim.exit('b')
   t.is(sim.state.op?.state, 'stuck')
   t.alike(sim.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })

@@ -17,7 +17,7 @@ test('a suspended app exits, is not restarted, and is replaced by the next relea
   t.is(sim.commands('start').length, starts, 'no restart loop')
   t.is(sim.pointer?.release, releaseA, 'nothing was rolled back')
 
-  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], forbiddenTargets: [releaseA] })
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
   sim.advance(661_000)

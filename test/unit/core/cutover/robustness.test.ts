@@ -131,7 +131,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     on: fc.boolean(),
     restarting: fc.boolean(),
     noRollbackTo: fc.subarray(releases),
-    dead: fc.subarray(releases),
+    forbiddenTargets: fc.subarray(releases),
     releases: fc.subarray(releases),
     what: fc.constantFrom('snapshot' as const, 'rehearse' as const),
     gen: fc.constantFrom('1-1', '2-5'),

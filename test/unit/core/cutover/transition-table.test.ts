@@ -62,7 +62,7 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
     { tag: 'completed', release },
     { tag: 'superseded', release },
     { tag: 'hold', on: true },
-    { tag: 'floor', noRollbackTo: [], dead: [] },
+    { tag: 'floor', noRollbackTo: [], forbiddenTargets: [] },
     ...(['rollback', 'keep', 'forget', 'restart', 'tick'] as const).map((tag) => ({ tag })),
     ...(['clear', 'apply', 'retry'] as const).map((tag) => ({ tag, release })),
     ...slots
