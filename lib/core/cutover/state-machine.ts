@@ -178,7 +178,10 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
       return true
     }
     case 'floor':
-      builder.set({ noRollbackTo: event.noRollbackTo, forbiddenTargets: event.forbiddenTargets ?? [] })
+      builder.set({
+        noRollbackTo: event.noRollbackTo,
+        forbiddenTargets: event.forbiddenTargets ?? []
+      })
       return true
     case 'rollback':
       return onManualRollback(builder, event)

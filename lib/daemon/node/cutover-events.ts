@@ -82,7 +82,8 @@ function floorEvents(state: CutoverState, trustState: TrustState): readonly Even
   const isForbidden = isSuspended || (restrictions !== null && restrictions.aborted.length > 0)
   const forbiddenTargets = isForbidden ? noRollbackTo : []
   const isKnown =
-    noRollbackTo.join() === state.noRollbackTo.join() && forbiddenTargets.join() === state.forbiddenTargets.join()
+    noRollbackTo.join() === state.noRollbackTo.join() &&
+    forbiddenTargets.join() === state.forbiddenTargets.join()
   return isKnown ? [] : [{ tag: 'floor', noRollbackTo, forbiddenTargets }]
 }
 

@@ -103,7 +103,11 @@ export function onManualRollback(
 }
 
 /** Begins a scheduled rollback that is due, or an operator's rollback. */
-export function rollBackNow(step: StepBuilder, due: ScheduledRollback, acceptsDataLoss = false): boolean {
+export function rollBackNow(
+  step: StepBuilder,
+  due: ScheduledRollback,
+  acceptsDataLoss = false
+): boolean {
   const { pointer, op } = step.state
   if (pointer === null || pointer.release !== due.release) return false
   if (op !== null && op.release !== due.release) {

@@ -140,7 +140,8 @@ export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean 
   const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
   // A regression may be an outage, so it never justifies losing writes.
-  const mayLose = op.acceptsDataLoss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
+  const mayLose =
+    op.acceptsDataLoss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
   if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
   const from = { release: op.from.release, gen }
   const next = rollbackPointer(step, op, from)

@@ -239,7 +239,9 @@ test('a release is superseded once, and only by newer ones', (t) => {
 test('a floor bars rollback below it, once (S102)', (t) => {
   const trustState = trustStateOf(release(5, { floor: { tag: 'release', id: idB } }))
   const sim = upgraded()
-  t.alike(eventsFor({}, sim.state, trustState), [{ tag: 'floor', noRollbackTo: [nameA], forbiddenTargets: [] }])
+  t.alike(eventsFor({}, sim.state, trustState), [
+    { tag: 'floor', noRollbackTo: [nameA], forbiddenTargets: [] }
+  ])
   apply(sim, {}, trustState)
   t.alike(apply(sim, {}, trustState), [])
   t.alike(apply(sim, {}), ['floor'], 'lifting the floor is applied too')
