@@ -14,7 +14,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { name } from '../../../core/records/codec/primitives.ts'
 import { releaseTexts } from '../../../core/records/authority/release.ts'
 import { checkText, wroteMessage, readUserFile, writeRequest } from '../io.ts'
-import { planSentence, planSummary } from '../output/plan.ts'
+import { firstReleaseSentence, planSentence, planSummary } from '../output/plan.ts'
 import {
   draftRelease,
   withOtaJson,
@@ -62,11 +62,12 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     leastMs: minPlanDurationMs(release.policy, network),
     waitsFor: preceding?.id ?? null
   }
+  const isFirst = seq === 1 && trustState.releases.every(({ body }) => body.channel !== channel)
   const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     `release ${out.id(draft.id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`,
-    `plan for ${planSentence(release.policy, null, network)}`,
+    `plan for ${isFirst ? firstReleaseSentence(release.policy) : planSentence(release.policy, null, network)}`,
     ...overrides,
     preceding === null
       ? 'starts when it is committed'

@@ -8,6 +8,11 @@ import type { Policy } from '../../../core/records/authority/policy.ts'
 import { durationMs, expectedDuration, type Traffic } from '../../../core/rollout/plan/duration.ts'
 import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
+/** Takes the place of `planSentence` for a channel's first release, which has no rollout to time. */
+export function firstReleaseSentence({ plan }: Policy): string {
+  return `${pluralize(plan.nodes, 'node')}; a first release skips the plan: nodes without an app install it at once`
+}
+
 /** Says how a plan proceeds and how long it is expected to take. */
 export function planSentence(
   policy: Policy,

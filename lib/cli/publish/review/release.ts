@@ -31,7 +31,7 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { isInstalledPath } from '../../../publisher/pack/image-tree-paths.ts'
 import type { Output } from '../../shared/output.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
-import { planSentence } from '../output/plan.ts'
+import { firstReleaseSentence, planSentence } from '../output/plan.ts'
 import { sourceLines } from './source.ts'
 import { draftAge, extLines } from './trust.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
@@ -158,14 +158,12 @@ function planRows(review: ReleaseReview): readonly Row[] {
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
   const changes = last === null ? [] : diffPlans(last.body.policy, policy)
+  const isFirst = previous === null && last === null && release.seq === 1
+  const sentence = isFirst
+    ? firstReleaseSentence(policy)
+    : planSentence(policy, traffic, review.network)
   return [
-    main(
-      'plan',
-      `${preset}${custom.length > 0 ? ', modified' : ''}: ${planSentence(policy, traffic, review.network)}`
-    ),
-    ...(previous === null && release.seq === 1 && policy.plan.nodes > 1
-      ? [main('', 'a first release skips the plan: nodes without an app install it at once')]
-      : []),
+    main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
     ...(planRules(policy).shortensTimers
       ? [warning('plan fast catches only failures that show within seconds')]

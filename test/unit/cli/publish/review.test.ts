@@ -103,7 +103,8 @@ test('review is short, and warns of every plan setting that differs from a prese
   await release(signers, 'r1', '--plan', 'file:plan.json', '--nodes', '3')
   const sentence =
     /^plan +auto, modified: 3 nodes, one first; about \d+ min with traffic, \d+ min without, plus the wait for windows$/
-  t.ok((await review('r1')).some((line) => sentence.test(line)))
+  const first = /^plan +auto, modified: 3 nodes; a first release skips the plan: \D+$/
+  t.ok((await review('r1')).some((line) => first.test(line)))
   t.alike(await warnings('r1'), [
     '! plan gate.rho0: 3, instead of 1.2',
     '! plan onHalt: stop, instead of undo',
@@ -114,6 +115,8 @@ test('review is short, and warns of every plan setting that differs from a prese
   signers.writeBuild('build', '2.0.0')
   mkdirSync(signers.file('build/node_modules'))
   for (let i = 0; i < 50; i++) writeFileSync(signers.file(`build/node_modules/${i}.js`), `${i}`)
+  await signers.propose('a', 'later', '--plan', 'file:plan.json', '--nodes', '3')
+  t.ok((await review('later')).some((line) => sentence.test(line)))
   await signers.propose('a', 'r2', '--nodes', '60', '--plan', 'fast')
   const lines = await review('r2')
   t.ok(lines.length <= 16, lines.join('\n'))
