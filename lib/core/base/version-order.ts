@@ -22,6 +22,19 @@ export function withoutRevision(label: string): string {
   return revised.exec(label)?.[1] ?? label
 }
 
+/**
+ * Whether a release is older than the version `than`. The channel `stable` has no pre-releases, so its
+ * `1.2.3-2` is a later package of `1.2.3`.
+ */
+export function isOlderRelease(
+  { label, channel = 'stable' }: { readonly label: string; readonly channel?: string | undefined },
+  than: string
+): boolean {
+  const version = channel === 'stable' ? withoutRevision(label) : label
+  if (version === label || version !== withoutRevision(than)) return isLowerVersion(version, than)
+  return compareNumbers(numbersOf(label), numbersOf(than)) < 0
+}
+
 /** Whether both are versions of one form, and `label` is the lower one. */
 export function isLowerVersion(label: string, than: string): boolean {
   for (const form of [dotted, dated, counted]) {
@@ -37,7 +50,7 @@ export function isLowerVersion(label: string, than: string): boolean {
 }
 
 function numbersOf(text: string): readonly number[] {
-  return text.split(/[.-]/).map(Number)
+  return text.split(/\D+/).map(Number)
 }
 
 /** The identifiers of a pre-release; none for a release. Null for a suffix without a known order. */

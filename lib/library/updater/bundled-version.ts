@@ -1,5 +1,5 @@
 import type { Log } from '../../core/base/ports.ts'
-import { isLowerVersion } from '../../core/base/version-order.ts'
+import { isLowerVersion, isOlderRelease, withoutRevision } from '../../core/base/version-order.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { withoutOlder, type UpdaterState } from './state.ts'
 import type { CheckResult, UpdaterOptions } from './types.ts'
@@ -25,7 +25,7 @@ export class BundledVersion {
     const { running, version = '' } = this.#options
     const known = releases.find(({ label }) => label === this.#options.version)
     return (
-      running ?? (known ?? releases.find(({ label }) => isLowerVersion(label, version)))?.id ?? null
+      running ?? (known ?? releases.find((release) => isOlderRelease(release, version)))?.id ?? null
     )
   }
 
@@ -51,9 +51,10 @@ export class BundledVersion {
     if (result.release === null || running !== undefined || version === undefined) return result
     if (releases.some(({ label }) => label === version)) return result
     const { label } = result.release
-    if (isLowerVersion(label, version))
+    if (isOlderRelease(result.release, version))
       return { status: 'up-to-date', release: null, reason: 'there is no newer release' }
-    if (result.status === 'available' && !isLowerVersion(version, label) && !this.#hasWarned) {
+    const isNewer = isLowerVersion(version, label) || withoutRevision(label) === version
+    if (result.status === 'available' && !isNewer && !this.#hasWarned) {
       this.#hasWarned = true
       const text = `version "${version}" is not a known release, so "${label}" is taken to be newer`
       this.#log('updater.unknown-version', { text })

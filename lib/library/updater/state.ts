@@ -1,7 +1,7 @@
 /** The state that all instances of an app share, and its pure transitions. */
 import * as json from '../../core/records/json-format.ts'
-import { isLowerVersion } from '../../core/base/version-order.ts'
-import type { FailureCause } from '../subscribe/subscribe-types.ts'
+import { isOlderRelease } from '../../core/base/version-order.ts'
+import type { FailureCause, SubscribeOptions } from '../subscribe/subscribe-types.ts'
 
 export interface StoredVersion {
   readonly id: string
@@ -163,9 +163,14 @@ export function isFailing({ streak }: UpdaterState): boolean {
  * Drops the downloads that are older than what a new installer has bundled. Labels count only at
  * that moment, because a later rollback rightly has a lower one.
  */
-export function afterInstaller(state: UpdaterState, bundled: string | undefined): UpdaterState {
+export function afterInstaller(
+  state: UpdaterState,
+  { version: bundled, channel }: Pick<SubscribeOptions, 'channel'> & { readonly version?: string }
+): UpdaterState {
   if (bundled === undefined || bundled === state.bundled) return state
-  return withoutOlder({ ...state, bundled }, ({ label }) => isLowerVersion(label, bundled))
+  return withoutOlder({ ...state, bundled }, ({ label }) =>
+    isOlderRelease({ label, channel }, bundled)
+  )
 }
 
 /** Prefers the bundled version to those that are older. */

@@ -5,7 +5,7 @@ import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { sleep } from '../../core/base/sleep.ts'
-import { isLowerVersion } from '../../core/base/version-order.ts'
+import { isOlderRelease } from '../../core/base/version-order.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
@@ -96,7 +96,7 @@ export class AppUpdater implements Updater {
     const store = this.#store
     const obstacle = await store.locked(async () => {
       const settled = await settleRuns(store, this.#options)
-      const state = afterInstaller(settled, this.#options.version)
+      const state = afterInstaller(settled, this.#options)
       await store.write(settled, state)
       this.#warnOfDowngrade(settled.bundled, state)
       if (this.#toVersion(state.staged ?? state.current) === null) return 'empty'
@@ -117,8 +117,8 @@ export class AppUpdater implements Updater {
     before: string | undefined,
     { bundled = '', current, staged }: UpdaterState
   ): void {
-    if (before === undefined || (current ?? staged) !== null || !isLowerVersion(bundled, before))
-      return
+    if (before === undefined || (current ?? staged) !== null) return
+    if (!isOlderRelease({ label: bundled, channel: this.#options.channel }, before)) return
     const text = `an installer has replaced version "${before}" with the older "${bundled}"`
     this.#report(new OtaError('USAGE', text))
   }
@@ -129,7 +129,7 @@ export class AppUpdater implements Updater {
       if (!isFolderProblem(error)) throw error
       return null
     })
-    const known = state && afterInstaller(state, this.#options.version)
+    const known = state && afterInstaller(state, this.#options)
     const version =
       this.#toVersion(known && lastConfirmed(known)) ??
       this.#toVersion(known?.current ?? known?.staged ?? null)

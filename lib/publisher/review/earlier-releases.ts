@@ -16,7 +16,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { PublisherContext } from '../context.ts'
 import { previousRelease } from '../pack/previous-release.ts'
 import { loadStoredEvidence } from '../home/stored-evidence.ts'
-import { isLowerVersion, withoutRevision } from '../../core/base/version-order.ts'
+import { isOlderRelease } from '../../core/base/version-order.ts'
 
 export interface EarlierReleases {
   /** The newest one, whatever became of it. */
@@ -44,7 +44,7 @@ export async function findEarlierReleases(
   // Whoever ends a rollout by name knows its version.
   const ended = release.fixes ?? release.supersedes
   const higher = [last, ...coming].findLast(
-    ({ id, body }) => isOlderLabel(release.label, body.label) && !(ended && equal(ended, id))
+    ({ id, body }) => isOlderRelease(release, body.label) && !(ended && equal(ended, id))
   )
   const isRollback = ended !== null && hasCarried(trustState, release)
   if (!isRollback) return { previous, last, higher: higher ?? null }
@@ -90,9 +90,4 @@ function hasCarried(trustState: TrustState, release: Release): boolean {
         body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
       )
   )
-}
-
-/** Semver takes `1.2.3-2` for a pre-release of `1.2.3`, but it is more often a later package of it. */
-function isOlderLabel(label: string, than: string): boolean {
-  return withoutRevision(label) !== than && isLowerVersion(label, than)
 }
