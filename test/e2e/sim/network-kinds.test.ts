@@ -40,14 +40,17 @@ test(
     const results = Array.from({ length: 6 }, (_, i) =>
       simulate(100, { ...crashing, seed: seed + i, followers: i === 0 ? 10_000 : 200 })
     )
-    t.ok(results.some(({ ending }) => ending === 'halted'))
-    // A first stage of a single member stalls instead.
     for (const { ending, followers } of results)
-      t.ok(['halted', 'stalled'].includes(ending) && followers?.exposed === 0, replay(seed))
+      t.alike([ending, followers?.exposed], ['halted', 0], replay(seed))
     const mean = results.reduce((sum, { exposed }) => sum + exposed, 0) / results.length
     t.ok(mean >= 3 && mean <= 7, `${mean} members on average`)
   }
 )
+
+test('the only member of a first stage tries twice, and halts the release', longTimeout, (t) => {
+  const { ending, exposed } = simulate(100, { ...crashing, seed: 7 })
+  t.alike([ending, exposed], ['halted', 1])
+})
 
 for (const nodes of [6, 51]) {
   test(

@@ -13,6 +13,7 @@ import {
 } from '../progress/context.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { reportDueMs } from '../progress/small-plan-progress.ts'
+import { countOnlineNodes } from '../progress/presence.ts'
 
 /** Long enough for an early failure to outlast the default `badFor`, or for a slow crash. */
 export const firstInstallProvenMs = 30 * SECOND
@@ -92,10 +93,17 @@ function mayCrashAgain(context: RolloutContext): boolean {
   )
 }
 
-/** Whether a canary retries its first failure before it counts. */
-export function allowsRetry({ facts }: RolloutContext): boolean {
-  const { stagePlan, policy, rules } = facts.rollout
-  return rules.alwaysRetries || (policy.gate.failFast !== 'off' && isFailFastStage(stagePlan, 1))
+/**
+ * Whether a canary retries its first failure before it counts. The draw can leave a single node in a
+ * first stage of any planned size, and its one failure could neither halt the rollout nor be excused.
+ */
+export function allowsRetry(context: RolloutContext, run: Run): boolean {
+  const { stagePlan, policy, rules } = context.facts.rollout
+  if (rules.alwaysRetries) return true
+  if (policy.gate.failFast === 'off') return false
+  if (isFailFastStage(stagePlan, 1)) return true
+  const { n } = context.input.pool.aggregate(context.facts.hex)
+  return n === 1 && countOnlineNodes(context, run, run.stage) === 1
 }
 
 /**
@@ -104,12 +112,13 @@ export function allowsRetry({ facts }: RolloutContext): boolean {
  */
 export function reportedTries(
   context: RolloutContext,
+  run: Run,
   upgrade: OwnUpgrade,
   { seq }: OwnEnrolment
 ): number {
   const hasRetried =
     seq < reportSeq.success &&
-    allowsRetry(context) &&
+    allowsRetry(context, run) &&
     context.input.node.quarantine.some(
       ({ release, why, tries = 0 }) => why === 'own' && tries > 1 && equal(release, upgrade.release)
     )

@@ -10,7 +10,12 @@ import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../progress/own-analysis.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { restartsBaseline } from './baseline-restart.ts'
-import { checkpointMs, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
+import {
+  checkpointMs,
+  type RolloutContext,
+  type RolloutPosition,
+  canariesOf
+} from '../progress/context.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import type { OwnUpgrade } from '../state/input.ts'
 import { isUnderWay, type OwnEnrolment, type Run } from '../state/memory.ts'
@@ -251,20 +256,22 @@ function failedUpgradeOutcome(
 ): OutcomeUpdate | null {
   const { input, facts } = context
   const { cause } = upgrade
-  const tries = reportedTries(context, upgrade, enrolled)
+  const tries = reportedTries(context, run, upgrade, enrolled)
   if (run.failedTries >= tries) {
     // The others must not wait for a second attempt that this host keeps preventing.
     const failure = { seq: enrolled.seq + 1, cause, tries }
     return hasLastingHostFault(context) ? recordFailure(context, enrolled, failure) : null
   }
   const ownKey = toHex(input.self.nodeKey)
-  const others = input.pool
-    .reporters(facts.hex)
-    .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
+  // Baseline nodes run the old version, so their failures confirm nothing.
+  const others = canariesOf(context).reduce(
+    (sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries),
+    0
+  )
   const memory = { failedMs: input.nowMs, failedTries: tries }
   const mayGoOn = others === 0 || facts.rollout.rules.retriesAfterOthersFailed
   const isFirst =
-    tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context)
+    tries === 1 && mayGoOn && enrolled.seq === reportSeq.enrolment && allowsRetry(context, run)
   if (isFirst) {
     // An `ok` at the first checkpoint is not a success. It means "one attempt failed, still alive".
     const evidence = [

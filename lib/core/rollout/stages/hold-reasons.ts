@@ -52,11 +52,11 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   // Nodes on a broken release never wait for proof: staying is no safer.
   const needsProof = planned?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
-  if (needsSuccess && aggregate.done === aggregate.failed)
-    reasons.push('no node has reported success')
+  const lacksSuccess = needsSuccess && aggregate.done === aggregate.failed
+  if (lacksSuccess) reasons.push('no node has reported success')
   if (done < need && !isHoldExpired && !mayEndBakeEarly(context, run))
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
-  if (needsProof && awaitsOlderNode(context, run))
+  if (needsProof && !lacksSuccess && awaitsOlderNode(context, run))
     reasons.push('only new nodes have reported success')
   const lost = lostCanaries(context, run)
   if (lost.length > 0) reasons.push(`${lost.length} nodes vanished after they switched`)
