@@ -30,6 +30,14 @@ test('by default, a rollback stops one of four members at a time', async (t) => 
   t.alike([violation, stops], [undefined, 8])
 })
 
+for (const maxUnavailable of [null, 1]) {
+  test(`a follower takes no turns with the members, under the limit ${maxUnavailable}`, async (t) => {
+    const steps = [{ ...release, afterMs: 0 }, end(20 * MINUTE)]
+    const { violation, text } = await run(2, { maxUnavailable }, steps, { seed: 3, followers: 1 })
+    t.alike([violation, /follower-\d+ starts 2/.test(text)], [undefined, true])
+  })
+}
+
 test('by default, servers that have vanished delay nobody for long', async (t) => {
   const { violation, stops } = await run(4, { maxUnavailable: null }, [
     { ...release, afterMs: MINUTE },

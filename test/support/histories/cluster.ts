@@ -12,7 +12,7 @@ import { MemberApp, memberApp, type ClusterWorld } from './member-app.ts'
 import type { Host, Process } from './network.ts'
 import { QuorumApp } from './quorum-app.ts'
 import { Quorum } from './quorum.ts'
-import { Server } from './server.ts'
+import { Server, type ServerWorld } from './server.ts'
 import { PaceChecker } from './pace-checker.ts'
 
 /** An answer permits a stop for five seconds, and timers fire on whole seconds. */
@@ -45,6 +45,16 @@ export class Cluster {
   /** The servers that are gone and still count as members. */
   get departed(): readonly Server[] {
     return this.#servers.filter((server) => server.process === null && !this.#revoked.has(server))
+  }
+
+  /** A follower runs the same app under the same limit, but its stops concern no member. */
+  get forFollowers(): Pick<ServerWorld, 'equip'> {
+    return {
+      equip: async (node, process) => {
+        node.app.plan = { handover: 'exclusive' }
+        return { deps: { group: this.portFor(node, process) }, options: {} }
+      }
+    }
   }
 
   createApp(server: Server): MemberApp {

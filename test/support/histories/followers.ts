@@ -4,12 +4,14 @@
  */
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Checker } from './checker.ts'
+import type { Cluster } from './cluster.ts'
 import type { Published } from './published.ts'
 import { Follower, type ServerWorld } from './server.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 
 interface FollowedWorld extends ServerWorld {
   readonly checker: Checker
+  readonly cluster: Cluster | null
   count(state: string): void
   log(text: string): void
 }
@@ -32,9 +34,12 @@ export class Followers {
       buildOf: (release) => world.buildOf(release),
       onStart: (node, release) => this.#onStart(node, world.checker.find(release)!),
       onFatal: (error) => world.onFatal(error),
+      ...world.cluster?.forFollowers,
       onFailure: noop,
       onBlocked: noop,
-      onEvent: noop
+      onEvent: ({ name }, event) => {
+        if (event === 'stop-waits') world.checker.fail('follower', `${name} waits for the members`)
+      }
     })
     this.all.push(follower)
     await follower.boot()

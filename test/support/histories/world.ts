@@ -63,7 +63,7 @@ export class World implements ServerWorld, Playable<Server> {
   readonly #history: HardHistory
   readonly team: Team
   readonly #seeder: Seeder | null
-  readonly #cluster: Cluster | null
+  readonly cluster: Cluster | null
   isDatabaseDown = false
   readonly #views: ViewChecker
   readonly #problems = new ProblemChecker(this)
@@ -86,13 +86,13 @@ export class World implements ServerWorld, Playable<Server> {
     this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
     this.#liar = history.hasLiar === true ? new Liar(this) : null
     this.team = new Team(this, history)
-    this.#cluster = history.cluster === undefined ? null : new Cluster(this, history.cluster)
+    this.cluster = history.cluster === undefined ? null : new Cluster(this, history.cluster)
     if (history.isStar === true) this.count('star network')
     if (history.servers >= 60) this.count('60 servers')
   }
 
   get quorum(): Quorum | null {
-    return this.#cluster?.quorum ?? null
+    return this.cluster?.quorum ?? null
   }
 
   count(state: string): void {
@@ -109,11 +109,11 @@ export class World implements ServerWorld, Playable<Server> {
   }
 
   createApp(server: Server): App {
-    return this.#cluster?.createApp(server) ?? new App(server, this)
+    return this.cluster?.createApp(server) ?? new App(server, this)
   }
 
   async equip(server: Server, process: Process) {
-    return { deps: { group: this.#cluster?.portFor(server, process) }, options: {} }
+    return { deps: { group: this.cluster?.portFor(server, process) }, options: {} }
   }
 
   get onShadow(): ServerWorld['onShadow'] {
@@ -175,7 +175,7 @@ export class World implements ServerWorld, Playable<Server> {
     for (let i = 0; i < this.#history.servers; i++) await this.join()
     for (let i = 0; i < (this.#history.followers ?? 0); i++) await this.#followers.join()
     await this.pass(this.seed % 3 === 0 || this.#history.servers > 12 ? 2 * MINUTE : 30 * MINUTE)
-    this.#cluster?.found()
+    this.cluster?.found()
   }
 
   async pass(ms: number, everyMs = checkMs): Promise<void> {
@@ -187,7 +187,7 @@ export class World implements ServerWorld, Playable<Server> {
       await network.run(Math.min(endMs, network.nowMs + everyMs, ...this.#checksMs) - network.nowMs)
       checker.observe()
       // A member may have to wait for another. That it does not wait for ever is checked at the end.
-      if (this.#cluster === null) checker.checkProgress()
+      if (this.cluster === null) checker.checkProgress()
       this.#isRolloutOpen = await this.#views.check()
       await this.#problems.check()
       this.#lost.check()
@@ -343,9 +343,9 @@ export class World implements ServerWorld, Playable<Server> {
 
   /** A cluster waits for a member that is gone until it is revoked. */
   async #revokeDeparted(): Promise<void> {
-    if (this.#cluster === null) return
-    const { departed } = this.#cluster
-    this.#cluster.onRevoke(departed)
+    if (this.cluster === null) return
+    const { departed } = this.cluster
+    this.cluster.onRevoke(departed)
     await this.team.revoke(departed)
   }
 
@@ -416,7 +416,7 @@ export class World implements ServerWorld, Playable<Server> {
     prepare?.(server)
     server.side = this.team.laptop.side
     await server.boot()
-    if (this.#cluster !== null) await server.node!.label(this.#cluster.labelsOf(server))
+    if (this.cluster !== null) await server.node!.label(this.cluster.labelsOf(server))
   }
 
   pick({ pick, canary }: Target): Server | undefined {
@@ -433,7 +433,7 @@ export class World implements ServerWorld, Playable<Server> {
     this.log(`${server.name} stops`)
     await server.stop(isOrderly)
     this.checker.onDeparture(server)
-    this.#cluster?.onDeparture(server)
+    this.cluster?.onDeparture(server)
     this.#views.onDeparture(server, isOrderly)
     if (!isOrderly) this.checker.onUnreachable(server)
     this.#checksMs.push(this.network.nowMs + waitLimitsMs[isOrderly ? 'left' : 'vanished'])

@@ -50,7 +50,7 @@ const times = {
 interface StopControllerDeps {
   readonly ports: NodePorts
   readonly services: Pick<NodeDeps, 'authority' | 'pool' | 'gossip' | 'deployer'>
-  readonly options: Pick<NodeOptions, 'network' | 'pair' | 'channel'>
+  readonly options: Pick<NodeOptions, 'network' | 'pair' | 'channel' | 'membership'>
   readonly port: GroupPort
   readonly events: Pick<EventPublisher, 'publish'>
   readonly state: () => CutoverState
@@ -358,10 +358,16 @@ export class StopController {
   /** A release without a limit keeps that of the running one, so that a rollback cannot drop it. */
   async #limitFor(incoming: string | null): Promise<StopLimit | null> {
     const running = this.#deps.state().pointer?.release
-    if (running === undefined) return null
+    if (running === undefined || this.#isFollower) return null
     return (
       (incoming === null ? null : await this.#limitOf(incoming)) ?? (await this.#limitOf(running))
     )
+  }
+
+  /** A node that never had an invite is in no group, and would wait for answers for ever. */
+  get #isFollower(): boolean {
+    const { services, options } = this.#deps
+    return options.membership === null && services.pool.memberOf(options.pair.key) === null
   }
 
   async #limitOf(release: string): Promise<StopLimit | null> {
