@@ -40,6 +40,8 @@ export type NodeFaults = {
     readonly forMs: number
     /** A first install has failed before. Not sent: the report's reason says so. */
     readonly isRetry?: true
+    /** The release that is being installed is not the one that failed last. Not sent either. */
+    readonly isOtherRelease?: true
     /** Other members of its cluster may be the cause. Not sent either. */
     readonly isExcused?: true
   }

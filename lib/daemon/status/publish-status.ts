@@ -268,7 +268,11 @@ function analysisState(
 
 /** Keeps a first install that is tried again from looking like a server that is just joining. */
 function retryNote({ faults }: StatusView): StatusReason | null {
-  return faults?.app?.isRetry ? plainReason('retry', 'it failed, and is being tried again') : null
+  if (faults?.app?.isRetry !== true) return null
+  const text = faults.app.isOtherRelease
+    ? 'one release failed, and another is being installed'
+    : 'it failed, and is being tried again'
+  return plainReason('retry', text)
 }
 
 /** Keeps a node that serves without a clean measurement from looking like one that has passed. */

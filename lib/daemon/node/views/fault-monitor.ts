@@ -70,8 +70,10 @@ export class FaultMonitor {
     const forMs = this.#since(this.#unservedMs ?? Infinity)
     const excuse = isFailureExcused(state) && ({ isExcused: true } as const)
     const failed = firstInstallFailure(state)?.release
-    const isSame = failed !== undefined && failed === (state.op?.release ?? failed)
-    const retry = isSame && ({ isRetry: true } as const)
+    const isSame = failed === (state.op?.release ?? failed)
+    const retry =
+      failed !== undefined &&
+      ({ isRetry: true, ...(!isSame && { isOtherRelease: true as const }) } as const)
     return {
       ...(isUnserved && { app: { health, forMs, ...retry, ...excuse } }),
       ...(hasReturned(state) && { hasReturned: true }),
