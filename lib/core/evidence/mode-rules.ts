@@ -154,7 +154,7 @@ export interface NetworkRules {
   readonly reportsCanHalt: boolean
   /** Failed or missing reports can stall a rollout, so that it needs its signers. */
   readonly reportsCanStall: boolean
-  /** A report on a newer release ends the rollouts before it. */
+  /** One report on a newer release ends the rollouts before it. Otherwise that takes most nodes. */
   readonly reportsEndOlderRollouts: boolean
   /** A hold ends by itself after `gate.openHold`. */
   readonly holdsExpire: boolean

@@ -60,6 +60,7 @@ import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outco
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
+import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -190,7 +191,8 @@ export class RolloutObserver {
     const { pool } = this.#peer
     const releases = channelReleases(this.#authority.trustState, channel)
     const before = this.#decisions.get(channel)?.memory ?? emptyMemory
-    const input = this.#input(channel, followFleet(before, releases, pool, nowMs), nowMs)
+    const fleet = { trustState: this.#authority.trustState, pool, nowMs }
+    const input = this.#input(channel, followFleet(before, releases, fleet), nowMs)
     const decision = decide(input)
     this.#decisions.set(channel, decision)
     const { view, memory } = decision
@@ -488,11 +490,14 @@ function findInService(
 function followFleet(
   memory: RolloutMemory,
   releases: readonly ReleaseFacts[],
-  pool: PoolView,
-  nowMs: number
+  fleet: FleetKnowledge
 ): RolloutMemory {
+  const { pool, nowMs } = fleet
   const index = releases.findLastIndex(
-    ({ hex, first }) => !first && (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0)
+    ({ hex, first }, at) =>
+      !first &&
+      (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0) &&
+      isStartCredible(fleet, releases, at)
   )
   const started = releases[index]
   if (started === undefined) return memory

@@ -104,7 +104,10 @@ function mayAgree(one: View, other: View): boolean {
   if (finished[1] !== null) return false
   // A majority repeats the stages that a minority has completed, or holds for lost canaries.
   // A server that installed the release as its first has no part in the rollout.
-  const { runs, app } = finished[0] as Server
-  const mayDiffer = followed!.isStaged || followed!.lost.size >= 2 || app.pointer?.prev === null
+  // In an open network nobody adopts a verdict, so a server that was away finishes the rollout alone.
+  const { runs, app, network } = finished[0] as Server
+  const isOpen = network.founded.trust.membership === 'open'
+  const mayDiffer =
+    isOpen || followed!.isStaged || followed!.lost.size >= 2 || app.pointer?.prev === null
   return mayDiffer && runs === followed!.name
 }

@@ -65,9 +65,7 @@ export function followFleet(
   wakeup: NextWakeup
 ): void {
   const { nowMs, node, self, pool } = builder.input
-  const begun = networkRules(pool).reportsEndOlderRollouts
-    ? newestBegun(builder.input, releases)
-    : -1
+  const begun = newestBegun(builder.input, releases)
   const inService = node.running === null ? releaseInService(builder.input, self.channel) : null
   const oldest = inService === null ? 0 : releases.indexOf(inService)
   releases.forEach((facts, index) => {
@@ -79,7 +77,10 @@ export function followFleet(
         builder.setRun(facts.hex, completedRun(facts, nowMs, run.learnedMs ?? nowMs))
       return
     }
-    const place = { isPast: index < begun, isRelevant: index >= oldest }
+    // Programs that are rarely online cannot contradict a forged report.
+    const mayEnd =
+      networkRules(pool).reportsEndOlderRollouts || facts.rollout.rules.progress !== 'by-reports'
+    const place = { isPast: mayEnd && index < begun, isRelevant: index >= oldest }
     const outcome = outcomeToAdopt(context, run, place)
     if (outcome !== null) {
       builder.setRun(facts.hex, {
@@ -91,7 +92,7 @@ export function followFleet(
       })
     } else if (run === null) {
       // Nodes that install the first release have no rollout in which to confirm it.
-      const isOnly = facts.first && releases.length === 1 && networkRules(pool).hasVerdicts
+      const isOnly = facts.first && releases.length === 1
       if (isOnly && !isNewer(builder.input, facts) && node.busy === null)
         builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {

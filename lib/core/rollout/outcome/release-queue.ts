@@ -1,11 +1,13 @@
 /** Determines which release of a channel is being rolled out and which are queued. */
-import { equal } from '../../base/bytes.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
+import type { MembersInput } from '../state/channel-members.ts'
 import type { DecideInput } from '../state/input.ts'
 import { rolloutStatus } from './outcome.ts'
 import { followersOf } from '../state/liveness.ts'
+import { networkRules } from '../../evidence/modes.ts'
 
 /**
  * The release whose rollout is live in the channel, or null. Newer releases wait until that rollout
@@ -62,17 +64,45 @@ function candidatesAfter(
  * The index of the newest release whose rollout any node has begun, or -1. It ends all earlier
  * ones.
  */
-export function newestBegun({ pool }: DecideInput, releases: readonly ReleaseFacts[]): number {
+export function newestBegun(input: DecideInput, releases: readonly ReleaseFacts[]): number {
+  const { pool, self } = input
   const started = new Set<string>()
   for (const { state, subject } of pool.presence.values())
     if (state === 'started') started.add(subject)
-  return releases.findLastIndex(({ hex, equals, rollout }) => {
+  return releases.findLastIndex(({ hex, equals, rollout }, index) => {
     if (equals > 0) return false
     const { completed, halted } = pool.finalVerdicts(hex)
     const hasEvidence =
       pool.aggregate(hex).n + pool.verdicts(hex).voters + completed.length + halted.length > 0
-    return hasEvidence || started.has(rollout.subject)
+    if (!hasEvidence && !started.has(rollout.subject)) return false
+    return isStartCredible(input, releases, index, self.nodeKey)
   })
+}
+
+/**
+ * Whether to believe the records which say that the rollout at `index` has begun. In an open network,
+ * their signers must outnumber the other nodes that still follow an earlier rollout.
+ */
+export function isStartCredible(
+  input: MembersInput,
+  releases: readonly ReleaseFacts[],
+  index: number,
+  ownKey?: Bytes
+): boolean {
+  const { pool } = input
+  const facts = releases[index]
+  if (networkRules(pool).reportsEndOlderRollouts || facts === undefined) return true
+  const signers = [
+    ...pool.reporters(facts.hex),
+    ...pool.finalVerdicts(facts.hex).completed,
+    ...followersOf(input, facts)
+  ]
+  const ahead = new Set(signers.map(({ hex }) => hex))
+  const behind = releases
+    .slice(0, index)
+    .flatMap((earlier) => followersOf(input, earlier))
+    .filter(({ hex, key }) => !ahead.has(hex) && !(ownKey && equal(key, ownKey)))
+  return ahead.size > behind.length
 }
 
 /**

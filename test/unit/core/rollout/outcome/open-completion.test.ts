@@ -87,8 +87,8 @@ test('S61 many forged verdicts move no running node, and override no abort', (t)
   fleet.run(3 * MINUTE)
   t.is(fleet.nodes.filter(({ attempts }) => attempts.length > 0).length, 1)
   const { trustState, nowMs } = fleet
-  for (const pool of [fleet.pool, storedPool(fleet)])
-    t.alike(outcomesToName({ trustState, nowMs, pool }).completed, [], 'signers do not name it')
+  const named = (pool: Pool) => outcomesToName({ trustState, nowMs, pool }).completed
+  t.alike([named(fleet.pool), named(storedPool(fleet))], [[first], []], 'signers do not name it')
   fleet.control(second, { action: 'abort' })
   t.alike(firstInstall(fleet), first)
 })
