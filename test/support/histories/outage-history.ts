@@ -56,7 +56,8 @@ export function drawOutageHistory(seed: number, quality: 'good' | 'bad'): Outage
   if (quality === 'good') return history
   // A hotfix completes before a late defect shows, and `verify` runs only at the start.
   const defectMs = web === 'verify' || rollout === 'hotfix' ? 0 : pick(0, 10, 45) * SECOND
-  return { ...history, defectMs, isWordingKnown: false, forMs: pick(0, history.forMs) }
+  const connectMs = Math.min(history.connectMs, rollout === 'hotfix' ? 10 * SECOND : Infinity)
+  return { ...history, defectMs, connectMs, isWordingKnown: false, forMs: pick(0, history.forMs) }
 }
 
 class ServiceWorld extends World implements OutageWorld {

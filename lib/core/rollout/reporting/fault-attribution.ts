@@ -114,10 +114,12 @@ export function reportedTries(
   context: RolloutContext,
   run: Run,
   upgrade: OwnUpgrade,
-  { seq }: OwnEnrolment
+  { seq, mark }: OwnEnrolment
 ): number {
+  // A block takes a number of its own, which is no success.
+  const reached = mark === 'held' ? seq - 1 : seq
   const hasRetried =
-    seq < reportSeq.success &&
+    reached < reportSeq.success &&
     allowsRetry(context, run) &&
     context.input.node.quarantine.some(
       ({ release, why, tries = 0 }) => why === 'own' && tries > 1 && equal(release, upgrade.release)
