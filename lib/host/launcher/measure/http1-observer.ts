@@ -39,7 +39,7 @@ export class Http1Observer implements ProtocolObserver {
   /** Throws unless `llhttp()` is available. */
   constructor(meter: RequestMeter) {
     this.#meter = meter
-    const handler = { onHead: (head: Head) => this.#onRequest(head), onEnd: () => this.#onSent() }
+    const handler = { onBegin: () => void (this.#isInHead = true), onHead: (head: Head) => this.#onRequest(head), onEnd: () => this.#onSent() }
     this.#requests = new MessageParser('REQUEST', handler, parserOptions)
   }
 
@@ -64,9 +64,7 @@ export class Http1Observer implements ProtocolObserver {
   fromClient(chunk: Chunk, nowMs: number): void {
     if (!this.#followsClient) return
     this.#nowMs = nowMs
-    // Some clients send an extra line break after a request.
-    if (this.#incoming === null) this.#isInHead ||= firstByte(chunk) > 0x20
-    else this.#incoming.measured.sent(nowMs, false)
+    this.#incoming?.measured.sent(nowMs, false)
     // HTTP continues after an upgrade request if the app declines it.
     for (let rest = chunk; ;) {
       const consumed = this.#requests.parse(rest)
@@ -185,8 +183,4 @@ export class Http1Observer implements ProtocolObserver {
       this.stop()
     }
   }
-}
-
-function firstByte(chunk: Chunk): number {
-  return typeof chunk === 'string' ? chunk.charCodeAt(0) : (chunk[0] ?? 0)
 }

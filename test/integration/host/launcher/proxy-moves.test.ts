@@ -94,6 +94,22 @@ test('an HTTP/1 client finishes its request, and sends the next to the active ve
   t.is(target.counts.lost, 0)
 })
 
+test('a pipelined request stays whole, wherever the handover divides it', async (t) => {
+  const { port, target, route } = await relayFor(t, echo('old'))
+  const next = { ...target, ports: { tcp: await listen(t, echo('new')) }, links: new Set<never>() }
+  const second = `\r\n${post(2)}`
+  for (let at = 0; at < second.length; at++) {
+    route(target)
+    const client = new RawClient(t, port, post(1) + second.slice(0, at))
+    while (!client.text.endsWith('<old 1>')) await once(client.socket, 'data')
+    route(next)
+    for (const link of target.links) link.askToLeave()
+    client.socket.end(second.slice(at))
+    await once(client.socket, 'close')
+    t.ok(client.text.endsWith(at <= 2 ? '<new 2>' : '<old 2>'), `after ${at} bytes`)
+  }
+})
+
 async function helloOf(t: TestContext, ALPNProtocols: string[]): Promise<Buffer> {
   const server = net.createServer()
   const port = await listen(t, server)
