@@ -6,6 +6,7 @@ import { defaultProbe, readProbe, type ProbeScope } from './probes.ts'
 
 const DAY_S = 86_400
 
+export const defaultWarmMs = 60_000
 export const defaultDrainMaxMs = 30_000
 export const defaultStallMaxMs = 10_000
 
@@ -70,7 +71,7 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
   return {
     class: get('class').or('exclusive', (value) => value.oneOf('overlap', 'exclusive')),
     split: get('split').or(false, (value) => value.bool()),
-    warmMs: get('warm').or(60_000, (value) => value.seconds(0, 3_600)),
+    warmMs: get('warm').or(defaultWarmMs, (value) => value.seconds(0, 3_600)),
     observeMs: get('observe').or(600_000, (value) => value.seconds(0, DAY_S)),
     lingerMs: get('linger').or(1_500, (value) => value.seconds(0, 600)),
     drainMaxMs: drainMaxMs ?? defaultDrainMaxMs,

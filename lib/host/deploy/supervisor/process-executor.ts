@@ -116,7 +116,8 @@ export class ProcessExecutor {
   /** Only the proxy `bytes` can leave clients on a replaced version. */
   #watchTraffic(routed: SlotName): void {
     const replaced = this.#running[otherSlot(routed)]?.spec
-    if (replaced?.proxy === true && !replaced.hold) this.#traffic.start(routed)
+    if (replaced?.proxy === true && !replaced.hold)
+      this.#traffic.start(routed, this.#running[routed]?.spec.warmMs ?? 0)
   }
 
   /** Tracks a process started by an earlier daemon. */

@@ -5,6 +5,7 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { otherSlot } from '../../../core/cutover/step-builder.ts'
+import { defaultWarmMs } from '../../../core/records/ota-json/service-sections.ts'
 import { immediateTimes } from '../../../core/rollout/plan/immediate-plan.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { LauncherView } from '../../launcher/types.ts'
@@ -27,6 +28,8 @@ export class TrafficWatch {
   readonly #deps: TrafficWatchDeps
   #live: SlotName | null = null
   #sinceMs = 0
+  /** A release that lengthens `warm` relies on its standby, even if clients stay there. */
+  #keepsStandby = false
   /** When most clients were last seen on the replaced version; null if they are not awaited. */
   #absentMs: number | null = null
   #cancel: () => void = noop
@@ -36,9 +39,10 @@ export class TrafficWatch {
   }
 
   /** To be called when traffic is routed to `live` while another version runs. */
-  start(live: SlotName): void {
+  start(live: SlotName, warmMs: number): void {
     if (this.#live === live) return
     this.#live = live
+    this.#keepsStandby = warmMs > defaultWarmMs
     this.#sinceMs = this.#deps.clock.steadyMs()
     this.#absentMs = null
     this.#schedule(live)
@@ -65,7 +69,9 @@ export class TrafficWatch {
   #report(live: SlotName, traffic: LauncherView['traffic'] | undefined): void {
     const { clock, emit } = this.#deps
     const nowMs = clock.steadyMs()
-    const { staying = 0, needsSignal = false } = traffic?.[otherSlot(live)] ?? {}
+    const replaced = traffic?.[otherSlot(live)]
+    const staying = replaced?.staying ?? 0
+    const needsSignal = replaced?.needsSignal === true && !this.#keepsStandby
     const wasAwaited = this.#absentMs !== null
     const isAbsent = staying > (traffic?.[live].open ?? 0) && nowMs - this.#sinceMs < waitMaxMs
     if (isAbsent) this.#absentMs = nowMs

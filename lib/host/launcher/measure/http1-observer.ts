@@ -39,7 +39,11 @@ export class Http1Observer implements ProtocolObserver {
   /** Throws unless `llhttp()` is available. */
   constructor(meter: RequestMeter) {
     this.#meter = meter
-    const handler = { onBegin: () => void (this.#isInHead = true), onHead: (head: Head) => this.#onRequest(head), onEnd: () => this.#onSent() }
+    const handler = {
+      onBegin: () => void (this.#isInHead = true),
+      onHead: (head: Head) => this.#onRequest(head),
+      onEnd: () => this.#onSent()
+    }
     this.#requests = new MessageParser('REQUEST', handler, parserOptions)
   }
 

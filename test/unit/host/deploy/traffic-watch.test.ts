@@ -12,9 +12,9 @@ import {
   upgrade
 } from '../../../support/core/cutover/simulated-host.ts'
 
-/** A trial of 10 + 5 seconds, in which the old version has `old` until `leavesS`. Times are in seconds. */
-async function playTrial(old: Partial<Traffic>, leavesS: number, open = 0) {
-  const sim = installed(releaseA, { plan: { warmMs: 10 * SECOND, observeMs: 5 * SECOND } })
+/** A trial of `warmS` + 5 seconds, in which the old version has `old` until `leavesS`. Times are in seconds. */
+async function playTrial(old: Partial<Traffic>, leavesS: number, open = 0, warmS = 10) {
+  const sim = installed(releaseA, { plan: { warmMs: warmS * SECOND, observeMs: 5 * SECOND } })
   upgrade(sim, releaseB)
   const { live } = sim.state
   const times = { warm: 0, awaited: 0, trial: 0 }
@@ -23,7 +23,8 @@ async function playTrial(old: Partial<Traffic>, leavesS: number, open = 0) {
     return { slots: sim.slots, traffic: { a: left, b: left, [live]: { open } } } as never
   }
   const clock = new DrivenClock()
-  new TrafficWatch({ clock, client: { view }, emit: (event) => sim.dispatch(event) }).start(live)
+  const watch = new TrafficWatch({ clock, client: { view }, emit: (event) => sim.dispatch(event) })
+  watch.start(live, warmS * SECOND)
   for (; sim.state.op !== null; times.trial++) {
     times.warm += Number(sim.state.op.warm)
     await clock.drive(SECOND)
@@ -50,4 +51,10 @@ test('a standby whose clients need its stop signal is stopped at once', async (t
     awaited: 0,
     trial: 15
   })
+})
+
+test('a warm period above the default is kept, although clients need the stop signal', async (t) => {
+  const old = { staying: 1, needsSignal: true }
+  t.is((await playTrial(old, Infinity, 0, 60)).warm, 1)
+  t.is((await playTrial(old, Infinity, 0, 300)).warm, 300)
 })
