@@ -9,6 +9,12 @@ export function withoutFollowers(nodes: readonly NodeRow[]): readonly NodeRow[] 
   return nodes.filter(({ follower }) => follower !== true)
 }
 
+/** The nodes that warnings name. In a channel without members, the followers are the whole fleet. */
+export function monitoredNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
+  const withMembers = new Set(nodes.filter(({ member }) => member).map(({ channel }) => channel))
+  return nodes.filter(({ follower, channel }) => follower !== true || !withMembers.has(channel))
+}
+
 /** The followers of a channel, and their failures of its current release. Null if there are none. */
 export function summarizeFollowers(
   list: NodeList,

@@ -17,6 +17,7 @@ import type { Operation } from '../context.ts'
 import type { LackingNode } from './lacking-nodes.ts'
 import { repeatVerdict, type RolloutVerdict } from './rollout-result.ts'
 import { releaseName } from './select.ts'
+import { monitoredNodes } from '../fleet/followers.ts'
 import { countedNodes, sampleScale } from '../fleet/rollout-state.ts'
 
 const describedMax = 10
@@ -49,7 +50,8 @@ export async function confirmSuccess(
   const subject = `${releaseName(release)} is not served by`
   const { out } = operation
   // Followers upgrade after the members, and are summed up in one line.
-  const followers = new Set(list.nodes.flatMap(({ key, follower }) => (follower ? key : [])))
+  const monitored = new Set(monitoredNodes(list.nodes))
+  const followers = new Set(list.nodes.flatMap((node) => (monitored.has(node) ? [] : node.key)))
   const members = lacking.filter(({ key }) => !followers.has(key))
   for (const { name, detail } of members.slice(0, describedMax))
     out.warn(`${subject} ${escapeText(name)} (${escapeText(detail)})`)
