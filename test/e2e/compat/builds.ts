@@ -66,7 +66,7 @@ const release9c5d646: Release = {
   fixtures: '9c5d646/'
 }
 
-const releaseE329ef2: Release = {
+export const releaseE329ef2: Release = {
   ...releaseB684761,
   name: 'e329ef2',
   commit: 'e329ef2f5dc6391585a9397a857c04c1331c79f8',
