@@ -284,13 +284,13 @@ function behind(subject: Subject): Finding | null {
 }
 
 /** Says that the node runs an earlier release than the one in service; null if it does not. */
-function lag({ node: { release, target, rollout }, channel }: Subject): string | null {
+function lag({ node: { release, target }, channel }: Subject): string | null {
   const { releases, inService } = channel
   if (release === null || inService === null) return null
   const indexOf = (id: string | null): number => releases.findIndex((one) => one.release === id)
   // An unknown release has been pruned, unless the node knows more than the caller does.
-  const knowsMore = indexOf(target) < 0 && indexOf(rollout?.release ?? null) < 0
-  const isOlder = indexOf(release) < 0 ? !knowsMore : indexOf(release) > indexOf(inService.release)
+  const isOlder =
+    indexOf(release) < 0 ? indexOf(target) >= 0 : indexOf(release) > indexOf(inService.release)
   if (!isOlder) return null
   return `stays on ${labelOf(channel, release)} instead of ${labelOf(channel, inService.release)}`
 }

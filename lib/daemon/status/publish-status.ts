@@ -172,7 +172,7 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),
     state,
-    reason: reason ?? analysisNote(status, state) ?? retryNote(status),
+    reason: retryNote(status, reason) ?? reason ?? analysisNote(status, state),
     rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
     // A queued release is the target, while the rollout before it is still being measured.
     rates:
@@ -267,8 +267,8 @@ function analysisState(
 }
 
 /** Keeps a first install that is tried again from looking like a server that is just joining. */
-function retryNote({ faults }: StatusView): StatusReason | null {
-  if (faults?.app?.isRetry !== true) return null
+function retryNote({ faults }: StatusView, reason: StatusReason | null): StatusReason | null {
+  if (faults?.app?.isRetry !== true || (reason !== null && reason.code !== 'ready')) return null
   const text = faults.app.isOtherRelease
     ? 'one release failed, and another is being installed'
     : 'it failed, and is being tried again'
