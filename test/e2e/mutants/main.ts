@@ -2,7 +2,7 @@
 import { fork } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
 import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
-import { drawHistory, type HardHistory } from '../../support/histories/hardships.ts'
+import { drawHistoryIn, type HardHistory } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
 import type { Mutant } from './mutant.ts'
 import { mutants } from './mutants.ts'
@@ -22,9 +22,10 @@ const print = (text: string): void => void process.stdout.write(`${text}\n`)
 /** The seeds of `test:histories`, those with the fewest servers first. */
 function historiesFor({
   needsCluster = false,
+  network = 'private',
   suits = () => true
 }: Mutant): readonly HardHistory[] {
-  const draw = needsCluster ? drawClusterHistory : drawHistory
+  const draw = needsCluster ? drawClusterHistory : (seed: number) => drawHistoryIn(network, seed)
   const all = Array.from({ length: 2_000 }, (_, index) => draw(index + 1))
   return all.toSorted((a, b) => a.servers - b.servers).filter(suits)
 }

@@ -2,16 +2,18 @@
 import { register } from 'node:module'
 import { mutants } from './mutants.ts'
 
-const { edits, search, needsCluster = false } = mutants[process.argv[2]!]!
+const { edits, search, needsCluster = false, network = 'private' } = mutants[process.argv[2]!]!
 register('./hooks.js', import.meta.url, { data: edits })
 const { drawClusterHistory } = await import('../../support/histories/cluster-history.ts')
-const { drawHistory } = await import('../../support/histories/hardships.ts')
+const { drawHistoryIn } = await import('../../support/histories/hardships.ts')
 const { play } = await import('../../support/histories/world.ts')
 const { searches } = await import('./searches.ts')
 
 async function answer(seed: number): Promise<void> {
   if (search !== undefined) return void process.send!({ violation: await searches[search](seed) })
-  const { violation } = await play((needsCluster ? drawClusterHistory : drawHistory)(seed))
+  const { violation } = await play(
+    needsCluster ? drawClusterHistory(seed) : drawHistoryIn(network, seed)
+  )
   process.send!({ violation: violation?.message ?? null })
 }
 

@@ -1,4 +1,4 @@
-import type { HardHistory } from '../../support/histories/hardships.ts'
+import type { HardHistory, networkKinds } from '../../support/histories/hardships.ts'
 import type { searches } from './searches.ts'
 
 export type Selector = (history: HardHistory) => boolean
@@ -11,6 +11,8 @@ export interface Mutant {
   readonly suits?: Selector
   /** The seeded search that must find it, in place of the histories of releases. */
   readonly search?: keyof typeof searches
+  /** The kind of network in which the histories are played. By default it is private. */
+  readonly network?: (typeof networkKinds)[number]
   /** Whether it is searched for among the histories of clusters. */
   readonly needsCluster?: boolean
 }

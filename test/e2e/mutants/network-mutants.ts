@@ -1,5 +1,8 @@
 /** Faults that only a network with followers, or an open one, can show. */
+import type { HardStep } from '../../support/histories/hardships.ts'
 import type { Mutant } from './mutant.ts'
+
+const crashes = (step?: HardStep): boolean => step?.tag === 'release' && step.quality === 'crash'
 
 export const networkMutants: Readonly<Record<string, Mutant>> = {
   'widen-accepts-all': {
@@ -7,7 +10,9 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
     edits: [
       ['core/rollout/state/accepted-failures.js', 'isWidenedToAll(trustState, facts.id)', 'true']
     ],
-    search: 'open'
+    network: 'open',
+    suits: ({ servers, isStaged, steps: [first, second] }) =>
+      servers >= 3 && !isStaged && crashes(first) && second?.tag === 'widen'
   },
   'open-newcomer': {
     description: 'a new node of an open network ignores the release in service',
@@ -15,13 +20,18 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
       ['core/rollout/outcome/outcome.js', 'isCompletedByMajority(input, facts)', 'false'],
       ['core/rollout/outcome/outcome.js', '2 * users.length <= running.length', 'true']
     ],
-    search: 'open'
+    network: 'open',
+    suits: ({ steps }) =>
+      /good,(widen,)?silence,(join|replace-all)/.test(
+        steps.map((step) => ('quality' in step ? step.quality : step.tag)).join()
+      )
   },
   'follower-first': {
     description: 'followers upgrade beside the first members',
     edits: [
       ['core/rollout/stages/upgrade-turn.js', 'done > failed ? run.stage - 1 : 0', 'run.stage']
     ],
-    search: 'public'
+    network: 'public',
+    suits: ({ isStaged, steps: [first] }) => isStaged && crashes(first)
   }
 }

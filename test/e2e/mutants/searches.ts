@@ -6,15 +6,10 @@ import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
 import { play } from '../../support/histories/world.ts'
-import { drawHistoryIn } from '../../support/histories/hardships.ts'
 
 export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
-  open: async (seed: number) =>
-    (await play(drawHistoryIn('open', seed))).violation?.message ?? null,
-  public: async (seed: number) =>
-    (await play(drawHistoryIn('public', seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),

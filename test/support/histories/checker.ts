@@ -179,13 +179,16 @@ export class Checker {
   #checkBlock(server: Server, release: Published): void {
     const { build, isStaged, isImmediate, failedOn, widenedMs, publishedMs } = release
     if (build.quality !== 'crash' || isStaged || isImmediate || failedOn.has(server)) return
-    const { nowMs } = this.#network
+    const { nowMs, lossEndMs } = this.#network
+    const { gossipMs } = this.knowledge
+    // Servers go one at a time, so the next has heard of the crash, unless it was out of touch.
+    const unheardMs = release.lost.size > 0 || lossEndMs > publishedMs ? gossipMs : 0
     const blocker = [...failedOn].find(
       ([other, atMs]) =>
         atMs > Math.max(widenedMs, publishedMs, this.outageEndMs) + SECOND &&
-        nowMs > atMs + this.knowledge.gossipMs &&
+        nowMs > atMs + unheardMs &&
         other.runs !== null &&
-        this.knowledge.reachableSince(server, nowMs - atMs).includes(other)
+        this.knowledge.reachableSince(server, Math.max(gossipMs, nowMs - atMs)).includes(other)
     )
     if (blocker !== undefined)
       this.fail(

@@ -145,8 +145,14 @@ export class Host {
   }
 
   setClock(offsetMs: number): void {
+    // What it signed while its clock was ahead is refused until that date.
+    if (this.clockOffsetMs > 0) this.network.after(this.clockOffsetMs, () => this.#syncAgain())
     this.clockOffsetMs = offsetMs
     this.rightClockMs = offsetMs === 0 ? this.network.nowMs : Infinity
+    this.#syncAgain()
+  }
+
+  #syncAgain(): void {
     for (const host of [this, ...this.peers]) host.process?.onClockChange()
   }
 

@@ -101,7 +101,9 @@ function mayAgree(one: View, other: View): boolean {
   if (one[1] === other[1] || one[1]?.isDisputed === true || other[1]?.isDisputed === true)
     return true
   const [finished, [, followed]] = one[1] === null ? [one, other] : [other, one]
-  if (finished[1] !== null) return false
+  // A forged success can complete a rollout on one server, just before another begins its turn.
+  if (finished[1] !== null)
+    return (finished[1].seq < followed!.seq ? finished[1] : followed!).forged === 'success'
   // A majority repeats the stages that a minority has completed, or holds for lost canaries.
   // A server that installed the release as its first has no part in the rollout.
   // In an open network nobody adopts a verdict, so a server that was away finishes the rollout alone.
