@@ -22,6 +22,7 @@ import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outco
 import { networkRules } from '../../core/evidence/modes.ts'
 import { DAY } from '../../core/base/units.ts'
 import { treesKey } from '../../core/records/authority/release.ts'
+import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
@@ -69,8 +70,9 @@ export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseH
       return wouldBeKnown && hasRecords ? false : null
     },
     isLive(release) {
-      const { facts } = factsOf(release)
-      return facts !== undefined && isLive(facts)
+      const { facts, earlier } = factsOf(release)
+      if (facts === undefined || !isLive(facts)) return false
+      return isStartCredible(fleet, [...earlier, facts], earlier.length)
     }
   }
 }

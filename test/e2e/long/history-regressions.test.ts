@@ -1,7 +1,7 @@
 /** Seeds that have found a fault. */
 import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
-import { drawHistory } from '../../support/histories/hardships.ts'
+import { drawHistory, drawHistoryIn } from '../../support/histories/hardships.ts'
 import { drawBasicHistory } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
 
@@ -27,4 +27,18 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+})
+
+test('seeds that once failed in an open network pass', { timeout }, async (t) => {
+  for (const [fault, seeds] of [
+    ['a server that alternated between two failing releases was not listed', [1]],
+    ['the first release was forgotten once it was superseded or old', [16, 29, 150, 159]],
+    ['a server that lagged never joined the next rollout', [40]],
+    ['one forged record made a queued release seem live', [41, 47, 58, 111]]
+  ] as const) {
+    for (const seed of seeds) {
+      const { violation } = await play(drawHistoryIn('open', seed))
+      t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)
+    }
+  }
 })

@@ -73,9 +73,14 @@ function releaseToName(
   const found = channelReleases(input.trustState, channel).findLast(
     (facts) =>
       !facts.aborted &&
-      (agreed.includes(facts.hex) || outcomeOf('name', input, facts) === 'completed')
+      (agreed.includes(facts.hex) || outcomeOf(questionFor(facts), input, facts) === 'completed')
   )
   return found ?? null
+}
+
+/** The first release replaces no other, so any source may name it. That keeps it from being pruned. */
+function questionFor({ first, known }: ReleaseFacts): 'service' | 'name' {
+  return first && known.body.seq === 1 ? 'service' : 'name'
 }
 
 /** The releases whose files a seeder keeps: each channel's newest, and the one in service. */

@@ -98,10 +98,12 @@ export function isStartCredible(
     ...followersOf(input, facts)
   ]
   const ahead = new Set(signers.map(({ hex }) => hex))
+  // The slower of two nodes must join the other, but a node that is alone keeps its own count.
+  const ignored = facts.rollout.stagePlan.nodes > 1 ? ownKey : undefined
   const behind = releases
     .slice(0, index)
     .flatMap((earlier) => followersOf(input, earlier))
-    .filter(({ hex, key }) => !ahead.has(hex) && !(ownKey && equal(key, ownKey)))
+    .filter(({ hex, key }) => !ahead.has(hex) && !(ignored && equal(key, ignored)))
   return ahead.size > behind.length
 }
 

@@ -88,7 +88,11 @@ test('S61 many forged verdicts move no running node, and override no abort', (t)
   t.is(fleet.nodes.filter(({ attempts }) => attempts.length > 0).length, 1)
   const { trustState, nowMs } = fleet
   const named = (pool: Pool) => outcomesToName({ trustState, nowMs, pool }).completed
-  t.alike([named(fleet.pool), named(storedPool(fleet))], [[first], []], 'signers do not name it')
+  t.alike(
+    [named(fleet.pool), named(storedPool(fleet))],
+    [[first], [first]],
+    'signers do not name it'
+  )
   fleet.control(second, { action: 'abort' })
   t.alike(firstInstall(fleet), first)
 })
