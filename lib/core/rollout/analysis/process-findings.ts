@@ -5,7 +5,7 @@
 import { guessedSignals, type BlameSignal, type Circumstances } from '../../blame/situation.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, isAccepted, regress, type Analysis } from './analysis.ts'
-import { attribute } from './attribution.ts'
+import { applyBlame, attemptsMax, attribute } from './attribution.ts'
 import {
   checkOutputRecovery,
   describeOutputRise,
@@ -232,5 +232,21 @@ function attributeOutput(
     oldWorkers,
     recent: check.durationMs === 0 ? emptySample : recent
   }
+  if (recovery === 'recovered' && !isUnclear && isLateRecovery(analysis, settings))
+    return applyBlame(analysis, 'unclear', 'ended')
   return attribute(analysis, isUnclear ? null : recovery, settings)
+}
+
+const promptComparisons = 5
+
+/**
+ * Such a recovery is probably the end of an outage, and not the effect of the rollback. The last two
+ * attempts count anyway, so that a release which always leaves a long backlog still fails.
+ */
+function isLateRecovery(
+  { state, elapsedMs, attempt }: Analysis,
+  settings: AnalysisSettings
+): boolean {
+  const isLate = elapsedMs > promptComparisons * settings.watchWindowMs
+  return state === 'verifying' && isLate && attempt < attemptsMax - 1
 }

@@ -153,3 +153,8 @@ test('the fields that 0.25.0 reads still hold the check of dropped connections',
   node.canary = json.parse(daemonFormat, older, 'the file')
   t.is(node.serve({ usage: { cpuMs: 200, droppedStreams: 18 } }).view.state, 'regressed')
 })
+
+test('the end of a long outage during the check of the old version confirms nothing', (t) => {
+  const model = workers['database down for 30 minutes, old version silent']!
+  t.absent(runWorker(model, 100_041).isHalted)
+})
