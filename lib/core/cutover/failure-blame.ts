@@ -74,11 +74,3 @@ export function isFailureExcused(state: CutoverState): boolean {
     blameFailure(state, 'probe', { isInTrial: false, isOutageFix: false }).action === 'wait'
   )
 }
-
-/** Whether a failed down migration has left a release installed that must not start again. */
-export function isStoppedByOperator(state: CutoverState): boolean {
-  const { op, pointer } = state
-  if (op?.state !== 'stuck' || op.tries > 0 || pointer?.release !== op.release) return false
-  const isByOperator = op.reason === 'operator'
-  return blameFailure(state, 'failed-rollback', { isByOperator }).action === 'wait'
-}

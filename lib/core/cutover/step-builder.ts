@@ -1,4 +1,3 @@
-import { isStoppedByOperator } from './failure-blame.ts'
 import { assert } from '../base/assert.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
@@ -78,9 +77,9 @@ export class StepBuilder {
     this.command({ tag: 'route', slot })
   }
 
-  /** Starts `pair` in `slot`, which must be free; a suspended or rejected release is not started. */
+  /** Starts `pair` in `slot`, which must be free; a suspended release is not started. */
   start(slot: SlotName, pair: Pair, { restart = false, mode = 'live' }: StartOptions = {}): void {
-    if (this.state.suspended.includes(pair.release) || isStoppedByOperator(this.state)) {
+    if (this.state.suspended.includes(pair.release)) {
       this.slot(slot, null)
       this.set({ restartAt: null })
       return

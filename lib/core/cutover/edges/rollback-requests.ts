@@ -11,7 +11,6 @@ import { isBefore, opDefaults } from './operation.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { type StepBuilder, slotHolding } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
-import { isStoppedByOperator } from '../failure-blame.ts'
 import { openSuspicion } from './suspected-failure.ts'
 
 /** Schedules the rollback of a halted or aborted release. */
@@ -149,8 +148,6 @@ export function keepInstalled(step: StepBuilder): boolean {
     return true
   }
   if (op?.state !== 'stuck' || op.next !== null || pointer === null) return false
-  if (isStoppedByOperator(step.state) && step.state.slots[live] === null)
-    step.set({ restartAt: step.nowMs })
   if (pointer.release === op.release) commit(step, 'resolveStuck')
   else finishRollback(step, live, { isKept: true })
   return true

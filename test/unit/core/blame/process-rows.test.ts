@@ -238,7 +238,6 @@ const scenarios: readonly Scenario[] = [
   ['late-host-fault', true, () => isUnreported(unhealthy(upgraded(12), { fault: 'mount' }))],
   ['late-after-completion', true, () => isUnreported(unhealthy(completed()))],
   ['late-failure-counts', false, () => isUnreported(unhealthy(upgraded(12)))],
-  ['rejected-by-operator', undefined, () => serving(failedDownMigration())],
   ['host-fault', 'new', () => outcome(failProbe(completed(), { fault: 'mount' }))],
   [
     'connection-error',
@@ -316,7 +315,8 @@ test('a fault planted in any row changes what the node does', (t) => {
   }
 })
 
-test('after a failed down migration, the operator chooses the version that starts', (t) => {
+test('after a failed down migration, the app serves until the operator chooses a version', (t) => {
+  t.is(serving(failedDownMigration()), releaseB)
   for (const [event, release] of [
     [{ tag: 'keep' }, releaseB],
     [{ tag: 'rollback', acceptLoss: true }, releaseA]
@@ -340,12 +340,17 @@ test('a node reports an unexplained failure until the release works or is blamed
   t.absent(reported(retried(breakStarts(fresh(), releaseB))))
 })
 
+function requestRollback(minutes: number, canMigrateDown: boolean, acceptLoss = false) {
+  const { state } = upgraded(minutes, { ...oneWay, back: 'snapshot' })
+  return rollBack({ state, dispatch: async () => true }, { acceptLoss }, { canMigrateDown })
+}
+
 test('a rollback that lacks its down migration is refused before the app stops', async (t) => {
-  const run = (minutes: number, canMigrateDown: boolean, acceptLoss = false) => {
-    const { state } = upgraded(minutes, { ...oneWay, back: 'snapshot' })
-    return rollBack({ state, dispatch: async () => true }, { acceptLoss }, { canMigrateDown })
-  }
-  await t.exception(run(12, false), /cannot read the state/)
-  for (const allowed of [run(2, false), run(12, true), run(12, false, true)])
+  await t.exception(requestRollback(12, false), /cannot read the state/)
+  for (const allowed of [
+    requestRollback(2, false),
+    requestRollback(12, true),
+    requestRollback(12, false, true)
+  ])
     t.is((await allowed).to, releaseA)
 })
