@@ -34,6 +34,7 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['a server that alternated between two failing releases was not listed', [1]],
     ['the first release was forgotten once it was superseded or old', [16, 29, 150, 159]],
     ['a server that lagged never joined the next rollout', [40]],
+    ['a failed rollback was repeated every minute while a release was staged', [170]],
     ['one forged record made a queued release seem live', [41, 47, 58, 111]]
   ] as const) {
     for (const seed of seeds) {

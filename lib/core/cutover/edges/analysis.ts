@@ -6,6 +6,7 @@ import { StepBuilder } from '../step-builder.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { beginRollback, findRollbackTarget } from './rollback.ts'
+import { delaysNextRollback } from './failed-rollback.ts'
 
 const suspected = 'suspected-regression'
 
@@ -34,20 +35,21 @@ export function onAnalysis(step: StepBuilder, event: Extract<Event, { tag: 'anal
     step.edge('updateOp', { ...op, warmMs: Math.max(op.warmMs, forMs), deadline })
     return true
   }
-  if (!canRollBackRegression(step.state)) return false
+  if (!canRollBackRegression(step.state, step.nowMs)) return false
   if (op?.state !== 'trial') return rollBackCommitted(step, suspected)
   beginRollback(step, 'rollBackOnFailure', suspected)
   return true
 }
 
 /** Whether a rollback target exists and no other transition is under way. */
-export function canRollBackRegression(state: CutoverState): boolean {
+export function canRollBackRegression(state: CutoverState, nowMs: number): boolean {
   const { op } = state
   const isFree =
     op === null || (!isRestartOp(op) && (op.state === 'trial' || isBefore(op.state, 'cutover')))
   return (
     isFree &&
     !runsOutageFix(state) &&
+    !delaysNextRollback(state, nowMs) &&
     findRollbackTarget(new StepBuilder(state, 0), suspected) !== null
   )
 }

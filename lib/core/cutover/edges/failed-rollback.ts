@@ -23,6 +23,8 @@ export const switchBackoff = { leastMs: 30 * SECOND, mostMs: 30 * MINUTE }
 const provenMs = MINUTE
 /** Two versions that run and fail their probes probably wait for the same service. */
 const unreadyMs = 5 * MINUTE
+/** Between attempts to roll back while the next release is staged. */
+const stagedDelayMs = 10 * MINUTE
 
 /** With these reasons, the version was serving when the rollback began. */
 const whileServing: ReadonlySet<Reason | null> = new Set([
@@ -38,6 +40,18 @@ export const returnedText =
 /** Whether the node is back on the release that it had tried to leave. */
 export function hasReturned({ op, pointer }: CutoverState): boolean {
   return op?.state === 'stuck' && op.tries > 0 && pointer?.release === op.release
+}
+
+/**
+ * Staging the next release replaces a stuck op, and so ends its backoff. Another rollback would
+ * discard those files, so it waits for a fixed time instead.
+ */
+export function delaysNextRollback(
+  { op, pointer, failedRollback: failed }: CutoverState,
+  nowMs: number
+): boolean {
+  if (op === null || failed === null || op.release === failed.release) return false
+  return pointer?.release === failed.release && nowMs < failed.dueMs + stagedDelayMs
 }
 
 /** Whether the rollback never left the release. */

@@ -321,9 +321,10 @@ export class AnalysisController {
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
   async #canRollBack(): Promise<boolean> {
-    const { executor, services } = this.#deps
+    const { executor, services, ports } = this.#deps
     const { pointer } = executor.state
-    if (pointer === null || !canRollBackRegression(executor.state)) return false
+    if (pointer === null || !canRollBackRegression(executor.state, ports.clock.wallMs()))
+      return false
     return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
   }
 
