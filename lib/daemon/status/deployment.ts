@@ -117,7 +117,7 @@ export async function readDeploymentView(
             user
           ),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
-    failures: deployer.failures.all,
+    failures: deployer.failures.shown,
     params: await readActiveParams(disk, home, running),
     ...deployer.services.status()
   }

@@ -1,6 +1,7 @@
 import { appendFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
+import type { Pointer } from '../../../lib/core/records/current-pointer.ts'
 import { FailureStore } from '../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
@@ -40,4 +41,25 @@ test('a restart with the same settings is no change', async (t) => {
   await first.close()
   t.absent((await load({ env: 'a' })).haveSettingsChanged)
   t.ok((await load({ env: 'b' })).haveSettingsChanged)
+})
+
+test("a release's failure is shown during its next attempt, until that has a result", async (t) => {
+  let installed = 'old'
+  const store = new FailureStore(
+    realClock(),
+    realDisk(),
+    await t.tmp(),
+    () => ({ release: installed, prev: null }) as Pointer
+  )
+  const shown = () => store.shown.map(({ message }) => message)
+  store.record({ release: 'r', source: 'app', message: 'first' })
+  store.beginAttempt('r')
+  store.beginAttempt('r')
+  t.alike([shown(), store.all], [['first'], []])
+  store.record({ release: 'r', source: 'hook', message: 'second' })
+  t.alike(shown(), ['second'])
+  store.beginAttempt('r')
+  installed = 'r'
+  t.alike(shown(), [])
+  await store.close()
 })

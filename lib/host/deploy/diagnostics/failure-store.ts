@@ -43,7 +43,10 @@ export type FailureInput = Pick<Failure, 'release' | 'source' | 'message'> & {
     | Failure[K]
     | undefined
 }
-export type FailureRecorder = Pick<FailureStore, 'record' | 'recordLater' | 'clear'>
+export type FailureRecorder = Pick<
+  FailureStore,
+  'record' | 'recordLater' | 'clear' | 'beginAttempt'
+>
 
 /**
  * The last failure per release and source, in `daemon/failures.json`. App output may contain
@@ -59,6 +62,7 @@ export class FailureStore {
   readonly #pointer: () => Pointer | null
   #settings: string | undefined
   #failures: readonly Failure[] = []
+  #earlier: readonly Failure[] = []
   #saving: Promise<void> = Promise.resolve()
   #recording: Promise<void> = Promise.resolve()
 
@@ -73,6 +77,19 @@ export class FailureStore {
   /** Oldest first. */
   get all(): readonly Failure[] {
     return this.#failures
+  }
+
+  /**
+   * Like `all`, with the last attempt's failures of a release that is being tried again. Those are
+   * only shown, and must not explain what happens in the new attempt.
+   */
+  get shown(): readonly Failure[] {
+    const { release: installed, prev } = this.#pointer() ?? {}
+    const outdated = [installed, prev?.release, ...this.#failures.map(({ release }) => release)]
+    return [
+      ...this.#earlier.filter(({ release }) => !outdated.includes(release)),
+      ...this.#failures
+    ]
   }
 
   /** A missing or damaged file counts as empty. `settings` are those now in force for the app. */
@@ -130,6 +147,12 @@ export class FailureStore {
     await this.#recording
     // Recording one may have begun the search for its cause.
     await this.#recording
+  }
+
+  /** Sets aside the failures of a release's last attempt. */
+  beginAttempt(release: string): void {
+    this.#earlier = this.shown.filter((failure) => failure.release === release)
+    this.clear(release)
   }
 
   clear(release: string, source?: Failure['source']): void {

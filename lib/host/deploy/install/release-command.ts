@@ -250,7 +250,7 @@ export class ReleaseCommand {
     const app = await readInstallation(this.#deps, { release, gen })
     const { timeoutMs } = hook
     const stop = { signal: 'SIGTERM', graceMs: timeoutMs } as const
-    failures.clear(release)
+    failures.beginAttempt(release)
     log('release-command-started', { release, command: hook.run.join(' ') })
     const { end, output, isAbandoned } = await this.#repeatWhileContended(
       { op, release },

@@ -333,7 +333,7 @@ export class ProcessExecutor {
     if (failure !== null) return fail(failure)
     try {
       if (restart) await this.#deps.reapplyConfig?.(release)
-      else this.#deps.failures?.clear(release)
+      else this.#deps.failures?.beginAttempt(release)
       const spec = await readRunSpec(this.#deps.disk, this.#deps.home.runSpec(release))
       const before = this.#running[slot]
       const running = createAppProcess(spec, gen, { waits: mode === 'wait' })
