@@ -358,16 +358,21 @@ export class StopController {
   /** A release without a limit keeps that of the running one, so that a rollback cannot drop it. */
   async #limitFor(incoming: string | null): Promise<StopLimit | null> {
     const running = this.#deps.state().pointer?.release
-    if (running === undefined || this.#isFollower) return null
-    return (
+    if (running === undefined) return null
+    const limit =
       (incoming === null ? null : await this.#limitOf(incoming)) ?? (await this.#limitOf(running))
-    )
+    return limit !== null && this.#followsMembers ? null : limit
   }
 
-  /** A node that never had an invite is in no group, and would wait for answers for ever. */
-  get #isFollower(): boolean {
+  /**
+   * A node that never had an invite is not in the members' group, and would wait for their answers for
+   * ever. In a channel without members, such nodes may be the cluster, so the limit still holds.
+   */
+  get #followsMembers(): boolean {
     const { services, options } = this.#deps
-    return options.membership === null && services.pool.memberOf(options.pair.key) === null
+    const isFollower =
+      options.membership === null && services.pool.memberOf(options.pair.key) === null
+    return isFollower && this.#roster.present().length > 0
   }
 
   async #limitOf(release: string): Promise<StopLimit | null> {
