@@ -184,7 +184,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     edits: [
       [
         'publisher/fleet/snapshot.js',
-        'lostServers(withoutFollowers(nodeRows), facts.knowsMembers)',
+        'lostServers(monitoredNodes(nodeRows), facts.knowsMembers)',
         '[]'
       ]
     ],
