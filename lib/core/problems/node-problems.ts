@@ -240,11 +240,17 @@ function failure(subject: Subject): Finding | null {
   const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
   const isHostFault = reason !== null && isHostFaultReason(reason)
   const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
+  const label = labelOf(channel, release)
+  const failedFirst = (isStuck && node.faults?.unexplained?.release) || release
+  const what =
+    failedFirst === release
+      ? `${label} failed${isRunning ? ' and is still installed' : ''}`
+      : `${labelOf(channel, failedFirst)} failed, and so does the previous version ${label}`
   return {
     kind: 'failed',
     severity: isRunning ? 'critical' : 'warning',
     release,
-    text: `${labelOf(channel, release)} failed${isRunning ? ' and is still installed' : ''}: ${details}`,
+    text: `${what}: ${details}`,
     figure,
     remedies: [
       showFailure(subject),

@@ -209,3 +209,12 @@ test('a release command is listed only while it holds up later releases', (t) =>
   t.alike(list(null, migrating('one', 'running', 20 * SECOND)), [])
   t.is(list(null, migrating('one', 'running', MINUTE)).length, 1, 'with a release in the queue')
 })
+
+test('when both versions fail, the problem names the new release first', (t) => {
+  const reason = plainReason('TAKE_BACK_FAILED', 'the rollback failed')
+  const stuck = { state: 'failed', reason, faults: { unexplained: { release: 'two' } } }
+  const textOn = (release: string) =>
+    list(null, makeRow('a', { ...stuck, release }))[0]?.split(': ')[1]
+  t.is(textOn('one'), '2.0.0 failed, and so does the previous version 1.0.0')
+  t.is(textOn('two'), '2.0.0 failed and is still installed')
+})
