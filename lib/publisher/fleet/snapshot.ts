@@ -13,7 +13,6 @@ import { signerLabels } from '../drafts/control.ts'
 import type { ChannelStatus, RolloutObserver } from './rollout-observer.ts'
 import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
 import { trustFacts, type TrustFacts } from '../../core/problems/facts.ts'
-import { monitoredNodes } from './followers.ts'
 
 /** Polls the observer for everything that the dashboard shows. A monitor passes its uptime. */
 export function takeSnapshot(
@@ -34,10 +33,7 @@ export function takeSnapshot(
   }))
   // Before the first release there need be no server.
   const isInUse = releases.length > 0 || list.nodes.length > 0
-  // A lost node explains the silence only if it is listed as a problem.
-  const monitored = new Set(monitoredNodes(list.nodes))
-  const nodes = list.nodes.filter((node) => monitored.has(node) || node.departure !== 'lost')
-  const unheard = isInUse ? unheardFleet({ ...list, nodes, runsForMs }) : []
+  const unheard = isInUse ? unheardFleet({ ...list, runsForMs }) : []
   return {
     ...list,
     network: toZ32(trustState.network),
@@ -51,9 +47,7 @@ export function takeSnapshot(
 
 /** The current problems of these channels, worst first. */
 export function problemsOf(rows: readonly ChannelStatus[], trust?: TrustFacts): readonly Problem[] {
-  const lost = rows.flatMap(({ nodeRows, facts }) =>
-    lostServers(monitoredNodes(nodeRows), facts.knowsMembers)
-  )
+  const lost = rows.flatMap(({ nodeRows, facts }) => lostServers(nodeRows, facts.knowsMembers))
   return listProblems({ channels: rows.map(({ facts }) => facts), trust }, lost)
 }
 

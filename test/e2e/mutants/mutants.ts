@@ -181,13 +181,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   ...outageMutants,
   'lost-unlisted': {
     description: 'the list of problems omits a server that has vanished',
-    edits: [
-      [
-        'publisher/fleet/snapshot.js',
-        'lostServers(monitoredNodes(nodeRows), facts.knowsMembers)',
-        '[]'
-      ]
-    ],
+    edits: [['publisher/fleet/snapshot.js', 'lostServers(nodeRows, facts.knowsMembers)', '[]']],
     suits: (history) => history.servers > 1 && inOrder(['vanish'])(history)
   },
   'stopped-listed': {

@@ -3,10 +3,10 @@ import test from 'brittle'
 import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
+import { lostServers } from '../../../../lib/core/problems/silence.ts'
 import { summarizeFollowers } from '../../../../lib/publisher/fleet/followers.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 import { sampleScale } from '../../../../lib/publisher/fleet/rollout-state.ts'
-import { takeSnapshot } from '../../../../lib/publisher/fleet/snapshot.ts'
 import type { NodeList, NodeRow } from '../../../../lib/publisher/fleet/types.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
@@ -74,20 +74,18 @@ test('a node that needs an invite, or whose slot is contested, is no follower', 
   )
 })
 
-function problemKinds(nodes: readonly NodeRow[]): readonly string[] {
-  const facts = { channel: 'stable', nodes: [], rollout: null, inService: null }
-  const observer = {
-    nodes: { read: () => makeFleet('completed', nodes) },
-    poll: () => [{ nodeRows: nodes, facts }]
-  }
-  const trustState = { network: alloc(32), trust: null, releases: [] }
-  return takeSnapshot(observer as never, trustState as never, HOUR).problems.map(({ kind }) => kind)
-}
-
-test('a lost follower is a problem where no node has an invite, and hides no other', (t) => {
-  const silent = { state: 'offline', ageMs: HOUR } as const
-  const lost = followers(1, { ...silent, departure: 'lost' })
-  t.alike(problemKinds(lost), ['lost'])
-  t.alike(problemKinds([...lost, makeRow('a')]), [])
-  t.alike(problemKinds([...lost, makeRow('a', silent)]), ['unheard'])
+test('a silent follower is never lost, unlike a node with an invite', (t) => {
+  const problemsOf = (isInvited: boolean) =>
+    lostServers(
+      buildNodeRows({
+        statuses: [{ key: alloc(32), ageMs: HOUR, report: makeReport({ hasStopped: false }) }],
+        census: [],
+        releases: [],
+        pool: { isOpen: false, memberOf: () => null, isContested: () => isInvited },
+        isPublic: true,
+        nowMs: HOUR,
+        ageMaxMs: 1
+      })
+    )
+  t.alike([problemsOf(false).length, problemsOf(true).length], [0, 1])
 })
