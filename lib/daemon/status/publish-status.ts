@@ -40,6 +40,8 @@ import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex, toHex } from '../../core/base/bytes.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import { ReportedResponsibility } from './reported-responsibility.ts'
+import { ReportedStall } from './reported-stall.ts'
+import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
@@ -60,6 +62,12 @@ export function publishStatus(
     () => deployer.responsibility,
     () => gossip.status.refresh()
   )
+  const stall = new ReportedStall({
+    ownKey: identity.pair.key,
+    steadyMs: () => context.clock.steadyMs(),
+    members: () => gossip.status.table.list().filter(({ key }) => pool.memberOf(key) !== null),
+    resumeOf: (release) => resumeNumber(authority.trustState, release)
+  })
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && networkRules(pool).knowsMembers)
@@ -70,6 +78,7 @@ export function publishStatus(
     const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
+      rollout: stall.rolloutOf(report, status.rollout?.treated ?? 0),
       processes: context.processes?.shared,
       runningProcesses: context.processes?.running,
       pace: node.pace,

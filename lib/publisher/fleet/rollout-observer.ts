@@ -53,7 +53,10 @@ import {
 import { StepTimes } from './step-times.ts'
 import { stageProgress } from './stage-progress.ts'
 import type { Comparison, NodeList, NodeRow, RolloutSummary } from './types.ts'
-import { UnresolvedFindings, type UnresolvedTimes } from './unresolved-findings.ts'
+import {
+  UnresolvedFindings,
+  type UnresolvedTimes
+} from '../../core/problems/unresolved-findings.ts'
 import { thisPlatform } from '../pack/platform.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outcome.ts'

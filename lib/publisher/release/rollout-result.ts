@@ -2,8 +2,9 @@ import { equal } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
-import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { SECOND } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
+import { unresolvedMs } from '../../core/problems/unresolved-findings.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isVerifyFinding } from '../../core/rollout/analysis/verification.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
@@ -42,11 +43,6 @@ const resultCodes = {
 
 /** Longer than one round of polls, so that a stall never rests on outdated reports. */
 const stallConfirmMs = 12 * SECOND
-/**
- * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
- * finding counts as a stall after these times.
- */
-const unresolvedMs = { whileWaiting: 10 * MINUTE, atTimeout: 2 * MINUTE }
 
 export interface RolloutVerdict {
   readonly result: RolloutResult

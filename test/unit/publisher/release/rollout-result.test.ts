@@ -6,7 +6,7 @@ import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-fi
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { describeVerification } from '../../../../lib/core/rollout/analysis/verification.ts'
-import { UnresolvedFindings } from '../../../../lib/publisher/fleet/unresolved-findings.ts'
+import { UnresolvedFindings } from '../../../../lib/core/problems/unresolved-findings.ts'
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'

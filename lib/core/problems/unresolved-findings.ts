@@ -1,7 +1,13 @@
 /** Times how long a rollout has waited for findings that its nodes cannot attribute. */
-import { isAmbiguousVerifyFinding } from '../../core/rollout/analysis/verification.ts'
-import type { ObservedRollout, RolloutState } from './rollout-state.ts'
-import type { NodeRow } from './types.ts'
+import { MINUTE } from '../base/units.ts'
+import type { NodeFaults } from '../records/node-faults.ts'
+import { isAmbiguousVerifyFinding } from '../rollout/analysis/verification.ts'
+
+/**
+ * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
+ * finding counts as a stall after these times.
+ */
+export const unresolvedMs = { whileWaiting: 10 * MINUTE, atTimeout: 2 * MINUTE } as const
 
 export interface UnresolvedTimes {
   /** The release has failed, and an outage would look the same. */
@@ -10,8 +16,17 @@ export interface UnresolvedTimes {
   readonly questionMs: number
 }
 
-type Rollout = Pick<ObservedRollout, 'release' | 'nodes'> & {
-  readonly view: Pick<ObservedRollout['view'], 'canaries' | 'resume'>
+interface ReportingNode {
+  readonly state: string
+  readonly release: string | null
+  readonly rollout: { readonly release: string } | null
+  readonly faults?: NodeFaults | undefined
+}
+
+interface Rollout {
+  readonly release: string
+  readonly nodes: readonly ReportingNode[]
+  readonly view: { readonly canaries: number; readonly resume: number }
 }
 
 const noTimes: UnresolvedTimes = { failureMs: 0, questionMs: 0 }
@@ -23,7 +38,7 @@ export class UnresolvedFindings {
   #last = { atMs: 0, hasFailure: false, hasQuestion: false }
 
   /** A time is 0 unless that kind of finding delays the rollout now. */
-  observe({ release, nodes, view }: Rollout, state: RolloutState, nowMs: number): UnresolvedTimes {
+  observe({ release, nodes, view }: Rollout, state: string, nowMs: number): UnresolvedTimes {
     const online = nodes.filter((node) => node.state !== 'offline')
     const failing = online.filter((node) => hasUnexplainedFailure(node, release)).length
     const asking = online.filter(
@@ -50,7 +65,7 @@ export class UnresolvedFindings {
   }
 }
 
-function hasUnexplainedFailure({ faults, rollout }: NodeRow, release: string): boolean {
+function hasUnexplainedFailure({ faults, rollout }: ReportingNode, release: string): boolean {
   if (faults?.unexplained?.release === release) return true
   return rollout?.release === release && isAmbiguousVerifyFinding(faults?.regression?.finding ?? '')
 }
