@@ -366,7 +366,7 @@ export class StopController {
 
   /**
    * A node that never had an invite is not in the members' group, and would wait for their answers for
-   * ever. In a channel without members, such nodes may be the cluster, so the limit still holds.
+   * ever. While no member runs, it may be a part of the cluster, and keeps the cluster's rules.
    */
   get #followsMembers(): boolean {
     const { services, options } = this.#deps
