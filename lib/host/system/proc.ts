@@ -99,18 +99,21 @@ export function isInBackground(): boolean {
 }
 
 /**
- * Whether a script has started this process. An interactive shell gives each command a process group
- * of its own, and a script does not. False without `/proc`.
+ * Whether a script may have started this process. An interactive shell gives each command a process
+ * group of its own within the shell's session. A script shares its group, and a program that provides
+ * a terminal, such as `ssh -t`, starts a new session. True without `/proc`.
  */
 export function isInScript(): boolean {
-  const { group } = ownProcessGroups()
-  return group > 0 && group !== process.pid
+  const { group, session } = ownProcessGroups()
+  return group !== process.pid || session === process.pid
 }
 
-function ownProcessGroups(): { readonly group: number; readonly foreground: number } {
+function ownProcessGroups(): Readonly<Record<'group' | 'session' | 'foreground', number>> {
   const text = readProc('self/stat')
-  const [, , group = -1, , , foreground = -1] = text.slice(text.lastIndexOf(')') + 2).split(' ')
-  return { group: Number(group), foreground: Number(foreground) }
+  const [, , group = -1, session = -1, , foreground = -1] = text
+    .slice(text.lastIndexOf(')') + 2)
+    .split(' ')
+  return { group: Number(group), session: Number(session), foreground: Number(foreground) }
 }
 
 /** The `startTime` of a process; null unless it is running. */

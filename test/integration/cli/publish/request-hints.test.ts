@@ -147,8 +147,10 @@ test('a script with a terminal drafts without a prompt, and a typed command offe
   const team = new InProcessSigners(await t.tmp())
   await team.createNetwork(['a', 'b'])
   const env = { ...process.env, NODE: process.execPath, PROGRAM: distPath('bin/ota-publish.js') }
-  for (const hasJobControl of [false, true]) {
-    const line = `set ${hasJobControl ? '-m' : '+m'}; "$NODE" "$PROGRAM" era announce next --home home-a ${loopback.join(' ')}; exit $?`
+  // With `exec`, the command leads the terminal's session, as it does under `ssh -t`.
+  for (const prefix of ['set +m;', 'exec', 'set -m;']) {
+    const hasJobControl = prefix === 'set -m;'
+    const line = `${prefix} "$NODE" "$PROGRAM" era announce next --home home-a ${loopback.join(' ')}; exit $?`
     const child = spawn('script', ['-qec', line, '/dev/null'], { cwd: team.folder, env })
     const typed = typeAt(child, (last) => (/\[y\/N\]/.test(last) ? 'n' : null))
     t.is(await typed.exit, 0)
