@@ -13,6 +13,7 @@ import { ROLE } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { stateIncompatibilities } from '../../core/records/ota-json/state-compatibility.ts'
 import { hookCommands } from '../../core/records/ota-json/hook-commands.ts'
+import { comparableSettings } from '../../core/records/ota-json/params.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Recipe } from '../../core/records/build-recipe.ts'
 import { imageMetadataFile } from '../../core/records/image/metadata.ts'
@@ -262,7 +263,10 @@ async function reviewArtifact(
       otaJson === null || oldJson === null
         ? []
         : diffDocuments(withProcessesByName(oldJson), withProcessesByName(otaJson)),
-    changesByPosition: otaJson && oldJson ? diffDocuments(oldJson, otaJson) : [],
+    changesByPosition:
+      otaJson && oldJson
+        ? diffDocuments(comparableSettings(oldJson), comparableSettings(otaJson))
+        : [],
     processes:
       otaJson &&
       now.processFile &&
@@ -289,7 +293,7 @@ async function reviewArtifact(
 
 /** For a comparison, in which the order of the processes means nothing. */
 function withProcessesByName(otaJson: OtaJson): object {
-  const { peerTest, verify, ...rest } = otaJson
+  const { peerTest, verify, ...rest } = comparableSettings(otaJson)
   const tests = peerTest === undefined ? verify : { ...verify, peer: peerTest }
   return {
     ...rest,

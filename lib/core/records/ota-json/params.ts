@@ -98,10 +98,16 @@ export function restartFor(params: Params, changed: readonly string[]): Restart 
   return parts.size === 0 ? 'nothing' : [...parts]
 }
 
+/** For a comparison, in which a default that is written out is no change. */
+export function comparableSettings(ota: OtaJson): OtaJson {
+  const { isWarmExplicit: _, ...handover } = ota.handover
+  return { ...ota, handover }
+}
+
 /** Whether two `ota.json` files are equal apart from `version`. */
 export function sameProgram(first: OtaJson, second: OtaJson): boolean {
   const [a, b] = [first, second].map((ota) =>
-    JSON.stringify({ ...ota, version: '' }, (_, value: unknown) =>
+    JSON.stringify({ ...comparableSettings(ota), version: '' }, (_, value: unknown) =>
       value instanceof Map ? [...value] : value
     )
   )

@@ -72,6 +72,7 @@ export function readHandover(field: Field, listen: readonly Listen[]): Handover 
     class: get('class').or('exclusive', (value) => value.oneOf('overlap', 'exclusive')),
     split: get('split').or(false, (value) => value.bool()),
     warmMs: get('warm').or(defaultWarmMs, (value) => value.seconds(0, 3_600)),
+    ...get('warm').or({}, () => ({ isWarmExplicit: true })),
     observeMs: get('observe').or(600_000, (value) => value.seconds(0, DAY_S)),
     lingerMs: get('linger').or(1_500, (value) => value.seconds(0, 600)),
     drainMaxMs: drainMaxMs ?? defaultDrainMaxMs,

@@ -113,6 +113,8 @@ export interface Handover {
   readonly class: 'overlap' | 'exclusive'
   readonly split: boolean
   readonly warmMs: number
+  /** Present if the file sets `warm`. */
+  readonly isWarmExplicit?: boolean
   readonly observeMs: number
   readonly lingerMs: number
   readonly drainMaxMs: number

@@ -121,6 +121,8 @@ const stored = json.struct({
   handover: json.oneOf('overlap', 'exclusive'),
   split: json.withDefault(json.boolean, false),
   warmMs: json.number,
+  /** Set if the release chose `warm`. Daemons before 0.30.0 did not record that. */
+  isWarmExplicit: json.optional(json.boolean),
   observeMs: json.number,
   lingerMs: json.number,
   drainMaxMs: json.number,

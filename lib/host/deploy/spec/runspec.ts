@@ -222,6 +222,7 @@ function handoverSettings(
   | 'handover'
   | 'split'
   | 'warmMs'
+  | 'isWarmExplicit'
   | 'observeMs'
   | 'lingerMs'
   | 'drainMaxMs'
@@ -237,6 +238,7 @@ function handoverSettings(
     handover: exclusive ? 'exclusive' : 'overlap',
     split: handover.split,
     warmMs: handover.warmMs,
+    ...(handover.isWarmExplicit && { isWarmExplicit: true }),
     observeMs: Math.max(handover.observeMs, trialMs - handover.warmMs),
     lingerMs: local.lingerMs ?? handover.lingerMs,
     drainMaxMs: local.drainMaxMs ?? handover.drainMaxMs,

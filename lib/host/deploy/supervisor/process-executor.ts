@@ -117,7 +117,7 @@ export class ProcessExecutor {
   #watchTraffic(routed: SlotName): void {
     const replaced = this.#running[otherSlot(routed)]?.spec
     if (replaced?.proxy === true && !replaced.hold)
-      this.#traffic.start(routed, this.#running[routed]?.spec.warmMs ?? 0)
+      this.#traffic.start(routed, this.#running[routed]?.spec)
   }
 
   /** Tracks a process started by an earlier daemon. */

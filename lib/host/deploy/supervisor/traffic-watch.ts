@@ -9,6 +9,7 @@ import { defaultWarmMs } from '../../../core/records/ota-json/service-sections.t
 import { immediateTimes } from '../../../core/rollout/plan/immediate-plan.ts'
 import { unlessRefused, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { LauncherView } from '../../launcher/types.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 
 interface TrafficWatchDeps {
   readonly clock: Clock
@@ -28,7 +29,7 @@ export class TrafficWatch {
   readonly #deps: TrafficWatchDeps
   #live: SlotName | null = null
   #sinceMs = 0
-  /** A release that lengthens `warm` relies on its standby, even if clients stay there. */
+  /** A release that sets `warm` relies on its standby, even if clients stay there. */
   #keepsStandby = false
   /** When most clients were last seen on the replaced version; null if they are not awaited. */
   #absentMs: number | null = null
@@ -39,10 +40,10 @@ export class TrafficWatch {
   }
 
   /** To be called when traffic is routed to `live` while another version runs. */
-  start(live: SlotName, warmMs: number): void {
+  start(live: SlotName, spec: RunSpec | undefined): void {
     if (this.#live === live) return
     this.#live = live
-    this.#keepsStandby = warmMs > defaultWarmMs
+    this.#keepsStandby = spec?.isWarmExplicit ?? (spec?.warmMs ?? 0) > defaultWarmMs
     this.#sinceMs = this.#deps.clock.steadyMs()
     this.#absentMs = null
     this.#schedule(live)

@@ -106,6 +106,7 @@ test('the restart scope is the widest among the changed parameters', (t) => {
 
 test('two releases of one program differ in labels alone', (t) => {
   t.ok(sameProgram(otaOf(schema), otaOf(schema, { version: '2.0.0' })))
+  t.ok(sameProgram(otaOf(schema), otaOf(schema, { handover: { warm: 60 } })))
   t.absent(sameProgram(otaOf(schema), otaOf(schema, { env: { MODE: 'edge' } })))
   t.absent(sameProgram(otaOf(schema), otaOf({ rate: schema.rate })))
 })

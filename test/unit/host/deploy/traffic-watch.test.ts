@@ -1,7 +1,11 @@
 /** A trial waits for the clients that the proxy cannot move. */
 import test from 'brittle'
+import * as json from '../../../../lib/core/records/json-format.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { appHealth } from '../../../../lib/daemon/node/app-health.ts'
+import { runSpecFormat, type RunSpec } from '../../../../lib/host/deploy/spec/runspec-format.ts'
+import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { TrafficWatch } from '../../../../lib/host/deploy/supervisor/traffic-watch.ts'
 import type { Traffic } from '../../../../lib/host/launcher/types.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
@@ -12,9 +16,30 @@ import {
   upgrade
 } from '../../../support/core/cutover/simulated-host.ts'
 
-/** A trial of `warmS` + 5 seconds, in which the old version has `old` until `leavesS`. Times are in seconds. */
-async function playTrial(old: Partial<Traffic>, leavesS: number, open = 0, warmS = 10) {
-  const sim = installed(releaseA, { plan: { warmMs: warmS * SECOND, observeMs: 5 * SECOND } })
+function storedSpec(handover: object): RunSpec {
+  const file = {
+    ota: 1,
+    name: 'app',
+    version: '1',
+    start: ['app'],
+    state: { class: 'none' },
+    handover
+  }
+  const ota = decodeOtaJson(Buffer.from(JSON.stringify(file)))
+  const spec = mergeRunSpec({ release: releaseB, ota }, noLocalApp)
+  return json.parse(runSpecFormat, json.stringify(runSpecFormat, spec), 'the run spec')
+}
+
+const shortenedDefault = { ...storedSpec({}), warmMs: 10 * SECOND }
+
+/** A trial of `warm` + 5 seconds, in which the old version has `old` until `leavesS`. Times are in seconds. */
+async function playTrial(
+  old: Partial<Traffic>,
+  leavesS: number,
+  open = 0,
+  spec = shortenedDefault
+) {
+  const sim = installed(releaseA, { plan: { warmMs: spec.warmMs, observeMs: 5 * SECOND } })
   upgrade(sim, releaseB)
   const { live } = sim.state
   const times = { warm: 0, awaited: 0, trial: 0 }
@@ -24,7 +49,7 @@ async function playTrial(old: Partial<Traffic>, leavesS: number, open = 0, warmS
   }
   const clock = new DrivenClock()
   const watch = new TrafficWatch({ clock, client: { view }, emit: (event) => sim.dispatch(event) })
-  watch.start(live, warmS * SECOND)
+  watch.start(live, spec)
   for (; sim.state.op !== null; times.trial++) {
     times.warm += Number(sim.state.op.warm)
     await clock.drive(SECOND)
@@ -53,8 +78,11 @@ test('a standby whose clients need its stop signal is stopped at once', async (t
   })
 })
 
-test('a warm period above the default is kept, although clients need the stop signal', async (t) => {
+test('an explicit warm period is kept, although clients need the stop signal', async (t) => {
   const old = { staying: 1, needsSignal: true }
-  t.is((await playTrial(old, Infinity, 0, 60)).warm, 1)
-  t.is((await playTrial(old, Infinity, 0, 300)).warm, 300)
+  t.is((await playTrial(old, Infinity, 0, storedSpec({}))).warm, 1)
+  for (const warm of [20, 60, 300])
+    t.is((await playTrial(old, Infinity, 0, storedSpec({ warm }))).warm, warm)
+  const fromOlderDaemon = { ...storedSpec({}), warmMs: 90 * SECOND }
+  t.is((await playTrial(old, Infinity, 0, fromOlderDaemon)).warm, 90)
 })
