@@ -35,9 +35,12 @@ const stackFrame =
 const traceKey = /^(?:err(?:or)?|exception|exc_info|@x|(?:error\.)?stack(?:_?trace)?)$/i
 /** Node can print a stack trace for a warning, which is no exception. */
 const tracedWarning = /^(?:\(node:\d+\) .*Warning: |Trace(?::|$))/
-/** Next.js indents each error by one space, and Laravel each job by two. */
+/**
+ * Next.js indents each error by one space, and Laravel each job by two. Rails tags even an empty
+ * line with the request's id.
+ */
 const continuation =
-  /^(?:\t| {2}(?!\d{4}-\d\d-\d\d )|$|Caused by|During handling|The above exception|Stack trace:|\[stacktrace)/
+  /^(?:\t| {2}(?!\d{4}-\d\d-\d\d )|(?:\[[\da-f-]+\])?$|Caused by|During handling|The above exception|Stack trace:|\[stacktrace)/
 
 const batchKeyword = /batch|flush|wrote|insert|import|index|process|handled|saved|stored|sent/i
 /** As in `wrote 50 events`, `50 jobs processed` and `batch of 50`. */
@@ -75,7 +78,8 @@ export class ErrorOutput {
 
   #read(line: string): void {
     const head = line.slice(0, headLength)
-    const isTraceback = head.startsWith(pythonTraceback)
+    // Django Q begins the traceback on the line of its message.
+    const isTraceback = head.startsWith(pythonTraceback) || line.endsWith(` : ${pythonTraceback}:`)
     if (isTraceback || stackFrame.test(head)) {
       this.#isInTraceback = isTraceback
       if (!this.#isInWarning) this.#raiseTo(grade.stackTrace)

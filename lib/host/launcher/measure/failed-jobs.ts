@@ -21,7 +21,7 @@ export const failedJobFormats: Readonly<Record<string, Format>> = {
   'Active Job': wording(
     /Error performing \S+ \(Job ID: |\b(?:[Rr]etrying|Discarded) [A-Z].{1,200} due to a [A-Z]/
   ),
-  arq: wording(/\ds ! \S+ failed, /),
+  arq: wording(/\ds ! \S+ (?:failed, |max retries \d+ exceeded)/),
   Asynq: message(/Retry exhausted for task id=/),
   // A retry without an exception may be a poll.
   Celery: wording(
@@ -29,13 +29,16 @@ export const failedJobFormats: Readonly<Record<string, Format>> = {
   ),
   'Delayed Job': message(/\) FAILED (?:\(\d+ prior attempts\)|permanently) /),
   Dramatiq: message(/Retrying message '[^']+' in \d+ milliseconds/),
-  Hangfire: message(/Failed to process the job '[^']+': an exception occurred/),
+  // One of its messages has the spelling "occured".
+  Hangfire: message(/Failed to process the job '[^']+': an exception occurr?ed/),
   Laravel: message(/\d ?(?:m?s|MB) FAIL$|^\[[^\]]+\]\[[^\]]*\] Failed: /),
   'Laravel as JSON': ({ fields: { status, job, connection } }) =>
     status === 'released_after_exception' ||
     (status === 'failed' && job !== undefined && connection !== undefined),
   MassTransit: message(/\bR-RETRY \w+:/),
-  NServiceBus: message(/ Retry is going to retry message '[^']+' because of an exception/),
+  NServiceBus: message(
+    / Retry (?:is going to retry|will reschedule) message '[^']+' .{0,40}because of an exception/
+  ),
   Oban: ({ fields }) => fields['event'] === 'job:exception',
   Resque: message(/\]\) failed: #</),
   River: message(/JobExecutor: Job errored/),

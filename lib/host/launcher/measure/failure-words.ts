@@ -30,7 +30,9 @@ export const failurePhrases: Readonly<Record<string, RegExp>> = {
   ),
   'a job is given up':
     /\bretr(?:y|ies) (?:exhausted|exceeded)|attempted too many times|\bto (?:the )?(?:dead[ -]?letter|FailedJobRegistry)(?<!\b(?:0|no) \w+s .{0,40})/i,
-  'an exception': new RegExp(String.raw`(?:^|\s)${exceptionClass}: | \(${exceptionClass}\)$`)
+  'an exception': new RegExp(
+    String.raw`(?:^|\s)${exceptionClass}: | \(${exceptionClass}\)$|^${exceptionClass}$`
+  )
 }
 const phrases = Object.values(failurePhrases)
 

@@ -1,7 +1,7 @@
 /** Recognises an outage of another service in a program's output. Add a driver's wording here. */
 
 /** How runtimes and database drivers report a service that is down, starting or not resolvable. */
-const serviceErrors = [
+export const serviceErrors: readonly RegExp[] = [
   /\b(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH)\b/,
   /connection (?:refused|timed out|terminated|to server)|connect(?:ion)? ?timeout|i\/o timeout/i,
   /(?:could not|couldn't|cannot|can't|unable to|failed to|error) (?:connect|reach|resolve)/i,

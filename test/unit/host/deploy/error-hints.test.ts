@@ -1,6 +1,5 @@
 import test from 'brittle'
 import { findErrorHint } from '../../../../lib/host/deploy/requirements/error-hints.ts'
-import { reportsMissingService } from '../../../../lib/host/launcher/measure/missing-service.ts'
 
 const nodeTail = "\n    at open (node:fs:1:1) {\n  code: 'ENOENT'\n}\n\nNode.js v22.0.0\n"
 
@@ -55,23 +54,4 @@ test('an error that the app survived is no hint', (t) => {
   t.is(findErrorHint(`${warning}TypeError: x is not a function${nodeTail}`, 2), null)
   t.is(findErrorHint(`${warning}listening\n`, 0), null)
   t.is(findErrorHint(`${warning}exiting\n`, 2)?.kind, 'missing')
-})
-
-test('a service that cannot be reached is recognised in the output', (t) => {
-  const outages = [
-    'Error: connect ECONNREFUSED 127.0.0.1:5432',
-    'django.db.utils.OperationalError: connection to server at "db" (192.0.2.1), port 5432 failed',
-    'FATAL:  the database system is starting up',
-    "ERROR 2002 (HY000): Can't connect to local MySQL server through socket",
-    'com.mysql.cj.jdbc.exceptions.CommunicationsException: Communications link failure',
-    'dial tcp: lookup db.test: no such host',
-    'socket.gaierror: [Errno -3] Temporary failure in name resolution'
-  ]
-  for (const output of outages) t.ok(reportsMissingService(`${output}\n    at main\n`), output)
-  const bugs = [
-    "TypeError: Cannot read properties of undefined (reading 'connect')",
-    'connected',
-    ''
-  ]
-  for (const output of bugs) t.absent(reportsMissingService(output), output)
 })

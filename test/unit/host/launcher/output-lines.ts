@@ -1,4 +1,12 @@
-/** Lines in the formats of real runtimes, loggers and queue libraries, with shortened ids and paths. */
+/**
+ * Lines that runtimes, loggers, queue libraries and drivers print. Names, times, ids and paths are
+ * replaced, and long lines and stack traces are shortened.
+ *
+ * These follow the logging call in the library's source: Asynq, Dramatiq, Google Cloud, Hangfire,
+ * Laravel (except `Failed:` and its trace), MassTransit, .NET, Next.js, NServiceBus, Oban, Resque,
+ * River, Serilog, Shoryuken, zap as text, and the lines marked "source". The other libraries' lines
+ * are captured from real runs. Harmless lines and an app's own words may be made up.
+ */
 
 export const traceback =
   'Traceback (most recent call last):\n  File "t.py", line 2, in mail\n    f()\nKeyError: \'total\''
@@ -9,29 +17,35 @@ export const stackTraces: Readonly<Record<string, string>> = {
   'Next.js': ` ⨯ ${nodeTrace}`,
   Python: traceback,
   "Python's logging": `ERROR:root:job 7 stopped\n${traceback}`,
-  Java: 'java.lang.IllegalStateException: no\n\tat a.B.c(B.java:1)\nCaused by: java.io.IOException\n\tat a.B',
-  Ruby: "a.rb:1:in `f': undefined method `x' for nil (NoMethodError)\n\tfrom a.rb:2:in `g'",
-  Rails: "[7c] KeyError (no):\n[7c] app/controllers/a.rb:3:in 'A#show'",
-  PHP: 'PHP Fatal error:  Uncaught Exception: no in a.php:1\nStack trace:\n#0 a.php(1): f()\n#1 {main}\n  thrown in a.php on line 1',
-  Go: 'panic: runtime error: index out of range\n\ngoroutine 1 [running]:\nmain.main()',
+  'Django Q': `00:15:40 [Q] ERROR Failed [mail] - 'total' : ${traceback}`,
+  Java: 'java.lang.Exception: no\n\tat a.Main.main(Main.java:416)\nCaused by: java.net.UnknownHostException: db.test\n\tat java.base/java.net.Socket.connect(Socket.java:633)\n\t... 3 more',
+  'Ruby 3.1': "a.rb:1:in `f': no (KeyError)\n\tfrom a.rb:1:in `<main>'",
+  'Ruby 4.0': "a.rb:1:in 'Object#f': no (KeyError)\n\tfrom a.rb:1:in '<main>'",
+  Rails:
+    "[43de]   \n[43de] KeyError (no):\n[43de]   \n[43de] app/controllers/a_controller.rb:3:in `show'",
+  PHP: 'PHP Fatal error:  Uncaught Exception: no in a.php:1\nStack trace:\n#0 [internal function]: {closure}()\n#1 a.php(1): array_map()\n#2 {main}\n  thrown in a.php on line 1',
+  Laravel:
+    '[2027-01-01 00:15:40] production.ERROR: no {"exception":"[object] (Exception(code: 0): no at /a.php:2)\n[stacktrace]\n#0 /Job.php(98): Mail->fire()\n"} ',
+  Go: 'panic: failed to open database\n\ngoroutine 131 [running]:\ngo.uber.org/zap.(*Logger).Panic(0xc0000afe60, 0x2)\n\t/logger.go:225 +0x7f',
   Pino: JSON.stringify({ level: 50, err: { type: 'TypeError', stack: nodeTrace }, msg: 'no' }),
   structlog: JSON.stringify({ event: 'no', level: 'error', exception: traceback })
 }
 
 export const errorLevels: Readonly<Record<string, string>> = {
-  Pino: '{"level":50,"time":1,"msg":"no"}',
-  'Google Cloud': '{"message":"no","severity":"ERROR"}',
+  Pino: '{"level":50,"time":1798789565601,"pid":7,"hostname":"a","msg":"no"}',
+  'Google Cloud': '{"message": "no", "severity": "ERROR", "logging.googleapis.com/trace": ""}',
   Serilog: '{"@t":"2027-01-01T00:15:40Z","@mt":"no","@l":"Fatal"}',
   Monolog: '[2027-01-01T00:15:40.693922+00:00] production.ERROR: no [] []',
   'Monolog as JSON': '{"message":"no","context":{"level":"info"},"level":400,"level_name":"ERROR"}',
   logrus: 'time="2027-01-01T00:15:40Z" level=error msg="no INFO here"',
   structlog: '2027-01-01 00:15:40 [error    ] no                             job=7',
   zap: '2027-01-01T00:15:40.000Z\tERROR\ta.go:1\tno\t{"job": 7}',
-  nginx: '2027/01/01 00:15:40 [error] 7#7: *1 connect() refused',
-  klog: 'E0101 00:15:40.000001 1 main.go:1] no',
-  zerolog: '12:15AM \u001B[31mERR\u001B[0m no',
-  '.NET': 'fail: Worker[0]\n      no',
-  'Django Q': '00:15:40 [Q] ERROR Failed [mail] - division by zero'
+  'zap as JSON': '{"level":"panic","ts":"2027-01-01T00:15:40.589Z","caller":"a.go:161","msg":"no"}',
+  nginx:
+    '2027/01/01 00:15:40 [error] 7#7: *1 connect() failed (111: Connection refused) while connecting to upstream',
+  klog: 'E0101 00:15:40.563404   15442 memcache.go:265] "Unhandled Error" err="no"',
+  zerolog: '\u001B[90m2027-01-01T00:15:40Z\u001B[0m \u001B[31mERR\u001B[0m \u001B[1mno\u001B[0m',
+  '.NET': 'fail: Worker[0]\n      no'
 }
 
 const activeJob = '[ActiveJob] [MailJob] [b6e1]'
@@ -47,11 +61,13 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
     `${activeJob} Performing MailJob (Job ID: b6e1) from Sidekiq(default) with arguments: "charge.failed", :error, {"level":"ERROR"}`,
     `${activeJob} Error performing MailJob (Job ID: b6e1) from Sidekiq(default) in 0.15ms: KeyError (no):`,
     'Retrying MailJob in 3 seconds, due to a KeyError.',
+    'Retrying MailJob (Job ID: b6e1) after 1 attempts in 3 seconds, due to a KeyError (no).', // source
     'Discarded MailJob due to a TypeError.'
   ],
   arq: [
-    "00:14:46:   0.01s ← 7:mail ● {'sent': 9, 'failed': 1}",
-    "00:14:46:   0.01s ! 7:mail failed, KeyError: 'total'"
+    "00:14:46:   0.01s ← 7:mail ● {'sent': 9, 'failed': 1}\n00:14:46:   0.00s ↻ 7:mail retrying job in 0.00s",
+    "00:14:46:   0.01s ! 7:mail failed, KeyError: 'total'",
+    '00:14:46:   0.51s ! 7:mail max retries 1 exceeded'
   ],
   Asynq: [
     'asynq: pid=7 2027/01/01 00:14:46.000001 INFO: Starting processing',
@@ -74,8 +90,9 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
     "[PID 7] [Thread-4] [dramatiq.middleware.retries.Retries] [INFO] Retrying message '7' in 900 milliseconds."
   ],
   Hangfire: [
-    'warn: Hangfire.AutomaticRetryAttribute[0]',
-    "      Failed to process the job '7': an exception occurred. Retry attempt 1 of 10 will be performed in 00:00:24."
+    "warn: Hangfire.AutomaticRetryAttribute[0]\n      Processed the job '7': no exception occured.",
+    "      Failed to process the job '7': an exception occurred. Retry attempt 1 of 10 will be performed in 00:00:24.",
+    "      Failed to process the job '7': an exception occured. Job was automatically deleted because the retry attempt count exceeded 10."
   ],
   Laravel: [
     '  2027-01-01 00:14:46 App\\Jobs\\MailFailed ..... 3.05ms DONE',
@@ -83,7 +100,7 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
     '[2027-01-01 00:14:46][7] Failed:     App\\Jobs\\Mail'
   ],
   'Laravel as JSON': [
-    `{"level":"info",${laravel},"status":"success","exception":""}`,
+    `{"level":"info",${laravel},"status":"success","result":"deleted"}`,
     `{"level":"warning",${laravel},"status":"released_after_exception"}`,
     `{"level":"warning",${laravel},"status":"failed"}`
   ],
@@ -92,12 +109,13 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
     '      R-RETRY rabbitmq://host/mail 7 Mail'
   ],
   NServiceBus: [
-    "2027-01-01 00:14:46.515 INFO  Logging to '/app' with level Info",
-    "2027-01-01 00:14:46.515 INFO  Immediate Retry is going to retry message '590f' because of an exception:"
+    "2027-01-01 00:14:46.515 INFO  Retry will reschedule message '590f' because of a rate limit",
+    "2027-01-01 00:14:46.515 INFO  Immediate Retry is going to retry message '590f' because of an exception:",
+    "2027-01-01 00:14:46.515 WARN  Delayed Retry will reschedule message '590f' after a delay of 00:00:10 because of an exception:"
   ],
   Oban: [
     '00:14:46.515 [info] {"args":{"state":"failure"},"event":"job:stop","state":"success"}',
-    '00:14:46.515 [info] {"args":{},"event":"job:exception","state":"failure"}'
+    '00:14:46.515 [info] {"args":{},"error":"** (RuntimeError) no","event":"job:exception","state":"failure"}'
   ],
   Resque: [
     '*** got: (Job{mail} | Mail | ["job failed"])',
@@ -105,7 +123,7 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
   ],
   River: [
     'level=INFO msg="producer: Producer job counts" num_completed_jobs=9',
-    'level=WARN msg="jobexecutor.JobExecutor: Job errored; retrying" error="no" job_kind=mail'
+    'level=WARN msg="jobexecutor.JobExecutor: Job errored; retrying" error=no job_id=7 job_kind=mail'
   ],
   RQ: [
     "00:14:46 default: t.mail('ERROR: charge failed') (938c)",
@@ -118,24 +136,29 @@ export const jobLines: Readonly<Record<string, readonly [string, ...string[]]>> 
   Sidekiq: [
     `${sidekiq} INFO: done`,
     `${sidekiq} INFO: fail`,
-    `\u001B[1;34mINFO \u001B[0m ${sidekiq}: fail\r`,
-    '7 TID-2kf Mail JID-0d5f INFO: fail: 0.1 sec'
+    `\u001B[1;34mINFO \u001B[0m ${sidekiq}: fail\r`, // source
+    '7 TID-2kf Mail JID-0d5f INFO: fail: 0.1 sec' // source
   ],
   'Sidekiq as JSON': [
     '{"pid":7,"tid":"kyb","lvl":"INFO","msg":"done","ctx":{"class":"ErrorJob","jid":"98be"}}',
     '{"pid":7,"tid":"kyb","lvl":"INFO","msg":"fail","ctx":{"class":"MailJob","jid":"98be"}}'
   ],
   'Symfony Messenger': [
-    '00:14:46 INFO      [messenger] Received message App\\Error\\Mail',
-    '00:14:46 WARNING   [messenger] Error thrown while handling message Mail. Sending for retry #1 using 1000 ms delay. Error: "no"'
+    '00:14:46 INFO      [messenger] App\\Error\\Mail was handled successfully (acknowledging to transport).',
+    '00:14:46 WARNING   [messenger] Error thrown while handling message Mail. Sending for retry #1 using 1000 ms delay. Error: "Handling "Mail" failed: no" ["class" => "Mail","retryCount" => 1]',
+    '[2027-01-01T00:14:46.478291+00:00] messenger.WARNING: Error thrown while handling message {class}. Sending for retry #{retryCount} using {delay} ms delay. Error: "{error}" {"class":"Mail","retryCount":1} []'
   ]
 }
 
-/** What apps print in their own words. */
+/** Failures that only their words reveal. */
 export const failureWords: readonly string[] = [
+  "thread 'main' (15510) panicked at main.rs:1:11:", // Rust
+  'asyncio.exceptions.CancelledError', // Python
+  'Moving job to FailedJobRegistry (Work-horse terminated unexpectedly; waitpid returned 9 (signal 9); )', // RQ, source
+  "[dramatiq.middleware.retries.Retries] [WARNING] Retries exceeded for message '7'.",
+  // An app's own words.
   'job 12 failed: connection refused',
   'connection failed',
-  "thread 'worker' panicked at src/main.rs:2:5:",
   'INFO FAILED mail 7',
   "pid=7 tid=kzx WARN: NoMethodError: undefined method `total' for nil:NilClass",
   "WARN -- : undefined method 'x' (NoMethodError)",
@@ -144,7 +167,6 @@ export const failureWords: readonly string[] = [
   'WARN could not process job 7',
   'WARN job 7 timed out after 30s',
   'WARN 7 moved to the dead letter queue',
-  'Moving job to FailedJobRegistry',
   'INFO Job 7 finished with error: x',
   'INFO jid=7 class=Mail failed',
   "{ job: 7, error: 'refused' }",
@@ -197,5 +219,62 @@ export const harmlessLines: readonly string[] = [
   'INFO job counts { waiting: 0, failed: 3 }',
   'INFO job 7 ended; failed 0, failed jobs: 0',
   'Cleaning FailedJobRegistry',
+  '[43de]   \n[43de] Processing by AController#show as HTML',
+  'loaded shop.errors.PaymentError',
+  'INFO searching for Traceback (most recent call last):',
+  'Trace: x\n    at run (/a.js:1:1)',
   'x'.repeat(100_000)
 ]
+
+const psql = 'psql: error: connection to server at "192.0.2.2", port 5432 failed:'
+const psqlLookup = 'psql: error: could not translate host name "db.test" to address:'
+
+/** What each client prints when its server cannot be reached. */
+export const outages: Readonly<Record<string, readonly string[]>> = {
+  'Active Record': [
+    'connection to server at "127.0.0.1", port 5432 failed: Connection refused (ActiveRecord::ConnectionNotEstablished)'
+  ],
+  Celery: [
+    'consumer: Cannot connect to redis://127.0.0.1:6379//: Error 111 connecting to 127.0.0.1:6379.'
+  ],
+  'Connector/J': ['Communications link failure during commit(). Transaction resolution unknown.'], // source
+  curl: [
+    "curl: (7) Failed to connect to 127.0.0.1 port 81 after 0 ms: Couldn't connect to server",
+    'curl: (6) Could not resolve host: db.test'
+  ],
+  Java: ['Caused by: java.net.UnknownHostException: db.test'],
+  kubectl: [
+    'Unable to connect to the server: dial tcp: lookup db.test: no such host',
+    'Unable to connect to the server: dial tcp 192.0.2.2:80: i/o timeout'
+  ],
+  MariaDB: ["ERROR 2002 (HY000): Can't connect to server on '127.0.0.1' (115)"],
+  "Node's fetch": [
+    'ConnectTimeoutError: Connect Timeout Error (attempted address: 127.0.0.1:84, timeout: 10000ms)'
+  ],
+  'node-postgres': [
+    'Error: connect ECONNREFUSED 127.0.0.1:5432',
+    'Error: connect ETIMEDOUT 192.0.2.2:5432',
+    'Error: connect EHOSTUNREACH 192.0.2.3:5432 - Local (0.0.0.0:0)',
+    'Error: connect ENETUNREACH 192.0.2.2:5432 - Local (0.0.0.0:0)',
+    'Error: getaddrinfo ENOTFOUND db.test',
+    'Error: getaddrinfo EAI_AGAIN db.test',
+    'Error: Connection terminated due to connection timeout'
+  ],
+  PDO: ['Next PDOException: SQLSTATE[HY000] [2006] MySQL server has gone away in a.php:1'],
+  Prisma: ["Can't reach database server at `db.test:5432`"], // source
+  psql: [
+    `${psql} Connection timed out`,
+    `${psql} No route to host`,
+    `${psql} Network is unreachable`,
+    `${psql} FATAL:  the database system is starting up`,
+    `${psql} FATAL:  the database system is shutting down`,
+    `${psql} FATAL:  the database system is in recovery mode`, // source
+    `${psql} FATAL:  the database system is not yet accepting connections`, // source
+    `${psqlLookup} Name or service not known`,
+    `${psqlLookup} Temporary failure in name resolution`
+  ],
+  PyMongo: [
+    'pymongo.errors.ServerSelectionTimeoutError: 127.0.0.1:27017: [Errno 111] Connection refused'
+  ],
+  'redis-rb': ['Error connecting to Redis on 127.0.0.1:6379 (Errno::ECONNREFUSED)']
+}

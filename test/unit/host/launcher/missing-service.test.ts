@@ -1,0 +1,38 @@
+/** Which output says that another service cannot be reached. */
+import test from 'brittle'
+import {
+  reportsMissingService,
+  serviceErrors
+} from '../../../../lib/host/launcher/measure/missing-service.ts'
+import { outages } from './output-lines.ts'
+
+const lines = Object.values(outages).flat()
+
+/** Tries each alternative, also a nested one, with an empty group that shows whether it matched. */
+function unusedAlternatives({ source, flags }: RegExp): readonly string[] {
+  return [...source.matchAll(/(?<=^|\(\?:|\|)/g)].flatMap(({ index }) => {
+    const rest = source.slice(index)
+    const marked = new RegExp(`${source.slice(0, index)}(?<used>)${rest}`, `${flags}g`)
+    const matches = [...lines.join('\n').matchAll(marked)]
+    return matches.some(({ groups }) => groups?.['used'] === '') ? [] : rest.split(/[|)]/, 1)
+  })
+}
+
+test('a service that cannot be reached is recognised in the output', (t) => {
+  for (const line of lines) t.ok(reportsMissingService(`${line}\n    at main\n`), line)
+  const others = [
+    "TypeError: Cannot read properties of undefined (reading 'connect')",
+    'connected',
+    ''
+  ]
+  for (const output of others) t.absent(reportsMissingService(output), output)
+})
+
+test('every alternative of every pattern has a line', (t) => {
+  t.alike(serviceErrors.flatMap(unusedAlternatives), [])
+  t.alike(unusedAlternatives(/EPIPE|connection (?:lost|refused|reset)/i), [
+    'EPIPE',
+    'lost',
+    'reset'
+  ])
+})
