@@ -300,9 +300,13 @@ function checkComponents(packs: Proposal['packs']): void {
   }
 }
 
-/** Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. */
-export function refusePreRelease(channel: string, label: string): void {
-  if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(withoutRevision(label))) return
+/**
+ * Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. In semver, `1.2.0-1` is
+ * a pre-release too, and not a package's revision.
+ */
+export function refusePreRelease(channel: string, label: string, { isSemver = false } = {}): void {
+  const version = isSemver ? label : withoutRevision(label)
+  if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(version)) return
   throw new OtaError('USAGE', `"${label}" is a pre-release and not allowed on channel stable`, {
     hint: 'propose it on another channel, or set a different --label'
   })

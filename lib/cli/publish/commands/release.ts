@@ -130,7 +130,8 @@ async function checkLabel(
   const otaJson = await orNull(() => readOtaJson(publisher, tree.folder))
   if (label === null && otaJson === null) return
   const { version } = await new AppFolder(publisher.disk, tree.folder).packageJson()
-  refusePreRelease(channel, label ?? (otaJson?.version || tree.label || version || ''))
+  const chosen = label ?? (otaJson?.version || tree.label || null)
+  refusePreRelease(channel, chosen ?? version ?? '', { isSemver: chosen === null })
 }
 
 async function resume(

@@ -1,5 +1,6 @@
 /** Tests what the commands say and accept in each kind of network. */
 import test from 'brittle'
+import { writeFileSync } from 'node:fs'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   errorOf,
@@ -76,4 +77,13 @@ test('a pre-release is refused before the files are packed', { timeout }, async 
     t.is(errorOf(result), `"${version}" is a pre-release and not allowed on channel stable`)
     t.absent(/packing|packed|files/.test(result.stdout + result.stderr))
   }
+  // The second `npm version prerelease` writes this version.
+  signers.writeBuild('build', '1.0.0', { version: undefined })
+  writeFileSync(signers.file('build/package.json'), '{ "version": "1.0.0-1" }')
+  const release = ['release', 'file:build', '--alone', '--dry-run']
+  t.is(
+    errorOf(await signers.run('a', ...release)),
+    '"1.0.0-1" is a pre-release and not allowed on channel stable'
+  )
+  t.is((await signers.must('a', ...release, '--label', '1.0.0-1'))['label'], '1.0.0-1')
 })
