@@ -62,6 +62,7 @@ function crashingDisk(dies: FetchTask['dies']): Disk {
   const at = dies !== null && 'call' in dies ? dies : { call: Infinity, after: false }
   return new Proxy(real, {
     get(target, name: keyof Disk) {
+      if (typeof target[name] !== 'function') return target[name]
       const method = target[name] as (...args: unknown[]) => Promise<unknown>
       return async (...args: unknown[]): Promise<unknown> => {
         calls += 1
