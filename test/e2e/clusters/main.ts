@@ -1,5 +1,6 @@
 // Upgrades real clusters under writes, from an installed package and with default timers.
 import createTestnet from '@hyperswarm/testnet'
+import { execFileSync } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
 import { matrixFlags, runMatrix, select, type Case, type CaseContext } from '../install/matrix.ts'
 import { installCommands, installFlags } from '../install/package.ts'
@@ -49,6 +50,8 @@ function caseOf(
 
 const etcdCases = select(flags.members, ['3', '5']).map((size) =>
   caseOf(`etcd-${size}`, (shell, log) => {
+    // Without the program, the nodes would retry their first install until the step times out.
+    execFileSync(flags.etcd, ['--version'])
     const cluster = { ...options, size: Number(size), program: flags.etcd }
     return new EtcdScenario(shell, log, cluster).run(steps)
   })
