@@ -7,6 +7,7 @@ import { fromText } from '../../lib/core/base/bytes.ts'
 import { EDGES } from '../../lib/core/cutover/edges/edge-numbers.ts'
 import { policyTags } from '../../lib/core/records/authority/statement-body.ts'
 import { decodeOtaJson } from '../../lib/core/records/ota-json/decode.ts'
+import { comparableSettings } from '../../lib/core/records/ota-json/params.ts'
 import { Field } from '../../lib/core/records/ota-json/field.ts'
 import { Section } from '../../lib/core/rollout/plan/field-readers.ts'
 import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
@@ -166,7 +167,10 @@ test("the defaults in ota.schema.json are the validator's", (t) => {
   const skipped =
     /^(?:image|validate|activate|state\.schema|handover\.(?:drainMax|trustedProxies))\b/
   const fields = fieldsOf(otaSchema).filter(({ path }) => !skipped.test(path))
-  t.alike(changedByDefault(fields, file, decodeOta), [])
+  t.alike(
+    changedByDefault(fields, file, (value) => comparableSettings(decodeOta(value))),
+    []
+  )
 })
 
 type ReadObject = (...keys: string[]) => (key: string) => Field

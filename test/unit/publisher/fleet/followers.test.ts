@@ -74,18 +74,19 @@ test('a node that needs an invite, or whose slot is contested, is no follower', 
   )
 })
 
+const problemsOf = (isInvited: boolean) =>
+  lostServers(
+    buildNodeRows({
+      statuses: [{ key: alloc(32), ageMs: HOUR, report: makeReport({ hasStopped: false }) }],
+      census: [],
+      releases: [],
+      pool: { isOpen: false, memberOf: () => null, isContested: () => isInvited },
+      isPublic: true,
+      nowMs: HOUR,
+      ageMaxMs: 1
+    })
+  )
+
 test('a silent follower is never lost, unlike a node with an invite', (t) => {
-  const problemsOf = (isInvited: boolean) =>
-    lostServers(
-      buildNodeRows({
-        statuses: [{ key: alloc(32), ageMs: HOUR, report: makeReport({ hasStopped: false }) }],
-        census: [],
-        releases: [],
-        pool: { isOpen: false, memberOf: () => null, isContested: () => isInvited },
-        isPublic: true,
-        nowMs: HOUR,
-        ageMaxMs: 1
-      })
-    )
   t.alike([problemsOf(false).length, problemsOf(true).length], [0, 1])
 })
