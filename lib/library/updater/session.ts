@@ -134,7 +134,7 @@ export class Session extends Resource implements OnlineSession {
   /** Downloads, validates and stages a release if it is due. Throws as `fetch`. */
   async download(release: ReleaseInfo, signal: AbortSignal): Promise<void> {
     const { store, options } = this.#deps
-    const { id, label, notes } = release
+    const { id, label, notes, channel } = release
     const result = await this.#decide()
     if (result.status !== 'available' || result.release.id !== id) return
     const lock = await store.locked(() => store.hold(id))
@@ -144,7 +144,8 @@ export class Session extends Resource implements OnlineSession {
       await this.#decide((state) => {
         if (failure !== null) return afterFailure(state, failure, options.bundled !== undefined)
         if (state.current?.id === id) return state
-        return { ...state, staged: { id, label, confirmedMs: null, notes: notes || undefined } }
+        const staged = { id, label, channel, confirmedMs: null, notes: notes || undefined }
+        return { ...state, staged }
       })
     } finally {
       lock.close()

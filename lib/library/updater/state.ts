@@ -1,6 +1,6 @@
 /** The state that all instances of an app share, and its pure transitions. */
 import * as json from '../../core/records/json-format.ts'
-import { isOlderRelease } from '../../core/base/version-order.ts'
+import { isLowerVersion, isOlderRelease } from '../../core/base/version-order.ts'
 import type { FailureCause, SubscribeOptions } from '../subscribe/subscribe-types.ts'
 
 export interface StoredVersion {
@@ -9,6 +9,8 @@ export interface StoredVersion {
   /** When the app first confirmed it, in unix ms; null while it is on trial. */
   readonly confirmedMs: number | null
   readonly notes?: string | undefined
+  /** The channel that it was downloaded from. Versions before 0.31.0 did not record that. */
+  readonly channel?: string | undefined
   /** A run of it has ended well. */
   readonly hasRun?: boolean | undefined
 }
@@ -65,6 +67,8 @@ export interface UpdaterState {
 const failuresMax = 16
 /** This many crashes in a row fail a version, and as many bad ends make it look for a fix. */
 const streakMax = 3
+/** As `npm version prerelease` writes it. On the channel `stable`, such a label is a revision. */
+const numberedPreRelease = /^[\d.]+-\d+$/
 
 const version = json.nullable(
   json.object<StoredVersion>({
@@ -72,6 +76,7 @@ const version = json.nullable(
     label: ['label', json.string],
     confirmedMs: ['confirmedMs', json.nullable(json.number)],
     notes: ['notes', json.optional(json.string)],
+    channel: ['channel', json.optional(json.string)],
     hasRun: ['hasRun', json.optional(json.boolean)]
   })
 )
@@ -168,8 +173,11 @@ export function afterInstaller(
   { version: bundled, channel }: Pick<SubscribeOptions, 'channel'> & { readonly version?: string }
 ): UpdaterState {
   if (bundled === undefined || bundled === state.bundled) return state
-  return withoutOlder({ ...state, bundled }, ({ label }) =>
-    isOlderRelease({ label, channel }, bundled)
+  return withoutOlder({ ...state, bundled }, ({ label, channel: source }) =>
+    // A revision that is dropped by mistake is downloaded again, but a pre-release would stay.
+    source === undefined && numberedPreRelease.test(label)
+      ? isLowerVersion(label, bundled)
+      : isOlderRelease({ label, channel: source ?? channel }, bundled)
   )
 }
 

@@ -21,12 +21,29 @@ test('a revision is newer than its bundled version on stable, and a pre-release 
     const release = { id: 'a', label, channel } as ReleaseInfo
     const offer = { status: 'available', release, reason: '' } as const
     const result = new BundledVersion(options, noop).protect(offer, [release])
-    const current = { id: 'a', label, confirmedMs: 1 }
+    const current = { id: 'a', label, channel, confirmedMs: 1 }
     const state = afterInstaller({ ...emptyState('network'), current }, options)
     t.alike(
       [result === offer, state.current === current],
       [isNewer, isNewer],
       `${version} ${label}`
     )
+  }
+})
+
+test('an installer judges a download by the channel that it came from', (t) => {
+  for (const [source, channel, label, version, isKept] of [
+    ['beta', 'stable', '1.2.0-1', '1.2.0', false],
+    ['beta', 'stable', '1.2.1-1', '1.2.0', true],
+    ['stable', 'beta', '1.2.0-1', '1.2.0', true],
+    // Stored by an earlier version.
+    [undefined, 'stable', '1.2.0-1', '1.2.0', false],
+    [undefined, 'stable', '1.2.0-10', '1.2.0-2', true],
+    [undefined, 'stable', '1.2.0-r10', '1.2.0-r9', true],
+    [undefined, 'stable', '1.2.0-1ubuntu2', '1.2.0', true]
+  ] as const) {
+    const current = { id: 'a', label, channel: source, confirmedMs: 1 }
+    const state = afterInstaller({ ...emptyState('network'), current }, { version, channel })
+    t.is(state.current === current, isKept, `${label} from ${source}, installing ${version}`)
   }
 })
