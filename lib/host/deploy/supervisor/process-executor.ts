@@ -402,7 +402,11 @@ export class ProcessExecutor {
     const graceMs = drain
       ? graceOf(spec ?? defaultStopSettings)
       : rollbackGraceOf(this.#running[slot])
-    const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
+    const limits = {
+      lingerMs,
+      drainMaxMs: drainMaxMs + Math.ceil(this.#traffic.unusedWarmMs(slot)),
+      stallMaxMs: spec?.stallMaxMs
+    }
     this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
   }
 

@@ -31,6 +31,9 @@ export class TrafficWatch {
   #sinceMs = 0
   /** A release that sets `warm` relies on its standby, even if clients stay there. */
   #keepsStandby = false
+  #warmMs = 0
+  /** The standby whose clients need its stop signal, so that `warm` ends early. */
+  #stoppedEarly: SlotName | null = null
   /** When most clients were last seen on the replaced version; null if they are not awaited. */
   #absentMs: number | null = null
   #cancel: () => void = noop
@@ -44,13 +47,22 @@ export class TrafficWatch {
     if (this.#live === live) return
     this.#live = live
     this.#keepsStandby = spec?.isWarmExplicit ?? (spec?.warmMs ?? 0) > defaultWarmMs
+    this.#warmMs = spec?.warmMs ?? 0
+    this.#stoppedEarly = null
     this.#sinceMs = this.#deps.clock.steadyMs()
     this.#absentMs = null
     this.#schedule(live)
   }
 
+  /** What is left of `warm` for a standby that is stopped early. Its calls may still use that time. */
+  unusedWarmMs(slot: SlotName): number {
+    if (slot !== this.#stoppedEarly) return 0
+    return Math.max(0, this.#sinceMs + this.#warmMs - this.#deps.clock.steadyMs())
+  }
+
   close(): void {
     this.#live = null
+    this.#stoppedEarly = null
     this.#cancel()
   }
 
@@ -73,6 +85,7 @@ export class TrafficWatch {
     const replaced = traffic?.[otherSlot(live)]
     const staying = replaced?.staying ?? 0
     const needsSignal = replaced?.needsSignal === true && !this.#keepsStandby
+    if (needsSignal) this.#stoppedEarly = otherSlot(live)
     const wasAwaited = this.#absentMs !== null
     const isAbsent = staying > (traffic?.[live].open ?? 0) && nowMs - this.#sinceMs < waitMaxMs
     if (isAbsent) this.#absentMs = nowMs

@@ -78,6 +78,23 @@ test('a standby whose clients need its stop signal is stopped at once', async (t
   })
 })
 
+test('the calls of a standby that is stopped early get the rest of the warm period', async (t) => {
+  for (const [needsSignal, handover, expected] of [
+    [true, {}, 57],
+    [false, {}, 0],
+    [true, { warm: 60 }, 0]
+  ] as const) {
+    const traffic = { a: { staying: 1, needsSignal }, b: { open: 0 } }
+    const view = async () => ({ slots: { a: {}, b: {} }, traffic }) as never
+    const clock = new DrivenClock()
+    const watch = new TrafficWatch({ clock, client: { view }, emit: () => {} })
+    watch.start('b', storedSpec(handover))
+    await clock.drive(3 * SECOND)
+    t.alike([watch.unusedWarmMs('a'), watch.unusedWarmMs('b')], [expected * SECOND, 0])
+    watch.close()
+  }
+})
+
 test('an explicit warm period is kept, although clients need the stop signal', async (t) => {
   const old = { staying: 1, needsSignal: true }
   t.is((await playTrial(old, Infinity, 0, storedSpec({}))).warm, 1)
