@@ -10,7 +10,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
 import type { Draft } from '../drafts/request.ts'
-import { diffDocuments } from '../pack/diff.ts'
+import { diffDocuments } from '../../core/artifact/diff.ts'
 import {
   decodeOpenRequest,
   encodeOpenRequest,

@@ -5,7 +5,7 @@ import type { Manifest } from '../../core/artifact/manifest.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { compilePlan, presets } from '../../core/rollout/plan/presets.ts'
-import type { FileChanges, FileLine } from './diff.ts'
+import type { FileChanges, FileLine } from '../../core/artifact/diff.ts'
 
 const hashedBundle =
   /(?:[.-](?=[\w-]{0,7}[\dA-Z])[\w-]{8,}|\/(?=\w{0,7}\d)[\w~-]{8,})(?:\.chunk)?\.(?:m?js|css)$/

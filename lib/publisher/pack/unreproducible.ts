@@ -2,7 +2,7 @@ import type { Pack } from '../../core/artifact/pack.ts'
 import { toHex } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
-import { changedPaths } from './diff.ts'
+import { changedPaths } from '../../core/artifact/diff.ts'
 
 type Build = Pick<Pack, 'manifest' | 'treeDigest'>
 

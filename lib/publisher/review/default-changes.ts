@@ -2,7 +2,7 @@
 import { fromText } from '../../core/base/bytes.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import { diffDocuments, type Difference } from '../pack/diff.ts'
+import { diffDocuments, type Difference } from '../../core/artifact/diff.ts'
 
 const run = ['a']
 /** Has each optional section, with only the values that it requires. */

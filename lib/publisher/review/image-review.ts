@@ -12,7 +12,7 @@ import {
   type DescribedFile,
   type Difference,
   type FileChanges
-} from '../pack/diff.ts'
+} from '../../core/artifact/diff.ts'
 import { decodeOnce } from '../pack/check-image-tree.ts'
 
 export interface ImageContent {

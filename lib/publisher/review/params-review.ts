@@ -14,7 +14,7 @@ import {
 import type { OtaJson, ParamValues, Restart } from '../../core/records/ota-json/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
-import { changedPaths, type Difference } from '../pack/diff.ts'
+import { changedPaths, type Difference } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
 import { cachedManifest, cachedOtaJson, paramsFile } from '../pack/pack.ts'
 import { matchingArtifact, previousRelease } from '../pack/previous-release.ts'

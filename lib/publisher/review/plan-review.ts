@@ -21,7 +21,7 @@ import {
   type Preset
 } from '../../core/rollout/plan/presets.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
-import { diffDocuments, type Difference } from '../pack/diff.ts'
+import { diffDocuments, type Difference } from '../../core/artifact/diff.ts'
 import { withAssetPrefetch } from '../pack/asset-rollout.ts'
 import { metricsOf, stopsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { strataOf } from '../../core/records/authority/strata-extension.ts'

@@ -22,7 +22,12 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { assetWarnings } from '../pack/asset-rollout.ts'
-import { compareManifests, diffDocuments, type Difference, type FileChanges } from '../pack/diff.ts'
+import {
+  compareManifests,
+  diffDocuments,
+  type Difference,
+  type FileChanges
+} from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'

@@ -36,7 +36,7 @@ import {
 } from '../../../core/records/authority/revoked-claims.ts'
 import { forcedChange } from '../../../core/records/authority/variables.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
-import type { FileLine } from '../../../publisher/pack/diff.ts'
+import type { FileLine } from '../../../core/artifact/diff.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'

@@ -1,6 +1,6 @@
 /** Diffs manifests and structured documents for review. */
-import { hashKey, toHex } from '../../core/base/bytes.ts'
-import type { Manifest, TreeEntry } from '../../core/artifact/manifest.ts'
+import { hashKey, toHex } from '../base/bytes.ts'
+import type { Manifest, TreeEntry } from './manifest.ts'
 
 /** A tree entry in display form. */
 export interface FileLine {
