@@ -1,5 +1,5 @@
 /** Reads selected series from the Prometheus and OpenMetrics text formats. */
-import type { ScrapedMetric, Selector } from './ota-json/types.ts'
+import type { MetricSource, ScrapedMetric, Selector } from './ota-json/types.ts'
 
 /** Values by label set. */
 type Samples = ReadonlyMap<string, number>
@@ -29,11 +29,33 @@ export function parseSeries(text: string): { series: Selector; rest: string } | 
   return rest.startsWith('}') ? { series: { name, labels }, rest: rest.slice(1) } : null
 }
 
-/** Skips malformed lines and values that are not finite. */
-export function scrape(lines: readonly string[], metric: ScrapedMetric, atMs: number): Scraped {
-  if ('gauge' in metric) return { atMs, values: select(lines, metric.gauge), per: null }
-  const per = metric.per === null ? null : select(lines, metric.per)
-  return { atMs, values: select(lines, metric.counter), per }
+/** Skips malformed lines and values that are not finite. `printed` has the numbers of commands. */
+export function scrape(
+  lines: readonly string[],
+  metric: ScrapedMetric,
+  atMs: number,
+  printed: ReadonlyMap<MetricSource, number> = new Map()
+): Scraped {
+  const samplesOf = (source: MetricSource): Samples => {
+    if ('name' in source) return select(lines, source)
+    const value = printed.get(source)
+    return new Map(value === undefined ? [] : [['', value]])
+  }
+  if ('gauge' in metric) return { atMs, values: samplesOf(metric.gauge), per: null }
+  return { atMs, values: samplesOf(metric.counter), per: metric.per && samplesOf(metric.per) }
+}
+
+/** The one number in a command's output, or null. JSON-RPC replies often quote it, or use hex. */
+export function parsePrintedNumber(output: string): number | null {
+  const [, , text] =
+    /^("?)([+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+)\1$/i.exec(output.trim()) ?? []
+  return Number.isFinite(Number(text)) ? Number(text) : null
+}
+
+/** As it is written in `ota.json`. */
+export function formatSelector({ name, labels }: Selector): string {
+  const parts = labels.map((one) => `${one.name}${one.isNegated ? '!=' : '='}"${one.value}"`)
+  return parts.length === 0 ? name : `${name}{${parts.join()}}`
 }
 
 /** Many clients omit a counter until its first increase, so a ratio needs only its denominator. */

@@ -40,6 +40,7 @@ import { ProcessMonitor } from './supervisor/process-monitor.ts'
 import { BackgroundJobs, type BackgroundCommand } from './background-jobs.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { FileTimes } from './home/file-times.ts'
+import { TestRunner } from './health/test-runner.ts'
 import { HomeRepair } from './repair/home-repair.ts'
 import { ReleaseFolders } from './install/release-folders.ts'
 import { isLoaded } from './supervisor/control.ts'
@@ -123,6 +124,7 @@ export class Deployer extends Resource {
     const parts = this.#parts()
     this.traffic = new AppMeasurements({
       ...parts,
+      commands: new TestRunner(parts),
       measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
     })
     this.repair = new HomeRepair(parts)

@@ -23,7 +23,11 @@ import {
 import { processHealthSince, processesSince } from '../../core/records/ota-json/process-section.ts'
 import { stopTargetSince } from '../../core/records/ota-json/stop-target.ts'
 import { probeKinds } from '../../core/records/ota-json/probes.ts'
-import { metricsSince } from '../../core/records/ota-json/metrics-section.ts'
+import {
+  metricCommands,
+  metricCommandsSince,
+  metricsSince
+} from '../../core/records/ota-json/metrics-section.ts'
 import { peerTestSince, verifySince } from '../../core/records/ota-json/service-sections.ts'
 import { writableSince } from '../../core/records/ota-json/state-sections.ts'
 
@@ -47,6 +51,11 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  {
+    version: metricCommandsSince,
+    feature: 'a reading from a command',
+    isUsed: ({ metrics }) => metricCommands(metrics).length > 0
+  },
   { version: writableSince, feature: 'writable', isUsed: ({ writable }) => writable !== undefined },
   { version: peerTestSince, feature: 'verify.peer', isUsed: (ota) => ota.peerTest !== undefined },
   {

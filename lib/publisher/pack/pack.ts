@@ -14,6 +14,7 @@ import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { requiredVersion, type RequiredVersion } from '../../core/artifact/required-version.ts'
 import { imageMetadataFile } from '../../core/records/image/metadata.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
+import { metricCommands } from '../../core/records/ota-json/metrics-section.ts'
 import { decodeParams, keepParams } from '../../core/records/ota-json/params.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
@@ -81,6 +82,8 @@ export async function packFolder(
   if (image === null) await checkProgram('verify.run', otaJson.verify?.run[0] ?? '', tree)
   for (const key of image === null ? (['address', 'run'] as const) : [])
     await checkProgram(`verify.peer.${key}`, otaJson.peerTest?.[key][0] ?? '', tree)
+  for (const { name, run } of image === null ? metricCommands(otaJson.metrics) : [])
+    await checkProgram(`metrics.read.${name}`, run[0] ?? '', tree)
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   if (otaJson.writable !== undefined) {

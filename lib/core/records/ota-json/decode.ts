@@ -102,7 +102,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     stop: { signal: signal ?? 'SIGTERM', timeoutMs: timeoutMs ?? 30_000, ...target },
     listen,
     health: readHealth(get('health'), { listen, ...scope }),
-    ...readMetrics(get, listen),
+    ...readMetrics(get, listen, scope),
     handover,
     state: dataState ?? readState(get('state'), isImage),
     ...get('persist').or({}, (field) => ({ persist: readPersist(field) })),

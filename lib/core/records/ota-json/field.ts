@@ -31,6 +31,10 @@ export class Field {
     return typeof this.#value === 'string'
   }
 
+  get isList(): boolean {
+    return isList(this.#value)
+  }
+
   get isObject(): boolean {
     return this.#value instanceof Map
   }

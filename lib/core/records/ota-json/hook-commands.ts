@@ -1,4 +1,5 @@
 import type { Argv, OtaJson } from './types.ts'
+import { metricCommands } from './metrics-section.ts'
 import type { Probe } from './probes.ts'
 
 export interface HookCommand {
@@ -21,6 +22,7 @@ export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
     ['verify', otaJson.verify?.run ?? null],
     ['verify peer address', otaJson.peerTest?.address ?? null],
     ['verify peer', otaJson.peerTest?.run ?? null],
+    ...metricCommands(otaJson.metrics).map(({ name, run }) => [`metric ${name}`, run] as const),
     ['migrate', migrate?.run ?? null],
     ['migrate down', migrate?.down ?? null],
     ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],

@@ -104,7 +104,7 @@ export function defaultProbe(listen: ProbeScope['listen']): Probe {
 
 /** An app that needs headers from the release's probe needs them from every request to that port. */
 export function withInheritedHeaders<
-  T extends { readonly listen: string; readonly headers?: RequestHeaders }
+  T extends { readonly listen?: string; readonly headers?: RequestHeaders }
 >(request: T, probe: Probe): T {
   if (probe.tag !== 'http' || probe.listen !== request.listen || probe.headers === undefined)
     return request

@@ -69,20 +69,27 @@ export interface Selector {
   }[]
 }
 
+/** Series of the metrics page, or a command that prints one number. */
+export type MetricSource = Selector | { readonly run: Argv }
+
 /** A gauge, or the increase of a counter per second or per increase of another counter. */
 export type ScrapedMetric = {
   readonly name: string
   readonly scale: number
   /** The direction of a regression. Without it, the reading is compared only if a plan names it. */
   readonly bad?: 'down' | 'up'
-} & ({ readonly gauge: Selector } | { readonly counter: Selector; readonly per: Selector | null })
+} & (
+  | { readonly gauge: MetricSource }
+  | { readonly counter: MetricSource; readonly per: MetricSource | null }
+)
 
-/** The app's Prometheus endpoint and the metrics to read from it. */
+/** The app's readings, and its Prometheus endpoint. */
 export interface MetricsEndpoint {
   /** Absent for the key `x-upswell-metrics`, which older nodes accept too. */
   readonly key?: 'metrics'
-  readonly listen: string
-  readonly path: string
+  /** Both are absent if every reading comes from a command. */
+  readonly listen?: string
+  readonly path?: string
   readonly headers?: RequestHeaders
   readonly intervalMs: number
   readonly read: readonly ScrapedMetric[]

@@ -1,3 +1,4 @@
+import { assert } from '../../../core/base/assert.ts'
 import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type {
@@ -16,14 +17,16 @@ import type { LauncherView, ProcessesView, SlotRequests, SlotView } from '../../
 import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
-import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
+import { readOtaJson } from '../spec/runspec.ts'
 import { readLastError, readLogEnd } from '../diagnostics/log-end.ts'
-import type { ExternalApp } from '../runner/runner.ts'
-import type { MetricScraper } from './metric-scraper.ts'
+import type { TestRunner } from '../health/test-runner.ts'
+import type { ExternalApp, RunCommand } from '../runner/runner.ts'
+import type { MetricScraper, Reading } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
+import { isSelected } from '../spec/processes.ts'
 import { measureWorker, workerNames } from './worker-measurements.ts'
-import type { HomeContext } from '../spec/installation.ts'
+import { readInstallation, type HomeContext } from '../spec/installation.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
 
@@ -31,6 +34,8 @@ interface MeasurementDeps extends HomeContext {
   readonly launcher: () => Launcher
   /** The leader of the process group to measure; by default the slot's own process. */
   readonly measuredPid?: (slot: 'a' | 'b', view: SlotView) => number | null
+  /** Runs the commands from which readings come. */
+  readonly commands?: Pick<TestRunner, 'exec'>
   /** Receives every reading of a named metric. */
   readonly onMetric?: MetricListener
 }
@@ -127,11 +132,17 @@ export class AppMeasurements implements TrafficPort {
     return error ?? (await orNull(() => readLogEnd(this.#deps))) ?? own
   }
 
-  /** Starts to scrape each running process whose release declares a Prometheus endpoint. */
+  /** Starts to scrape each running process whose release declares readings. */
   startScraping(): void {
     for (const slot of ['a', 'b'] as const) {
       this.#startScraper(slot).catch((error: unknown) => this.#onScrapeError(slot, error))
     }
+  }
+
+  /** Takes the readings of a slot at once, without counting them. Null if that is not possible. */
+  async readNow(slot: 'a' | 'b'): Promise<readonly Reading[] | null> {
+    await this.#startScraper(slot)
+    return (await this.#scrapers.get(slot)?.scraper.read()) ?? null
   }
 
   close(): void {
@@ -140,31 +151,43 @@ export class AppMeasurements implements TrafficPort {
   }
 
   async #startScraper(slot: 'a' | 'b'): Promise<void> {
-    const { disk, home } = this.#deps
-    const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
-    if (pid === null) return
+    const running = (await this.#view())?.slots[slot] ?? null
+    if (running === null || running.pid === null) return
+    const { release, gen, pid, ports } = running
     const endpoint = await this.#endpointOf(release)
     if (endpoint === null) return
-    const { listen } = await readRunSpec(disk, home.runSpec(release))
+    const app = { ...(await readInstallation(this.#deps, { release, gen })), slot, pid, ports }
+    if (!isSelected(app.spec, mainProcess)) return
     const { MetricScraper, locateProcess } = await import('./metric-scraper.ts')
     if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
     this.#scrapers.get(slot)?.scraper.stop()
-    const entry = listen.find(({ name }) => name === endpoint.listen)
+    const entry = app.spec.listen.find(({ name }) => name === endpoint.listen)
     const locate = async () => locateProcess(await this.#view(), { slot, pid }, entry)
-    const options = { ...this.#deps, slot, endpoint, locate, onMetric: this.addMetric }
+    const run: RunCommand = async (argv, { timeMs, ...bounds }) => {
+      const { commands } = this.#deps
+      assert(commands !== undefined, 'readings from commands have a runner')
+      return await commands.exec(app, { release, run: argv, timeoutMs: timeMs }, bounds)
+    }
+    const onReadings = (readings: readonly Reading[]): void => this.#addReadings(release, readings)
+    const options = { ...this.#deps, slot, endpoint, locate, run, onReadings }
     this.#scrapers.set(slot, { pid, scraper: new MetricScraper(options) })
   }
 
-  async #scrapeExternal({ slot, release, addresses }: ExternalApp, signal: AbortSignal) {
+  async #scrapeExternal({ slot, release, addresses, run }: ExternalApp, signal: AbortSignal) {
     const endpoint = await this.#endpointOf(release)
-    const address = addresses[endpoint?.listen ?? '']
-    if (endpoint === null || address === undefined) return
+    if (endpoint === null) return
     const { MetricScraper } = await import('./metric-scraper.ts')
     if (signal.aborted) return
-    const locate = async () => ({ release, address })
-    const options = { ...this.#deps, slot, endpoint, locate, onMetric: this.addMetric }
+    const locate = async () => ({ address: addresses[endpoint.listen ?? ''] ?? '' })
+    const onReadings = (readings: readonly Reading[]): void => this.#addReadings(release, readings)
+    const options = { ...this.#deps, slot, endpoint, locate, run, onReadings }
     const scraper = new MetricScraper(options)
     signal.addEventListener('abort', () => scraper.stop())
+  }
+
+  #addReadings(release: string, readings: readonly Reading[]): void {
+    for (const { metric, value } of readings)
+      if (value !== null) this.addMetric({ release, name: metric.name, value })
   }
 
   async #endpointOf(release: string): Promise<MetricsEndpoint | null> {

@@ -1,49 +1,81 @@
 import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
+import { errorMessage } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
+import { sourcesOf } from '../../../core/records/ota-json/metrics-section.ts'
+import type {
+  Argv,
+  MetricSource,
+  MetricsEndpoint,
+  ScrapedMetric
+} from '../../../core/records/ota-json/types.ts'
 import {
+  formatSelector,
   isPresent,
+  parsePrintedNumber,
   readingOf,
   scrape,
   type Scraped
 } from '../../../core/records/prometheus-text.ts'
-import { MIB } from '../../../core/base/units.ts'
+import { MIB, SECOND } from '../../../core/base/units.ts'
 import { mergeHeaders, type RequestHeaders } from '../../../core/records/ota-json/probe-headers.ts'
 import type { LauncherView } from '../../launcher/types.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
 import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
+import { describeExit } from '../../system/run-bounded.ts'
+import { errnoOf } from '../../system/system-errors.ts'
+import type { RunCommand } from '../runner/runner.ts'
 import { toLoopback } from '../supervisor/app-process.ts'
-import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { ProxyProtocol } from '../../../core/records/ota-json/probes.ts'
 import type { HomeContext } from '../spec/installation.ts'
 
+/** Where the metrics page is; the address is empty if the release has no page. */
+interface PageLocation {
+  readonly address: string
+  readonly proxyProtocol?: ProxyProtocol | undefined
+}
+
 /** Where to scrape now. `shared`: an answer could be another version's. */
-export type ScrapeTarget =
-  | {
-      readonly release: string
-      readonly address: string
-      readonly proxyProtocol?: ProxyProtocol | undefined
-    }
-  | 'unknown'
-  | 'shared'
-  | 'gone'
+type ScrapeTarget = PageLocation | 'unknown' | 'shared' | 'gone'
+
+/** Why a reading could not be taken. */
+interface ReadFailure {
+  /** It may leave the machine, so it has neither addresses nor output. */
+  readonly cause: string
+  /** The last lines of a command. */
+  readonly output: string
+  /** The app offers its page, but the node cannot take it. */
+  readonly exceedsLimit?: true
+}
+
+export interface Reading {
+  readonly metric: ScrapedMetric
+  /** Null after a failure, and for a counter until it has been read twice. */
+  readonly value: number | null
+  readonly failure: ReadFailure | null
+}
 
 interface ScraperOptions extends Pick<HomeContext, 'clock' | 'log'> {
   readonly slot: 'a' | 'b'
   readonly endpoint: MetricsEndpoint
   readonly locate: () => Promise<ScrapeTarget>
-  readonly onMetric: MetricListener
+  readonly run: RunCommand
+  readonly onReadings: (readings: readonly Reading[]) => void
 }
 
-/** Turns the Prometheus endpoint of one version into readings, until that is gone. */
+const commandTimeoutMs = 10 * SECOND
+const printedMax = 256
+const tooLarge = 'the page is larger than 4 MiB'
+const noSeries = 'the page has no series '
+
+/** Takes the readings of one version from its Prometheus endpoint and its commands, until it is gone. */
 export class MetricScraper {
   readonly #options: ScraperOptions
   readonly #previous = new Map<string, Scraped>()
-  #problem: string | null = null
+  readonly #stopping = new AbortController()
+  #problem = ''
   #cancel: () => void = () => undefined
-  #isStopped = false
 
   constructor(options: ScraperOptions) {
     this.#options = options
@@ -51,54 +83,109 @@ export class MetricScraper {
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#stopping.abort()
     this.#cancel()
   }
 
-  #schedule(): void {
-    if (this.#isStopped) return
-    const { clock, endpoint } = this.#options
-    this.#cancel = clock.after(endpoint.intervalMs, () => {
-      this.#poll().then(() => this.#schedule(), inBackground)
-    })
-  }
-
-  async #poll(): Promise<void> {
-    const { log, slot, endpoint, locate } = this.#options
+  /** Takes each reading once. Null if they could not be attributed to this version. */
+  async read(): Promise<readonly Reading[] | null> {
+    const { endpoint, locate } = this.#options
     const target = await locate()
     if (target === 'gone') this.stop()
     if (target === 'shared') this.#previous.clear()
-    if (typeof target === 'string') return
-    const { release, address, proxyProtocol } = target
-    const options = { headers: endpoint.headers, proxyProtocol }
-    const problem = await fetchMetrics(address, endpoint.path, options).then(
-      (page) => this.#record(release, page),
-      (error: Error) => error.message
-    )
-    if (problem !== null && problem !== this.#problem && !this.#isStopped) {
-      log('metrics-not-read', { slot, message: `GET ${address}${endpoint.path}: ${problem}` })
-    }
-    this.#problem = problem
+    if (typeof target === 'string') return null
+    const hasSeries = endpoint.read.flatMap(sourcesOf).some((source) => 'name' in source)
+    const page = hasSeries ? this.#fetchPage(target) : Promise.resolve([])
+    const readings = await Promise.all(endpoint.read.map((metric) => this.#take(metric, page)))
+    if (this.#stopping.signal.aborted) return null
+    this.#logFailures(readings, target, await page)
+    return readings
   }
 
-  /** Returns a description of the metrics that the page lacks, or null. */
-  #record(release: string, page: string): string | null {
-    if (this.#isStopped) return null
-    const lines = page.split('\n')
-    const missing: string[] = []
-    for (const metric of this.#options.endpoint.read) {
-      const { name } = metric
-      const scraped = scrape(lines, metric, this.#options.clock.steadyMs())
-      const value = readingOf(metric, scraped, this.#previous.get(name))
-      if (value !== null) this.#options.onMetric({ release, name, value })
-      if (isPresent(scraped)) this.#previous.set(name, scraped)
-      else missing.push(name)
+  #schedule(): void {
+    if (this.#stopping.signal.aborted) return
+    const { clock, endpoint, onReadings } = this.#options
+    this.#cancel = clock.after(endpoint.intervalMs, () => {
+      this.read().then((readings) => {
+        if (readings !== null) onReadings(readings)
+        this.#schedule()
+      }, inBackground)
+    })
+  }
+
+  async #fetchPage({ address, proxyProtocol }: PageLocation): Promise<string[] | Error> {
+    const { path = '', headers } = this.#options.endpoint
+    return await fetchMetrics(address, path, { headers, proxyProtocol }).then(
+      (page) => page.split('\n'),
+      (error: Error) => error
+    )
+  }
+
+  async #take(metric: ScrapedMetric, page: Promise<string[] | Error>): Promise<Reading> {
+    const { clock, endpoint } = this.#options
+    const failed = (failure: ReadFailure): Reading => ({ metric, value: null, failure })
+    const sources = sourcesOf(metric)
+    const printed = new Map<MetricSource, number>()
+    for (const source of sources) {
+      if (!('run' in source)) continue
+      const result = await this.#runCommand(source.run)
+      if (typeof result !== 'number') return failed(result)
+      printed.set(source, result)
     }
-    return missing.length === 0 ? null : `no series for ${missing.join(', ')}`
+    const series = sources.findLast((source) => 'name' in source)
+    const lines = series === undefined ? [] : await page
+    if (lines instanceof Error) {
+      const cause = `GET ${endpoint.path}: ${errnoOf(lines) ?? lines.message}`
+      return failed({
+        cause,
+        output: '',
+        ...(lines.message === tooLarge && { exceedsLimit: true })
+      })
+    }
+    const scraped = scrape(lines, metric, clock.steadyMs(), printed)
+    if (series !== undefined && !isPresent(scraped))
+      return failed({ cause: `${noSeries}${formatSelector(series)}`, output: '' })
+    const value = readingOf(metric, scraped, this.#previous.get(metric.name))
+    this.#previous.set(metric.name, scraped)
+    return { metric, value, failure: null }
+  }
+
+  async #runCommand(argv: Argv): Promise<number | ReadFailure> {
+    let printed = ''
+    const onStdout = (text: string): void => {
+      if (printed.length <= printedMax) printed += text
+    }
+    const bounds = { timeMs: commandTimeoutMs, signal: this.#stopping.signal, onStdout }
+    try {
+      const { end, output } = await this.#options.run(argv, bounds)
+      if (end.exit !== 0 || end.timedOut)
+        return { cause: `its command ${describeExit(end, commandTimeoutMs)}`, output }
+      const value = printed.length > printedMax ? null : parsePrintedNumber(printed)
+      const instead = printed.trim() === '' ? 'nothing' : 'something other than one number'
+      return value ?? { cause: `its command printed ${instead}`, output }
+    } catch (error) {
+      return { cause: 'its command could not be started', output: errorMessage(error) }
+    }
+  }
+
+  /** Logs each failure once for as long as it lasts. */
+  #logFailures(readings: readonly Reading[], { address }: PageLocation, page: unknown): void {
+    const { log, slot, endpoint } = this.#options
+    const failedWith = (prefix: string): readonly Reading[] =>
+      readings.filter(({ failure }) => failure?.cause.startsWith(prefix) === true)
+    const missing = failedWith(noSeries).map(({ metric }) => metric.name)
+    const request = `GET ${address}${endpoint.path}`
+    const message = [
+      ...(page instanceof Error ? [`${request}: ${page.message}`] : []),
+      ...(missing.length > 0 ? [`${request}: no series for ${missing.join(', ')}`] : []),
+      ...failedWith('its command').map(({ metric, failure }) => `${metric.name}: ${failure?.cause}`)
+    ].join('; ')
+    if (message !== '' && message !== this.#problem) log('metrics-not-read', { slot, message })
+    this.#problem = message
   }
 }
 
-/** The address of the process `pid`, given its listen entry. */
+/** The metrics page of the process `pid`, given the listen entry that has the page, if any. */
 export function locateProcess(
   view: LauncherView | null,
   { slot, pid }: { readonly slot: 'a' | 'b'; readonly pid: number },
@@ -106,12 +193,16 @@ export function locateProcess(
 ): ScrapeTarget {
   if (view === null) return 'unknown'
   const running = view.slots[slot]
-  if (running?.pid !== pid || running.status !== 'up' || entry === undefined) return 'gone'
+  if (running?.pid !== pid || running.status !== 'up') return 'gone'
+  if (entry === undefined)
+    return isAttributable(view, slot, Object.keys(running.ports).length > 0)
+      ? { address: '' }
+      : 'shared'
   const port = running.ports[entry.name]
   if (!isAttributable(view, slot, port !== undefined)) return 'shared'
   const shared = view.listens[entry.name] ?? entry.address
   const address = port === undefined ? toLoopback(shared) : `${running.host ?? '127.0.0.1'}:${port}`
-  return { release: running.release, address, proxyProtocol: entry.proxyProtocol }
+  return { address, proxyProtocol: entry.proxyProtocol }
 }
 
 /** Beside another version, a process must receive traffic and be the only one on its port. */
@@ -152,7 +243,7 @@ export async function fetchMetrics(
     let text = ''
     for await (const part of response.setEncoding('utf8')) {
       text += String(part)
-      if (text.length > pageBytesMax) throw new Error('the page is larger than 4 MiB')
+      if (text.length > pageBytesMax) throw new Error(tooLarge)
     }
     return text
   } finally {

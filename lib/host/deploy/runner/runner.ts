@@ -145,7 +145,14 @@ export interface ExternalApp {
   readonly release: string
   /** `host:port` by listen name. */
   readonly addresses: Readonly<Record<string, string>>
+  readonly run: RunCommand
 }
+
+/** Runs a command of a release with the app's user and environment. */
+export type RunCommand = (
+  argv: Argv,
+  bounds: Pick<CommandBounds, 'timeMs' | 'signal' | 'onStdout'>
+) => Promise<CommandResult>
 
 /** The part of a runner that lives as long as the deployer. */
 export interface RunnerService {

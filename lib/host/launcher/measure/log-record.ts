@@ -19,15 +19,22 @@ const maxPrefixLength = 160
 const levelKey = /^(?:(?:log[._]?)?level(?:_?name)?|lvl|severity(?:_?text)?|@l(?:evel)?)$/i
 const messageKey = /^(?:msg|@?message|event|@mt?)$/i
 const levelWords = [
-  /\b(TRACE|DEBUG|DBG|INFO?|NOTICE|LOG|WARN(?:ING)?|WRN|ERR(?:OR)?|FATAL|FTL|CRIT(?:ICAL)?|SEVERE|PANIC)\b(?!$)/,
-  /(?:^|[[<.\t]|\d )(trace|debug|info|notice|warn(?:ing)?|error|fail|fatal|crit|alert|emerg)(?: *\]|[>:\t])/i,
-  /^([IWEF])\d{4} \d\d:/
+  /\b(TRACE?|TRCE?|DEBUG?|DEBG|DBU?G|INFO?|NOTICE|LOG|WARN(?:ING)?|WRN|ERR(?:OR?)?|EROR|FATAL?|FTL|CRIT(?:ICAL)?|SEVERE|D?PANIC)\b(?!$)/,
+  // These could also be other abbreviations, so they count only after a time or before a bracket.
+  /(?:^|\dZ? \[?|\d[AP]M )(PANI|PNC|CRT)[ [\]]/,
+  /(?:^|[[<.\t]|\d )(trace|debug|info|notice|warn(?:ing)?|error|fail|fatal|dpanic|crit|alert|emerg)(?: *\]|[>:\t])/i,
+  // The formats of klog and of CometBFT.
+  /^([IWEF])\d{4} \d\d:/,
+  /^([DIWE])\[\d{4}-\d\d-\d\d\|/
 ]
 /** Pino and Bunyan number their levels from 10 to 60, and Monolog from 100 to 600. */
 const levelNames: readonly (readonly [Level, RegExp])[] = [
-  ['error', /^(?:[ef]$|err|fail|fatal|ftl|crit|severe|panic|alert|emerg|[56]0$|[4-6]\d0$)/i],
+  [
+    'error',
+    /^(?:[ef]$|err|eror|fail|fata|ftl|cri?t|severe|d?pani|pnc|alert|emerg|[56]0$|[4-6]\d0$)/i
+  ],
   ['warning', /^(?:w|40$|300$)/i],
-  ['debug', /^(?:d|trace|verbose|[12]0$|100$)/i]
+  ['debug', /^(?:d|tra?c|verbose|[12]0$|100$)/i]
 ]
 
 /** A `key=value` pair. Quoted text, a job's data and other words are skipped. */

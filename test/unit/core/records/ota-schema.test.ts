@@ -29,6 +29,7 @@ const samples: readonly object[] = [
   { name: 'a', start: ['a'], health: '/up', listen: '0.0.0.0:80', handover: { warm: 1 } },
   { ota: 1, name: 'a', image: {}, health: '/', listen, state: { class: 'none' } },
   { ...minimal, verify: { run: ['a'], timeout: 1 } },
+  { ...minimal, metrics: { read: { a: { gauge: ['a'] }, b: { counter: ['a'], per: ['b'] } } } },
   { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
     ota: 1,

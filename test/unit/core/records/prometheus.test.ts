@@ -1,7 +1,13 @@
 /** Named metrics from a Prometheus endpoint: their declaration and their values. */
 import test from 'brittle'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { readingOf, scrape } from '../../../../lib/core/records/prometheus-text.ts'
+import { hookCommands } from '../../../../lib/core/records/ota-json/hook-commands.ts'
+import {
+  parsePrintedNumber,
+  readingOf,
+  scrape
+} from '../../../../lib/core/records/prometheus-text.ts'
+import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
 
 function declare(metric: object, http = 'web:/metrics') {
   const listen = [{ name: 'web', default: '127.0.0.1:80' }]
@@ -58,4 +64,35 @@ test('mistakes in the declaration are named', async (t) => {
   await t.exception(() => declare({ gauge: 'a', per: 'b' }), /only valid for a counter/)
   for (const gauge of ['rate(a[5m])', 'a{b=~"c"}', 'a{b="c"', ''])
     await t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
+})
+
+function withMetrics(metrics: object, key = 'metrics') {
+  const ota = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, [key]: metrics }
+  return decodeOtaJson(Buffer.from(JSON.stringify(ota)))
+}
+
+test('a reading from a command needs no page, is reviewed, and is kept from older nodes', (t) => {
+  const ota = withMetrics({ read: { m: { counter: ['a', 'b'], per: ['c'] } } })
+  t.alike(newestField(ota), { version: '0.31.0', feature: 'a reading from a command' })
+  t.alike(hookCommands(ota), [
+    { name: 'metric m', run: ['a', 'b'] },
+    { name: 'metric m', run: ['c'] }
+  ])
+})
+
+test('mistakes in a reading from a command are named', async (t) => {
+  const declareOnly = (m: object, key?: string) => () => withMetrics({ read: { m } }, key)
+  await t.exception(declareOnly({ gauge: 'height' }), /metrics.http: is required to read a series/)
+  await t.exception(declareOnly({ gauge: 'cli height' }), /expected NAME/)
+  await t.exception(declareOnly({ gauge: [] }), /must start with a program name/)
+  await t.exception(declareOnly({ gauge: ['a', '{stat}'] }), /unknown placeholder/)
+  await t.exception(declareOnly({ histogram: ['a'] }), /expected a string/)
+  await t.exception(declareOnly({ gauge: ['a'] }, 'x-upswell-metrics'), /cannot be used with/)
+})
+
+test('a command prints exactly one number', (t) => {
+  const numbers = ['7\r\n', ' -1.5e2 ', '"12"', '0x1F', '"0x10"', '.5']
+  t.alike(numbers.map(parsePrintedNumber), [7, -150, 12, 31, 16, 0.5])
+  for (const text of ['', '\n', '1,234', '1 2', '"7', 'null', 'NaN', '1e999', '0b1', '7 blocks'])
+    t.is(parsePrintedNumber(text), null, text)
 })

@@ -45,6 +45,17 @@ export const errorLevels: Readonly<Record<string, string>> = {
     '2027/01/01 00:15:40 [error] 7#7: *1 connect() failed (111: Connection refused) while connecting to upstream',
   klog: 'E0101 00:15:40.563404   15442 memcache.go:265] "Unhandled Error" err="no"',
   zerolog: '\u001B[90m2027-01-01T00:15:40Z\u001B[0m \u001B[31mERR\u001B[0m \u001B[1mno\u001B[0m',
+  CometBFT: 'E[2027-01-01|12:00:00.000] this block is invalid    module=consensus height=7',
+  Lighthouse: 'Jan 01 12:00:00.000 ERRO Invalid block from peer    slot: 7, service: sync',
+  'logrus in colour': '\u001B[31mERRO\u001B[0m[0007] no     \u001B[31mpeer\u001B[0m=a',
+  'logrus, fatal': 'FATA[0007] no',
+  'logrus, panic': 'PANI[0007] no',
+  'zap, dpanic': '{"level":"dpanic","msg":"no"}',
+  'zap, DPANIC': '2027-01-01T00:15:40.000Z\tDPANIC\ta.go:1\tno',
+  'zerolog, panic': '12:15AM PNC no',
+  btcd: '2027-01-01 00:15:40.000 [CRT] CHAN: no',
+  log15: 'EROR[01-01|00:15:40] no',
+  'log15 as logfmt': 't=2027-01-01T00:15:40+0000 lvl=eror msg=no',
   '.NET': 'fail: Worker[0]\n      no'
 }
 
@@ -180,6 +191,11 @@ export const failureWords: readonly string[] = [
 
 export const harmlessLines: readonly string[] = [
   'job done',
+  'I[2027-01-01|12:00:00.000] Dialling again    module=p2p tries=7 err="connection refused"',
+  'D[2027-01-01|12:00:00.000] ERROR reply ignored    module=p2p err="timeout"',
+  'Jan 01 12:00:00.000 DEBG Dial failed    error: timeout',
+  'DEBU[0007] dial failed    error=timeout',
+  'loading the CRT file of PNC bank',
   'INFO retried a job that had failed with an error',
   '{"level":30,"msg":"handled error"}',
   '{"level":"warn","error":"slow"}',

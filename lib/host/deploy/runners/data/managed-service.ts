@@ -1,7 +1,7 @@
 import type { SlotName } from '../../../../core/cutover/state.ts'
 import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
 import { HealthMonitor, type HealthChange } from '../../health/health-monitor.ts'
-import type { RunnerContext } from '../../runner/runner.ts'
+import type { RunCommand, RunnerContext } from '../../runner/runner.ts'
 import { pathExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
 import type { Activation } from './activation.ts'
@@ -93,16 +93,17 @@ export class ManagedService {
     const { addresses } = this.#settings
     const { signal } = this.#stopping
     const { cwd, env } = spawnOrder(spec, gen, paths)
-    const run = async (argv: readonly string[], timeMs: number) =>
-      await home.commands.run(argv.map(pathExpander(paths)), { cwd, env, timeMs, signal })
-    const target = { addresses, startedMs: clock.steadyMs(), run }
+    const run: RunCommand = async (argv, bounds) =>
+      await home.commands.run(argv.map(pathExpander(paths)), { cwd, env, signal, ...bounds })
+    const probe = async (argv: readonly string[], timeMs: number) => await run(argv, { timeMs })
+    const target = { addresses, startedMs: clock.steadyMs(), run: probe }
     const monitor: HealthMonitor = new HealthMonitor(clock, spec, target, (change) =>
       this.#onHealthChange(change, monitor.failure)
     )
     this.#health = 'starting'
     signal.addEventListener('abort', () => monitor.stop())
     monitor.start()
-    measure({ slot: this.#slot, release: spec.release, addresses }, signal)
+    measure({ slot: this.#slot, release: spec.release, addresses, run }, signal)
   }
 
   #onHealthChange(change: HealthChange, probe: string | null): void {
