@@ -93,6 +93,7 @@ export function buildDecisionInput(
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),
       busy: isBusy(state) ? toId(op?.release) : null,
+      busyWith: op?.state === 'back' ? 'rollback' : op?.turn === 'shadow' ? 'shadow' : undefined,
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,

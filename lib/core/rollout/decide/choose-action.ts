@@ -358,9 +358,10 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
 /** Whether the node runs the release, or is installing it, and a resume has discarded its reports. */
 function hasBegunBeforeResume(context: RolloutContext, run: Run): boolean {
   const { facts, input } = context
-  const { upgrade, running, busy } = input.node
+  const { upgrade, running, busy, busyWith } = input.node
   if (run.resume === 0 || isCanary(run) || includesId(facts.id, input.self.appliedNow)) return false
   const isThis = (id: Bytes | null | undefined): boolean => !!id && equal(id, facts.id)
+  if (busyWith !== undefined && isThis(busy)) return false
   if (!isThis(running)) return isThis(busy) && run.phase === 'filling'
   // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
   return isThis(upgrade?.release) && upgrade?.state === 'running'

@@ -15,6 +15,7 @@ import type { RolloutAction, Condition, ConditionResults } from '../state/decisi
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { Run } from '../state/memory.ts'
+import { includesId } from '../state/input.ts'
 import { once } from '../../base/once.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
@@ -91,8 +92,9 @@ export function actionForRelease(
     upgrade?.state === 'failed' &&
     upgrade.resume === facts.rollout.resume &&
     equal(upgrade.release, facts.id)
-  // A local failure is final, except for the single retry a plan may grant.
-  if (hasFailed && mode === 'live' && (run === null || !awaitsRetry(run))) return wait
+  // A local failure is final, unless the plan grants a retry or the operator asks for one.
+  const mayRetry = (run !== null && awaitsRetry(run)) || includesId(facts.id, input.self.appliedNow)
+  if (hasFailed && mode === 'live' && !mayRetry) return wait
   const isShadowed = facts.rollout.rules.shadowsEarly && hasShadowed(context)
   const upgradeAction = { tag: 'upgrade', release: facts.id, first: mode === 'first' } as const
   return { ...wait, act: isShadowed ? { ...upgradeAction, isShadowed } : upgradeAction }

@@ -74,7 +74,8 @@ export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
 
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
-  if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
+  if (includesId(facts.id, input.self.appliedNow))
+    return { ...uncountedTurn(manualText, true), isAllowedUnderHold: true }
   if (undoesOutage(context, run))
     return {
       ...uncountedTurn('its group is down, so a rollback needs no turn', true),
@@ -121,7 +122,9 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
       checkpointMs(context, checkpoint.first),
       context.facts.rollout.rules.retriesSoon ? immediateTimes.retryMs : Infinity
     )
-    const isOver = context.wakeup.reached(run.failedMs + delayMs)
+    const { rollout, widenedMs } = context.facts
+    const isOverruled = rollout.rules.admitsEveryNode && widenedMs >= run.failedMs
+    const isOver = isOverruled || context.wakeup.reached(run.failedMs + delayMs)
     const isAdmitted = isOver && run.phase === 'filling' && !hasOtherCanary(context, run)
     return {
       ...base,

@@ -117,6 +117,8 @@ export interface NodeFacts {
   readonly needsShadow?: boolean
   /** The release being installed, once the operation is past `waiting`. */
   readonly busy: Bytes | null
+  /** Set if that operation is not an upgrade to `busy`, but only its shadow run or its rollback. */
+  readonly busyWith?: 'shadow' | 'rollback' | undefined
   readonly upgrade: OwnUpgrade | null
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null
