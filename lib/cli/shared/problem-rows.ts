@@ -1,6 +1,7 @@
 import { escapeText, formatTable, pluralize } from '../../core/base/format-text.ts'
 import { isOtherChannel, serviceName } from '../../core/problems/name-nodes.ts'
 import {
+  distinctProblems,
   withNodeName,
   withoutQuarantineCode,
   type KnownNodes
@@ -32,14 +33,17 @@ export function remedyId({ release, kind }: Problem, { command }: Remedy): strin
  * of them.
  */
 export function problemRows(
-  problems: readonly Problem[],
+  all: readonly Problem[],
   { hasNames = true, hasChannels = false, fleet, known }: RowOptions = {}
 ): Row[] {
+  const problems = distinctProblems(all)
   const shown = problems.slice(0, shownMax)
   const namesChannels = hasChannels || problems.some(({ channel }) => isOtherChannel(channel))
   const rows = shown.flatMap((problem, index): Row[] => {
     const { severity, channel, node, text, remedies } = problem
-    const subject = hasNames && node ? `${serviceName(node.name, channel, namesChannels)}: ` : ''
+    const group = namesChannels && channel !== null ? `channel ${channel}: ` : ''
+    const named = node ? `${serviceName(node.name, channel, namesChannels)}: ` : group
+    const subject = hasNames ? named : ''
     const next = shown[index + 1]
     const later = new Set(next?.remedies.map((remedy) => remedyId(next, remedy)))
     const isNew = (id: string): boolean => !later.has(id) && known?.has(id) !== true

@@ -1,6 +1,7 @@
 /** The one list of current problems that every view shows. It never affects a decision. */
 import type { ChannelFacts, FleetFacts, NodeFacts, TrustFacts } from './facts.ts'
 import { nodeProblems } from './node-problems.ts'
+import { withOutage } from './outage-problem.ts'
 import { problemKinds, type Problem } from './types.ts'
 import { formatDuration } from '../base/quantities.ts'
 import { SECOND } from '../base/units.ts'
@@ -17,9 +18,13 @@ export function listProblems(
   return channels
     .flatMap((channel) => {
       const failsOnlyOldVersion = isOnlyOldVersionFailing(channel)
-      return channel.nodes.flatMap((node) =>
-        nodeProblems({ node, channel, isLocal, failsOnlyOldVersion })
-      )
+      const subjects = channel.nodes.map((node) => ({
+        node,
+        channel,
+        isLocal,
+        failsOnlyOldVersion
+      }))
+      return withOutage(subjects.map((subject) => ({ subject, problems: nodeProblems(subject) })))
     })
     .concat(trust === undefined ? [] : trustProblems(trust), silent)
     .toSorted(

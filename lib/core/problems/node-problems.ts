@@ -22,6 +22,7 @@ import {
   replaceVersion,
   resume,
   showFailure,
+  showOutput,
   type Subject
 } from './remedies.ts'
 import { processProblems } from './process-problems.ts'
@@ -73,11 +74,13 @@ function noApp(subject: Subject): Finding | null {
   const label = labelOf(subject.channel, release)
   const health = healthTexts.get(app?.health ?? '') ?? 'is not running'
   const cause = isReported && reason ? `${label}: ${describeReason(reason)}` : `${label} ${health}`
+  const { line, error = '' } = subject.node.faults?.outage ?? {}
+  const printed = error === '' ? '' : `; it prints "${line ?? error}"`
   return {
     kind: 'no-app',
     severity: 'critical',
     release,
-    text: `no working app${lasting(app)}: ${cause}`,
+    text: `no working app${lasting(app)}: ${cause}${printed}`,
     figure: seconds(app),
     remedies: [showFailure(subject), ...replaceVersion(subject)]
   }
@@ -141,13 +144,12 @@ function diskFault(subject: Subject): Finding | null {
 }
 
 function variablesFault(subject: Subject): Finding | null {
-  const { key, faults: { variables } = {} } = subject.node
+  const { faults: { variables } = {} } = subject.node
   if (variables === undefined) return null
   const { channel } = subject.channel
-  const logs = subject.isLocal ? 'ota-node logs' : `ota-publish logs ${key.slice(0, 8)}`
   const list = `ota-publish env ls${channel === 'stable' ? '' : ` --channel ${channel}`}`
   const remedies = new Map([
-    ['failed', { purpose: 'to see the failure', command: logs }],
+    ['failed', showOutput(subject, 'to see the failure')],
     ['restart', onNode(subject, 'to apply them', "systemctl restart 'ota-node@*'")]
   ])
   const remedy = remedies.get(variables.state) ?? {
@@ -255,10 +257,20 @@ function failure(subject: Subject): Finding | null {
     remedies: [
       showFailure(subject),
       ...(mayAbort ? [abort(subject, release)] : isRunning ? replaceVersion(subject) : []),
-      ...(mayAbort && isOutputFinding(reason?.text ?? '') ? [acceptOutput(release)] : []),
+      ...(mayAbort && isOnlyOutputWorse(node) ? [acceptOutput(release)] : []),
       ...(outcome === 'halted' ? [resume(release)] : [])
     ]
   }
+}
+
+/** Error output cannot be harmless if more requests fail too. */
+function isOnlyOutputWorse({ reason, rates }: NodeFacts): boolean {
+  const failsMore = rates !== null && errorShare(rates.new) > errorShare(rates.old)
+  return isOutputFinding(reason?.text ?? '') && !failsMore
+}
+
+function errorShare({ errors, requests }: NonNullable<NodeFacts['rates']>['new']): number {
+  return errors / Math.max(1, requests)
 }
 
 function behind(subject: Subject): Finding | null {
@@ -319,9 +331,7 @@ function errorRates(
   release: string
 ): { figure: Figure | null; text: string } {
   if (rates?.release !== release || rates.new.requests === 0) return { figure: null, text: '' }
-  const [before = 0, after = 0] = [rates.old, rates.new].map(
-    ({ errors, requests }) => errors / Math.max(1, requests)
-  )
+  const [before = 0, after = 0] = [rates.old, rates.new].map(errorShare)
   if (after < Math.max(2 * before, minShownShare)) return { figure: null, text: '' }
   const text = `errors ${formatShare(before * PPM)} → ${formatShare(after * PPM)}`
   return { figure: { value: after, unit: 'ratio' }, text }

@@ -29,6 +29,10 @@ export function showFailure(subject: Subject): Remedy {
   return { purpose: 'to see the failure', command }
 }
 
+export function showOutput({ node, isLocal }: Subject, purpose: string): Remedy {
+  return { purpose, command: isLocal ? 'ota-node logs' : `ota-publish logs ${shortId(node.key)}` }
+}
+
 export function abort({ channel }: Subject, release: string): Remedy {
   const purpose = `to stop ${labelOf(channel, release)}`
   return { purpose, command: `ota-publish abort ${shortId(release)}` }
@@ -55,7 +59,7 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
     if (outcome !== null || rollout.admitsEveryNode === true) return []
-    const purpose = `if only ${labelOf(channel, release)} works with the migrated database`
+    const purpose = `to give every node ${labelOf(channel, release)}, which works`
     const command = `ota-publish widen ${shortId(release)} --all`
     return failsOnlyOldVersion ? [{ purpose, command }] : []
   }

@@ -3,6 +3,7 @@
 /** Worst first. Readers must expect further kinds. */
 export const problemKinds = [
   'unheard',
+  'outage',
   'lost',
   'canary',
   'no-app',
@@ -44,6 +45,8 @@ export type Problem = {
   readonly figure: Figure | null
   /** At least one, the likeliest first. Nodes choose no part of them but a process name. */
   readonly remedies: readonly Remedy[]
+  /** The kind of the channel's problem that is its cause. Views show only that one. */
+  readonly explainedBy?: 'outage'
 }
 
 /** The same for as long as the problem lasts, while its text and figure change. */

@@ -94,6 +94,15 @@ export type NodeFaults = {
   }
   /** This release has exited or failed its probe here, and an outage has not been ruled out. */
   readonly unexplained?: { readonly release: string }
+  /** What points to an outage, while the app fails. */
+  readonly outage?: {
+    /** A release that fails here just as its predecessor does; empty if that is not known. */
+    readonly release: string
+    /** The words with which the app has reported a failed connection; empty if it has not. */
+    readonly error: string
+    /** The app's own text. Not sent, since it may hold secrets. */
+    readonly line?: string
+  }
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

@@ -24,7 +24,7 @@ export type ProcessChecks = { readonly name: string; readonly checks: readonly C
 
 const checkTexts: Readonly<Record<CheckName, string>> = {
   requests: 'requests',
-  measuring: 'requests (no result yet)',
+  measuring: 'requests (still being compared)',
   metrics: 'named metrics',
   errors: 'errors in its output',
   activity: 'activity',

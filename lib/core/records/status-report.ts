@@ -195,6 +195,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   finding: [173, struct({ state: clipped(16), text: clipped(160) })],
   command: [174, struct({ release: clipped(52), state: clipped(16), forMs: uint })],
   unexplained: [179, struct({ release: clipped(52) })],
+  outage: [189, struct({ release: clipped(52), error: clipped(64) })],
   parts: [148, parts],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
@@ -281,7 +282,9 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     })
   if (value.responsibility !== undefined)
     flags.push({ tag: responsibilityTag, bytes: encodeWhole(u8, value.responsibility, 'status') })
-  flags.push(...faultNames.flatMap((name) => encodeFault(name, value.faults?.[name])))
+  // The cause of an outage is only shown, so it must not displace a field that other nodes act on.
+  const { outage, ...faults }: NodeFaults = value.faults ?? {}
+  flags.push(...faultNames.flatMap((name) => encodeFault(name, (faults as NodeFaults)[name])))
   if (value.group !== undefined)
     flags.push({ tag: groupTag, bytes: encodeWhole(nodeGroup, value.group, 'status') })
   if (value.pace !== undefined)
@@ -291,7 +294,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     flags.length < extensionsMax &&
     encodeWhole(report, { ...value, labels, ext: [...flags, field] }, 'status').byteLength <=
       statusBodyBytesMax
-  for (const choices of [[...runningFields(value)], checksFields(value)]) {
+  const optional = [encodeFault('outage', outage), [...runningFields(value)], checksFields(value)]
+  for (const choices of optional) {
     const field = choices.find(fits)
     if (field !== undefined) flags.push(field)
   }

@@ -47,7 +47,8 @@ import type { SelfUpdateView } from '../status/self-update-view.ts'
 import { findInviteCopies } from '../membership/invite-copies.ts'
 import { createDiskCheck } from '../status/disk-check.ts'
 import { noticeReleases } from './release-notices.ts'
-import { publishStatus } from '../status/publish-status.ts'
+import { publishStatus, sharesFailures } from '../status/publish-status.ts'
+import { createServiceErrorSearch } from '../status/service-error.ts'
 import { previewParamsChange } from '../status/app-params.ts'
 import { explainIncompatibility } from '../status/incompatibility.ts'
 import type { EraPorts } from '../node/eras/ports.ts'
@@ -116,6 +117,15 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       processFaults: () => ({ ...processes.faults, ...deployer.folders.command.fault }),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
+      findServiceError: createServiceErrorSearch({
+        clock,
+        home: context.home,
+        mask: deployer.mask,
+        mayNamePort() {
+          const { trust } = authority.trustState
+          return trust !== null && sharesFailures(context.config.policy, trust.body)
+        }
+      }),
       partFaults: () => partFaults(context, store, gossip),
       alarms: () => hostAlarms(deployer, gossip),
       store,

@@ -1,7 +1,11 @@
 /** Derives what the fleet and the operator are told about the installed release's health. */
 import type { Code } from '../../core/base/error-codes.ts'
 import { isBefore } from '../../core/cutover/edges/operation.ts'
-import { describeFailureReason, reasonCode } from '../../core/cutover/failure-reasons.ts'
+import {
+  describeFailureReason,
+  isLivenessFailure,
+  reasonCode
+} from '../../core/cutover/failure-reasons.ts'
 import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
 import type { Health, NodeFacts } from '../../core/rollout/state/input.ts'
@@ -98,6 +102,18 @@ export function unexplainedFault(state: CutoverState): Pick<NodeFaults, 'unexpla
   const release = unexplainedRelease(state) ?? abandoned?.release
   if (release === undefined || (release === pointer?.release && isWorking(state))) return {}
   return { unexplained: { release } }
+}
+
+/** The release that fails here just as its predecessor does, for as long as the app is not working. */
+export function releaseFailingLikeOld(state: CutoverState): string | undefined {
+  const { op, pointer, lateFailure } = state
+  if (isWorking(state)) return undefined
+  const suspected = openSuspicion(state)
+  if (suspected?.phase === 'testing' && suspected.hasOldVersionFailed) return suspected.release
+  const reason = op?.reason ?? null
+  const isOwnRollback = reason !== null && (reason === 'health' || isLivenessFailure(reason))
+  if (op?.state === 'stuck') return op.from !== null && isOwnRollback ? op.release : undefined
+  return (lateFailure?.sharedFailures ?? 0) > 0 ? pointer?.release : undefined
 }
 
 const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {

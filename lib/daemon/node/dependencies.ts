@@ -80,8 +80,13 @@ export interface NodeDeps {
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly describeDiskShortfall?: (release: string) => Promise<string>
-  /** Why the home cannot be written, or null. */
   readonly processFaults?: () => Pick<NodeFaults, 'processes' | 'command'>
+  /** The failed connection that the app has recently printed, or null. */
+  readonly findServiceError?: () => Promise<Omit<
+    NonNullable<NodeFaults['outage']>,
+    'release'
+  > | null>
+  /** Why the home cannot be written, or null. */
   readonly checkDisk?: () => Promise<NonNullable<NodeFaults['disk']> | null>
   /** The optional parts that do not work at present. */
   readonly partFaults?: () => NonNullable<NodeFaults['parts']>

@@ -259,7 +259,8 @@ export class Node extends Resource {
       ...findingFault(status, target),
       ...this.#controller.analysis.fault
     }
-    return { ...status, faults, ...(variables && { variables }) }
+    const outage = await this.#faults.readOutage(faults, this.#services.findServiceError)
+    return { ...status, faults: { ...faults, ...outage }, ...(variables && { variables }) }
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */

@@ -3,6 +3,7 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { problemId, type Problem } from '../../core/problems/types.ts'
 import type { FleetSnapshot } from '../fleet/types.ts'
 import { listed, type FleetEvent } from './events.ts'
+import { distinctProblems } from './page/wording.ts'
 
 /** Long enough for a node that has just started to receive the releases. */
 const confirmMs = 10 * SECOND
@@ -43,7 +44,11 @@ export class ProblemEvents {
     }
     if (isDue && !isSent) {
       this.#announcedMs = nowMs
-      return eventOf(fleet, 'problems', pluralize(current.length, 'problem'))
+      return eventOf(
+        fleet,
+        'problems',
+        pluralize(distinctProblems(fleet.problems).length, 'problem')
+      )
     }
     if (this.#sightings.size > 0 || this.#named.size === 0) return null
     const gone = fleet.nodes.filter(({ key, state }) => state === 'offline' && this.#named.has(key))

@@ -1,5 +1,6 @@
 /** Request bodies for each kind of webhook receiver, and how to recognise the kind. */
 import { serviceName } from '../../core/problems/name-nodes.ts'
+import { distinctProblems } from './page/wording.ts'
 import type { FleetEvent } from './events.ts'
 
 export const webhookFormats = ['json', 'slack', 'mattermost', 'discord', 'teams'] as const
@@ -96,7 +97,9 @@ function chatText(
   escape: (char: string) => string
 ): string {
   const rest = summary === text ? [] : [plainText(summary)]
-  const line = [plainText(text), ...describeProblems(problems), ...rest].join('. ')
+  const line = [plainText(text), ...describeProblems(distinctProblems(problems)), ...rest].join(
+    '. '
+  )
   let escaped = ''
   for (const char of line) {
     const next = escaped + escape(char)

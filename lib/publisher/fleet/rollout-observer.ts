@@ -46,6 +46,8 @@ import {
   rolloutState,
   sampleScale,
   summarizeRollout,
+  delayOf,
+  isBlamed,
   troubleWith,
   type ObservedRollout,
   type RolloutState
@@ -423,6 +425,7 @@ function describeProgress(
   const awaited = findAwaited(observed.nodes, release, observed.pending ?? new Set())
   const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)
+  const delay = delayOf(observed, state)
   // Nobody can say when a rollout goes on that waits for the second attempt of a canary.
   const isWaiting = rolledBack.length > 0 && (view.small || view.good === 0)
   return {
@@ -450,6 +453,8 @@ function describeProgress(
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),
     troubled,
+    isBlamed: isBlamed(observed),
+    ...(delay !== null && { delay }),
     rates
   }
 }

@@ -59,12 +59,42 @@ const namedMax = 3
 export function troubleWith({ problems = [], release }: ObservedRollout) {
   const own = problems.filter(
     (problem) =>
-      problem.release === release && problem.kind !== 'behind' && problem.kind !== 'resources'
+      problem.release === release && !['behind', 'resources', 'outage'].includes(problem.kind)
   )
   return {
     troubled: new Set(own.map(({ node }) => node?.key)).size,
     rolledBack: own.flatMap(({ kind, node }) => (kind === 'regression' && node ? [node.name] : []))
   }
+}
+
+function hasOutage({ problems = [], release }: ObservedRollout): boolean {
+  return problems.some((problem) => problem.kind === 'outage' && problem.release === release)
+}
+
+/** A failure that may be an outage, or a fault of the machine, is not the release's. */
+export function isBlamed(rollout: ObservedRollout): boolean {
+  const { outcome, view, release } = rollout
+  if (outcome === 'halted' || view.phase === 'halted') return true
+  const isCertain = (node: NodeRow): boolean =>
+    !isUnable(node, release) && node.faults?.unexplained?.release !== release
+  return !hasOutage(rollout) && failedNodes(rollout).some(isCertain)
+}
+
+/** Why an open rollout is behind, if that says more than its state. */
+export function delayOf(
+  rollout: ObservedRollout,
+  state: RolloutState
+): 'outage' | 'retrying' | null {
+  if (!['filling', 'baking', 'hold', 'failing'].includes(state) || rollout.isSuspended) return null
+  if (hasOutage(rollout)) return 'outage'
+  const canaries = rollout.nodes.filter(({ release }) => release === rollout.release)
+  const isWell = ({ state: now, faults = {} }: NodeRow): boolean =>
+    now === 'trial' &&
+    [faults.app, faults.errors, faults.processes].every((fault) => fault === undefined) &&
+    faults.regression?.state !== 'regressed'
+  const hasFailed = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
+  const isRetry = hasFailed && failedNodes(rollout).length === 0 && canaries.length > 0
+  return isRetry && canaries.every(isWell) ? 'retrying' : null
 }
 
 /** The number of nodes, and of those that last reported running the release. */
@@ -269,6 +299,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
       failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
     return `${label} was halted ${cause}${remaining}.`
   }
+  if (state === 'completed' && running === 0 && total > 0)
+    return `${label} has completed, but no node runs it now.`
   if (state === 'completed') return `${label} is complete and ${runs} on ${share}${caveats}.`
   if (isBlocked(rollout)) {
     const others = rollout.rivals?.join(' and ') ?? ''
@@ -281,6 +313,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   if (lacksMembers(rollout)) {
     return `${label} cannot advance because no member can report: nodes need an invite.`
   }
+  const delay = delayOf(rollout, state)
+  if (delay === 'outage') return `${label} waits for an outage to end, and ${runs} on ${share}.`
   const cause =
     failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
@@ -290,7 +324,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const remedies = view.reasons.flatMap((reason) => /to stop it, run: .*/.exec(reason) ?? [])
   const causes = cause === null ? [...view.reasons, awaited] : [cause, ...remedies]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
-  return `${label} ${activities[state]} and ${runs} on ${share}${notes.join('')}${caveats}.`
+  return `${label} ${activities[delay ?? state]} and ${runs} on ${share}${notes.join('')}${caveats}.`
 }
 
 function isDownEverywhere({ nodes, release }: ObservedRollout): boolean {
@@ -309,6 +343,7 @@ const activities = {
   installing: 'is being installed',
   hold: 'is blocked',
   failing: 'is failing',
+  retrying: 'is being tried again',
   'pending-halt': 'is about to be halted',
   stalled: 'has stalled',
   ended: 'was replaced',

@@ -134,6 +134,10 @@ export type RolloutSummary = {
   readonly failures: number
   /** The nodes on which the release fails requests, has no working app, or was rolled back. */
   readonly troubled?: number
+  /** Whether the fleet or a node has found the release itself at fault. */
+  readonly isBlamed?: boolean
+  /** Set while an open rollout waits for an outage to end, or for another attempt that works so far. */
+  readonly delay?: 'outage' | 'retrying'
   readonly rates: Comparison | null
 }
 

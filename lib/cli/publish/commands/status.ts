@@ -1,5 +1,6 @@
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import {
+  endingAdvice,
   shownProcessName,
   withoutQuarantineCode
 } from '../../../publisher/dashboard/page/wording.ts'
@@ -68,14 +69,17 @@ function channelRows(
   const { channel, inService, state, stages, nodes } = rollout
   const rows: Row[] = rollouts.length > 1 ? [['channel', escapeText(channel)]] : []
   const share = `on ${describeShare(inService?.running ?? 0, nodes, inService?.offline)}`
-  rows.push(['in service', inService ? `${nameOf(inService)}  ${share}` : 'nothing'])
+  const none =
+    rollout.running > 0 ? `no completed release; nodes run ${nameOf(rollout)}` : 'nothing'
+  rows.push(['in service', inService ? `${nameOf(inService)}  ${share}` : none])
+  const shownState = rollout.delay ?? state
   const stage = stages.findIndex((one) => one.state === 'current') + 1
   const left = timeLeftText(rollout)
   const progress = left === null ? [] : [`stage ${stage} of ${stages.length}`, left]
   const trouble = rollout.troubled ? [`problems on ${pluralize(rollout.troubled, 'node')}`] : []
   rows.push([
     'rollout',
-    `${nameOf(rollout)}  ${[stateName(state), ...trouble, ...progress].join(', ')}`
+    `${nameOf(rollout)}  ${[stateName(shownState), ...trouble, ...progress].join(', ')}`
   ])
   const [sentence = '', ...details] = withoutQuarantineCode(rollout.summary)
     .replace(/\.$/, '')
@@ -89,11 +93,9 @@ function channelRows(
   const isShared = all.some(({ withholdsFailures }) => withholdsFailures !== true)
   if (rollout.failures > 0 && !isListed && isShared)
     rows.push(['', "for a node's output, run: ota-publish why NODE"])
-  if (
-    ['halted', 'stalled', 'failing'].includes(state) &&
-    !rollout.summary.includes('ota-publish abort')
-  )
-    rows.push(['', `publish a fix, or run: ota-publish abort ${rollout.release.slice(0, 8)}`])
+  const advice = endingAdvice(shownState, rollout)
+  if (advice !== null && !rollout.summary.includes('ota-publish abort'))
+    rows.push(['', `${advice}: ota-publish abort ${rollout.release.slice(0, 8)}`])
   const { processes = [] } = rollout
   for (const [index, one] of processes.entries())
     rows.push([

@@ -65,5 +65,7 @@ export class ProblemPrinter {
 
 /** A problem is news again if it gets worse, or if another command helps. */
 function identify(problem: Problem): string {
-  return `${problemId(problem)} ${problem.severity} ${problem.remedies[0]?.command}`
+  // The command for an outage names whichever node shows it best.
+  const remedy = problem.kind === 'outage' ? '' : problem.remedies[0]?.command
+  return `${problemId(problem)} ${problem.severity} ${problem.explainedBy} ${remedy}`
 }

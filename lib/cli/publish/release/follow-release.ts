@@ -471,7 +471,7 @@ class ReleaseProgress {
       }
       const { size } = this.#failed.set(key, row)
       const text =
-        size > FAILURES_SHOWN
+        size > FAILURES_SHOWN || status.progress.delay === 'outage'
           ? null
           : `  failed on ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
       out.result('node-failed', { key, name, detail, code }, text)

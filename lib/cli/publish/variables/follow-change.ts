@@ -43,7 +43,7 @@ const deliveryMs = MINUTE
 const shownMax = 8
 const overriddenText = "no app has changed: every node's own settings override these names"
 const causes: Readonly<Record<TrialReport['cause'], string>> = {
-  start: 'the app did not start or take over',
+  start: 'the app exited or failed its probe at the handover',
   health: 'the app exited or became unhealthy',
   errors:
     'the app failed or delayed more requests, printed more errors, left a worker idle, or failed verify.run',
@@ -269,9 +269,10 @@ function failure(
   const force = failed.some(({ cause }) => cause === 'errors')
     ? '; if that is expected, repeat this command with --force'
     : ''
+  const retry = '; an outage looks the same, so after one, set the values again'
   const node = failed[0] === undefined ? '' : toShortZ32(failed[0].key)
   return new OtaError('HEALTH_FAILED', `the change failed: ${where || causes.fleet}`, {
-    hint: `${kept}${force}; for the app's output, run: ota-publish logs ${node}`.trimEnd()
+    hint: `${kept}${retry}${force}; for the app's output, run: ota-publish logs ${node}`.trimEnd()
   })
 }
 

@@ -10,7 +10,8 @@ import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { StatusView } from './views.ts'
-import { unexplainedFault } from '../app-health.ts'
+import type { NodeDeps } from '../dependencies.ts'
+import { releaseFailingLikeOld, unexplainedFault } from '../app-health.ts'
 import { appHealth } from './status.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { isFailureExcused } from '../../../core/cutover/failure-blame.ts'
@@ -80,6 +81,18 @@ export class FaultMonitor {
       ...unexplainedFault(state),
       ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })
     }
+  }
+
+  /** The app's output is searched only while `faults` show that it fails. */
+  async readOutage(
+    { app, errors, processes, regression, unexplained }: NodeFaults,
+    findServiceError: NodeDeps['findServiceError']
+  ): Promise<Pick<NodeFaults, 'outage'>> {
+    const state = this.#deps.state()
+    const release = releaseFailingLikeOld(state) ?? ''
+    const isFailing = [app, errors, processes, regression, unexplained].some(Boolean)
+    const found = isFailing && state.pointer !== null ? await findServiceError?.() : null
+    return release === '' && !found ? {} : { outage: { release, error: '', ...found } }
   }
 
   #behindSinceMs(release: string): number | null {

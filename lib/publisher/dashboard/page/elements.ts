@@ -7,7 +7,7 @@ type Tone = (typeof tones)[number]
 
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
   bad: ['halted', 'aborted', 'rejected', 'failed', 'failing', 'down', 'unhealthy', 'pending-halt'],
-  warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back'],
+  warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back', 'outage', 'retrying'],
   busy: ['filling', 'baking', 'shadow', 'installing', 'downloading', 'upgrading', 'trial'],
   idle: [],
   good: ['completed', 'running', 'in service']

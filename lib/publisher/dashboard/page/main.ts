@@ -7,6 +7,7 @@ import { badge, el, placeholder, toneOf } from './elements.ts'
 import { formatAge, formatCount, formatSpan } from './format.ts'
 import { NodeTable } from './node-table.ts'
 import { problemsCard } from './problems.ts'
+import { distinctProblems } from './wording.ts'
 
 const intervalMs = 1_000
 const timeoutMs = 5_000
@@ -43,7 +44,7 @@ function useFleet(): FleetState {
 function App(): ComponentChild {
   const state = useFleet()
   const { fleet, lostForMs } = state
-  const count = fleet?.problems.length ?? 0
+  const count = distinctProblems(fleet?.problems ?? []).length
   const title = [count > 0 && formatCount(count, 'problem'), fleet?.name, 'Upswell']
     .filter(Boolean)
     .join(' · ')

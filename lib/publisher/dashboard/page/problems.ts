@@ -3,7 +3,7 @@ import type { Problem } from '../../../core/problems/types.ts'
 import type { FleetSnapshot } from '../../fleet/types.ts'
 import { el } from './elements.ts'
 import { formatCount } from './format.ts'
-import { withNodeName, withoutQuarantineCode } from './wording.ts'
+import { distinctProblems, withNodeName, withoutQuarantineCode } from './wording.ts'
 
 const shownMax = 5
 
@@ -13,7 +13,7 @@ export function toneOfProblem({ severity }: Problem): 'bad' | 'warn' {
 
 /** The problems of all channels, worst first. Nothing is shown while there are none. */
 export function problemsCard(fleet: FleetSnapshot): ComponentChild {
-  const { problems } = fleet
+  const problems = distinctProblems(fleet.problems)
   const [worst] = problems
   if (worst === undefined) return null
   const items = problems.map((problem) => item(problem, fleet))

@@ -9,10 +9,11 @@ import type {
 } from '../../fleet/types.ts'
 import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
 import { formatSpan, formatCount, formatDate } from './format.ts'
-import { shownProcessName, withoutQuarantineCode } from './wording.ts'
+import { endingAdvice, shownProcessName, withoutQuarantineCode } from './wording.ts'
 
 /** A release that is in trouble does not look as if it were rolling out normally. */
-export function shownState({ state, troubled = 0 }: RolloutSummary): string {
+export function shownState({ state, troubled = 0, delay }: RolloutSummary): string {
+  if (delay !== undefined) return delay
   return troubled > 0 && toneOf(state) === 'busy' ? 'failing' : state
 }
 
@@ -23,6 +24,7 @@ export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]):
   const share = stageShare(rollout, nodes)
   const isKnown = state !== 'unknown'
   const abort = el('code', '', `ota-publish abort ${release.slice(0, 8)}`)
+  const advice = endingAdvice(state, rollout)
   const heading = el(
     'div',
     '',
@@ -34,8 +36,7 @@ export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]):
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
     h('p', { class: 'verdict', role: 'status' }, withoutQuarantineCode(summary)),
-    ['halted', 'stalled', 'failing'].includes(state) &&
-      el('p', 'muted', 'Publish a fix, or end this rollout with ', abort),
+    advice !== null && el('p', 'muted', `${advice[0]?.toUpperCase()}${advice.slice(1)} `, abort),
     rollout.awaited !== undefined && el('p', 'muted', rollout.awaited),
     isKnown &&
       stages.length > 0 &&

@@ -1,6 +1,7 @@
 /** Rewords the fleet's data for people, on the page and in a terminal. The JSON stays as it is. */
 import type { ProcessChecks } from '../../../core/records/process-checks.ts'
-import type { NodeList, NodeRow } from '../../fleet/types.ts'
+import type { Problem } from '../../../core/problems/types.ts'
+import type { NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
 
 export type KnownNodes = Pick<NodeList, 'nodes' | 'sample'>
 
@@ -21,6 +22,17 @@ export function withNodeName(command: string, { nodes, sample }: KnownNodes): st
       !plainName.test(name) || name.toLowerCase() === word || key.startsWith(word.padEnd(6))
     return nodes.some((other) => other !== node && isRival(other)) ? prefix : node.name
   })
+}
+
+/** One cause is shown as one problem, without its symptoms on each node. */
+export function distinctProblems(problems: readonly Problem[]): readonly Problem[] {
+  return problems.filter(({ explainedBy }) => explainedBy === undefined)
+}
+
+/** How to end a rollout that does not advance. Only a release that has been blamed needs a fix. */
+export function endingAdvice(state: string, { isBlamed }: RolloutSummary): string | null {
+  if (!['halted', 'stalled', 'failing'].includes(state)) return null
+  return isBlamed === true ? 'publish a fix, or run' : 'to end this rollout, run'
 }
 
 /** That code says only that the node will not try the release again. */

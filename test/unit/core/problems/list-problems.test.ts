@@ -67,7 +67,11 @@ test('the command for risen errors depends on which versions have them', (t) => 
     'a: 100.0 % of requests fail on 1.0.0 (200 of 200 in 1 min; usually 0.1 %) | ota-publish widen two --all'
   ])
   const failing = { ...canary, faults: errors(20) }
-  t.alike(commands(null, old, failing), ['ota-node logs', 'ota-publish abort two'], 'an outage')
+  t.alike(
+    commands(null, old, failing),
+    ['ota-publish logs a', 'ota-node logs', 'ota-publish abort two'],
+    'an outage'
+  )
   t.alike(commands(null, old, canary, makeRow('c'), makeRow('d')), ['ota-node logs'], 'one server')
   t.alike(commands('halted', old, canary), ['ota-node logs'])
   t.alike(commands('completed', failing), ['ota-publish rollback'])

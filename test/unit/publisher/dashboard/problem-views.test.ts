@@ -36,7 +36,7 @@ test('status begins with the problems, and names a shared command once', (t) => 
     'PROBLEM     web: 25.0 % of requests fail on 2.0.0',
     'PROBLEM     a\\u{1b}[2J: 25.0 % of requests fail on 2.0.0',
     '              to stop 2.0.0: ota-publish abort two',
-    'in service  nothing'
+    'in service  no completed release; nodes run 2.0.0  two'
   ])
   const many = Array.from({ length: 25 }, (_, i) => makeProblem(`web-${i}`))
   t.ok(statusLines(fleetWith(...many))[11]?.includes('15 more problems'))
