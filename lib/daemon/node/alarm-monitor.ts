@@ -46,7 +46,8 @@ export class AlarmMonitor {
     const claim = pool.claim(nowMs)
     if (beaconCode !== null) active.set(beaconCode, 'no recent beacon was received')
     if (claim?.alarm === true) active.set(claim.code, describeClaim(claim))
-    if (isStranded(trustState, installed)) active.set('NOTHING_PERMITTED', strandedText)
+    if (isStranded(trustState, installed))
+      active.set('NOTHING_PERMITTED', installed.isConverted ? convertedText : strandedText)
     if (installed.failure) active.set(installed.failure.code, installed.failure.text)
     for (const text of this.#conflicts(trustState, nowMs)) active.set('ATTEST_CONFLICT', text)
     for (const [code, text] of active) {
@@ -76,16 +77,21 @@ export class AlarmMonitor {
 interface InstalledReleases {
   readonly running: string | null
   readonly previous: string | null
+  /** The running release has converted the data, so that the previous one cannot read it. */
+  readonly isConverted?: boolean
   /** Set while the app fails and there is nothing to roll back to. */
   readonly failure?: AppAlarm | null
 }
 
 const strandedText = 'the running release was aborted and there is no version to roll back to'
+const convertedText =
+  'the running release was aborted, but has converted the data: it stays until a fix is released'
 
 /** Whether the running release was aborted but must keep running for lack of a fallback. */
-function isStranded(trustState: TrustState, { running, previous }: InstalledReleases): boolean {
+function isStranded(trustState: TrustState, installed: InstalledReleases): boolean {
+  const { running, previous, isConverted = false } = installed
   if (running === null || refusals(trustState, fromZ32(running)).aborted.length === 0) return false
-  return previous === null || refusals(trustState, fromZ32(previous)).floor !== null
+  return previous === null || isConverted || refusals(trustState, fromZ32(previous)).floor !== null
 }
 
 function describeClaim({ code, by, trustVersion }: WithholdingClaim): string {

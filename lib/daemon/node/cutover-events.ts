@@ -26,12 +26,13 @@ import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts
 export function cutoverEvents(
   decision: Decision,
   state: CutoverState,
-  trustState: TrustState
+  trustState: TrustState,
+  isConverted = false
 ): readonly Event[] {
   // Nothing can be appended to an unusable journal.
-  if (state.fault !== null) return floorEvents(state, trustState)
+  if (state.fault !== null) return floorEvents(state, trustState, isConverted)
   return [
-    ...floorEvents(state, trustState),
+    ...floorEvents(state, trustState, isConverted),
     ...haltEvents(decision, state, trustState),
     ...completionEvents(decision, state, trustState),
     ...trialEvents(decision, state, trustState),
@@ -70,13 +71,17 @@ export function precedentEvents(
   return hasWorked ? [{ tag: 'worked-elsewhere', release: op.release }] : []
 }
 
-/** Bars the previous version as a rollback target if it is now below a floor. */
-function floorEvents(state: CutoverState, trustState: TrustState): readonly Event[] {
+/** Bars the previous version as a rollback target if it is below a floor, or its data `isConverted`. */
+function floorEvents(
+  state: CutoverState,
+  trustState: TrustState,
+  isConverted: boolean
+): readonly Event[] {
   const prev = state.pointer?.prev?.release
   const restrictions = prev === undefined ? null : refusals(trustState, fromZ32(prev))
   // A suspended release would be stopped immediately.
   const isSuspended = prev !== undefined && state.suspended.includes(prev)
-  const isBelow = restrictions !== null && restrictions.floor !== null
+  const isBelow = isConverted || (restrictions !== null && restrictions.floor !== null)
   const noRollbackTo = prev !== undefined && (isBelow || isSuspended) ? [prev] : []
   // A suspended or also aborted release is excluded even if the current one keeps crashing.
   const isForbidden = isSuspended || (restrictions !== null && restrictions.aborted.length > 0)

@@ -17,6 +17,7 @@ import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodeOptions, NodeDeps } from './dependencies.ts'
 import { clockErrorMs } from '../../net/replica/bounded-clock.ts'
 import { measuredSinceMs } from '../../net/replica/metric-history.ts'
+import type { DataFacts } from './installed-formats.ts'
 import type { PersistedState } from './persisted-state.ts'
 import {
   decodeIds,
@@ -38,6 +39,7 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly overrides: OperatorOverrides
   readonly unfit: readonly IneligibleRelease[]
   readonly eras: EraFacts
+  readonly data: DataFacts
   readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline'>
   readonly stops?: Partial<NodeFacts> | undefined
 }
@@ -88,7 +90,7 @@ export function buildDecisionInput(
       running: isSuspended ? null : toId(pointer?.release),
       previous: toId(pointer?.prev?.release),
       cannotRollBack: op?.state === 'stuck' || state.scheduledRollback?.atMs === null,
-      schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
+      ...current.data,
       quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),

@@ -35,6 +35,7 @@ import type { EraController } from './eras/era-controller.ts'
 import type { GuardResult } from './release-guards.ts'
 import type { CutoverExecutor } from './cutover-executor.ts'
 import { buildDecisionInput, type DecisionState } from './decision-input.ts'
+import { InstalledFormats } from './installed-formats.ts'
 import { cutoverEvents, retryEvents, precedentEvents } from './cutover-events.ts'
 import type { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
@@ -88,6 +89,7 @@ export class RolloutController {
   readonly #participant: Participant
   readonly #presence: PresenceReporter
   readonly #diskSpace: DiskSpaceMonitor
+  readonly #formats: InstalledFormats
   #memory: RolloutMemory
   #decision: Decision | null = null
   #isOpen = false
@@ -115,6 +117,7 @@ export class RolloutController {
       executor,
       describeShortfall: services.describeDiskShortfall ?? (() => Promise.resolve(''))
     })
+    this.#formats = new InstalledFormats(deps.ports.disk, services)
     this.#memory = rolloutNote.read(deps.services.deployer.notes)
   }
 
@@ -226,6 +229,7 @@ export class RolloutController {
   async #reconcile(): Promise<void> {
     const { ports, services, options, executor, events, alarms, time } = this.#deps
     await this.#updateSources()
+    await this.#formats.update(executor.state)
     await time.sync()
     const { trustState } = services.authority
     const steadyMs = ports.clock.steadyMs()
@@ -235,6 +239,7 @@ export class RolloutController {
     const installed = {
       running: pointer?.release ?? null,
       previous: pointer?.prev?.release ?? null,
+      isConverted: this.#formats.preventsRollback(executor.state),
       failure: firstInstallAlarm(executor.state) ?? lateFailureAlarm(executor.state)
     }
     if (executor.state.op?.state !== 'stuck') events.clearAlarm('TAKE_BACK_FAILED')
@@ -259,7 +264,8 @@ export class RolloutController {
     this.#decision = decision
     if (input.node.stopWait && input.node.staged)
       this.#deps.stops?.probe({ isTurn: awaitsOnlyGroup(decision) })
-    const pending = cutoverEvents(decision, executor.state, trustState).filter(
+    const isConverted = this.#formats.preventsRollback(executor.state)
+    const pending = cutoverEvents(decision, executor.state, trustState, isConverted).filter(
       (event) => !this.#waitsForVariables(event)
     )
     for (const event of pending) {
@@ -340,6 +346,7 @@ export class RolloutController {
       memory: this.#memory,
       persisted: executor.persisted,
       trustSettled,
+      data: this.#formats.facts(executor.state, executor.persisted),
       sources: this.#sources.observe(services.gossip.peers().length),
       highest: services.authority.height(options.channel),
       overrides: operator.overrides,

@@ -1,4 +1,4 @@
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { resolveParams } from '../../host/deploy/spec/params.ts'
 import {
@@ -32,7 +32,9 @@ export async function explainIncompatibility(
     const pointer = await home.pointer()
     await resolveParams(disk, home, { release, ota, from: pointer?.release ?? null })
     const { schema, from } = ota.state
-    const current = Number(pointer?.gen.split('-')[0])
+    // A generation keeps its name when the app converts its own data.
+    const running = pointer && (await orNull(() => readOtaJson(disk, home.tree(pointer.release))))
+    const current = running?.state.schema ?? Number(pointer?.gen.split('-')[0])
     if (Number.isSafeInteger(current) && current !== schema && !from.includes(current)) {
       const sources = from.length === 0 ? 'none' : from.join(', ')
       return `its state schema ${schema} migrates from ${sources}, but this node has ${current}`

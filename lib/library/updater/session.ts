@@ -8,6 +8,11 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { DecideInput, SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
+import {
+  dataFormatOf,
+  preventsReturn,
+  type DataFormat
+} from '../../core/records/authority/data-format.ts'
 import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
@@ -235,6 +240,11 @@ export class Session extends Resource implements OnlineSession {
     const refusalsOf = (id: string) => refusals(reconciled.input.trustState, fromZ32(id))
     const target = state.previous?.id ?? this.#bundled.release(this.#node.releases())
     if (target !== null && refusalsOf(target).floor !== null) return state
+    const formatOf = (id: string | null): DataFormat | null => {
+      const known = id === null ? null : findHeldRelease(reconciled.input.trustState, fromZ32(id))
+      return known && dataFormatOf(known.body)
+    }
+    if (preventsReturn(formatOf(current.id), formatOf(target))) return state
     const hasBundled = this.#deps.options.bundled !== undefined
     if (act.tag === 'rollback' && equal(act.release, fromZ32(current.id))) {
       // Other instances read the system clock, which may be behind the node's time.

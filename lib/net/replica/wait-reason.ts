@@ -1,4 +1,5 @@
 import type { NodeState, StatusReason } from '../../core/records/status-report.ts'
+import { schemaMismatchPrefix } from '../../core/rollout/eligibility/upgrade-path.ts'
 
 /** Replacements for condition texts that may quote local paths, settings or the operator. */
 const publicTexts: Readonly<Record<string, string>> = {
@@ -37,6 +38,9 @@ export function waitingState(
   if (isInstalled && finalConditions.has(id)) return { state: 'running', reason: null }
   return {
     state: operatorConditions.has(id) ? 'held' : 'waiting',
-    reason: plainReason(id, publicTexts[id] ?? text)
+    reason: plainReason(
+      id,
+      text.startsWith(schemaMismatchPrefix) ? text : (publicTexts[id] ?? text)
+    )
   }
 }

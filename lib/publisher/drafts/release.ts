@@ -30,6 +30,7 @@ import {
   inServiceExtension,
   type NamedOutcomes
 } from '../../core/records/authority/in-service-extension.ts'
+import { dataFormatExtension, dataFormatOfRules } from '../../core/records/authority/data-format.ts'
 import { reportersExtension } from '../../core/records/authority/reporters-extension.ts'
 import { findHeldRelease, heldReleases } from '../../core/trust/state/derive-state.ts'
 import { retirementOf, type Retirement } from '../../core/records/authority/control.ts'
@@ -103,7 +104,11 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
-    ext: [...inServiceExtension(proposal.inService), ...reportersExtension(proposal.reporters)]
+    ext: [
+      ...inServiceExtension(proposal.inService),
+      ...reportersExtension(proposal.reporters),
+      ...sharedDataFormat(otaJsons)
+    ]
   }
   return createDraft(trustState.network, { tag: 'release', release })
 }
@@ -234,6 +239,16 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
   const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
   return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
+}
+
+/** Empty if the packs number their data differently: each node then goes by its own `ota.json`. */
+function sharedDataFormat(all: readonly OtaJson[]): Release['ext'] {
+  const formats = new Set(all.map(({ state }) => JSON.stringify(dataFormatOfRules(state))))
+  if (formats.size === 1) return dataFormatExtension(all[0]?.state)
+  if (all.every(({ state }) => state.oneWay !== true)) return []
+  throw new OtaError('USAGE', 'the packs differ in state.schema or state.oneWay', {
+    hint: 'use the same in every ota.json'
+  })
 }
 
 /** A rollout must not wait for the shadows of a release that has nothing to run. */

@@ -6,6 +6,7 @@ import { isAtLeast } from '../../core/base/parse.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
 import { withCriticalAnalysisTerms } from '../../core/records/authority/analysis-extension.ts'
+import { oneWaySince } from '../../core/records/authority/data-format.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { groupSince } from '../../core/records/frames/group.ts'
@@ -51,6 +52,7 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  { version: oneWaySince, feature: 'state.oneWay', isUsed: ({ state }) => 'oneWay' in state },
   {
     version: metricCommandsSince,
     feature: 'a reading from a command',

@@ -17,6 +17,7 @@ import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
+import { dataFormatTag } from '../../../core/records/authority/data-format.ts'
 import { reportersTag } from '../../../core/records/authority/reporters-extension.ts'
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
@@ -63,7 +64,7 @@ export function releaseLines(
     ...planRows(review),
     ...approvalRows(out, review),
     ...orderWarnings(out, review),
-    ...extLines(release.ext, privacyTag, inServiceTag, reportersTag).map(warning),
+    ...extLines(release.ext, privacyTag, inServiceTag, reportersTag, dataFormatTag).map(warning),
     ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]

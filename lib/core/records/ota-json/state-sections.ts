@@ -10,6 +10,7 @@ export function readState(field: Field, isImage = false): StateRules {
     'class',
     'schema',
     'from',
+    'oneWay',
     'downTo',
     'lossOk',
     'shared',
@@ -17,7 +18,7 @@ export function readState(field: Field, isImage = false): StateRules {
     'retired',
     'kinds'
   )
-  return {
+  const rules: StateRules = {
     class: get('class').oneOf('none', 'snapshot', 'append-only', 'external'),
     schema: get('schema').or(0, readSchema),
     from: get('from').or([], (value) => value.set(16, readSchema)),
@@ -29,6 +30,20 @@ export function readState(field: Field, isImage = false): StateRules {
     ),
     retired: get('retired').or([], (value) => value.set(64, (kind) => kind.text(64))),
     kinds: get('kinds').or(new Map(), readKinds)
+  }
+  const oneWay = get('oneWay').or(null, (value) => value.bool())
+  if (oneWay === true) checkOneWay(rules, get('oneWay'), get('schema'))
+  return oneWay === null ? rules : { ...rules, oneWay }
+}
+
+function checkOneWay(rules: StateRules, oneWay: Field, schema: Field): void {
+  if (rules.class === 'none' || rules.class === 'snapshot') {
+    const hint = 'use class "external" for a program that converts its own data'
+    oneWay.fail(`cannot be used with class ${rules.class}`, hint)
+  }
+  if (schema.or(true, () => false)) {
+    const hint = 'number the data format, and raise it with each change: "schema": 2, "from": [1]'
+    oneWay.fail('requires state.schema', hint)
   }
 }
 

@@ -142,6 +142,8 @@ export interface StateRules {
   readonly class: 'none' | 'snapshot' | 'append-only' | 'external'
   readonly schema: number
   readonly from: readonly number[]
+  /** The program converts its own data when `schema` changes, and earlier versions cannot read it. */
+  readonly oneWay?: boolean
   readonly downTo: readonly number[]
   readonly lossOk: boolean
   readonly shared: boolean

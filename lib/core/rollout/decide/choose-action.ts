@@ -28,7 +28,7 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { Run, OwnEnrolment } from '../state/memory.ts'
 import { once } from '../../base/once.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
-import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
+import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-release.ts'
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { firstRelease } from './first-install.ts'
@@ -84,13 +84,8 @@ function chooseStaged(actions: readonly ChosenAction[]): ChosenAction | undefine
 function chooseCatchUp(state: DecisionState): ChosenAction | null {
   const { builder, releases, live, wakeup } = state
   const { input } = builder
-  // A release that is superseded after it has completed stays in service until its successor has.
-  const hasCompleted = (facts: ReleaseFacts): boolean =>
-    rolloutStatus(input, facts) === 'completed' ||
-    (!facts.aborted && builder.getRun(facts.hex)?.phase === 'completed')
-  const completed = releases.filter((facts) => hasCompleted(facts) && isNewer(input, facts))
-  // Install a pending barrier first, and pass over releases excluded by a pin or skip.
-  const candidates = completed.filter((facts) => isCandidateRelease(input, facts))
+  const completed = missedReleases(input)
+  const candidates = catchUpCandidates(input, completed)
   // With frequent releases the newest is never old enough. If none is, the oldest will be first.
   const isRepaired = ({ hex }: ReleaseFacts): boolean =>
     releases.some((facts) => facts.repairs === hex && !isStopped(state, facts))
@@ -131,8 +126,8 @@ function chooseManual(state: DecisionState): ChosenAction | null {
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
 function chooseRollback(state: DecisionState): RolloutAction | null {
   const { input } = state.builder
-  const { previous, cannotRollBack = false } = input.node
-  if (previous === null || cannotRollBack) return null
+  const { previous, cannotRollBack = false, isConverted = false } = input.node
+  if (previous === null || cannotRollBack || isConverted) return null
   if (refusals(input.trustState, previous).floor !== null) return null
   const rollback = dueRollback(state)
   const isRestored = rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null

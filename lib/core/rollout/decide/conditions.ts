@@ -3,6 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
+import { withMissingStep } from '../eligibility/intermediate-release.ts'
 import { isOwnDelayOver, evaluateOperatorConditions } from '../eligibility/operator-conditions.ts'
 import { isNewer } from '../outcome/release-queue.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
@@ -51,7 +52,7 @@ export function evaluateConditions(
 ): ConditionResults {
   const results: ConditionResults = {
     ...authorityConditions(context, query),
-    ...eligibilityConditions(context),
+    ...withMissingStep(context, eligibilityConditions(context)),
     ...evaluateOperatorConditions(context, query.mode === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),

@@ -6,6 +6,7 @@ import { presenceIntervalMs, missedPresenceMax } from '../state/liveness.ts'
 import { passesReleaseChecks } from '../approval/authority-checks.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { includesId, type DecideInput } from '../state/input.ts'
+import { firstStepTo } from '../eligibility/intermediate-release.ts'
 import { isCandidateRelease, isMeantForNode } from '../eligibility/operator-conditions.ts'
 import type { DecisionState } from './release-action.ts'
 import { hasFilesOf, type ReleaseFacts } from '../state/release-facts.ts'
@@ -32,6 +33,8 @@ export function firstRelease(state: DecisionState): ReleaseFacts | null {
   )
   const wanted = afterRollback(input, meant, proven.at(-1)) ?? permitted.at(-1) ?? unstopped.at(-1)
   if (wanted === undefined) return null
+  const step = firstStepTo(input, wanted, proven.filter(isPermitted))
+  if (step !== null) return step
   const index = meant.indexOf(wanted)
   const newer = permitted.filter((facts) => meant.indexOf(facts) > index)
   const imported = permitted.findLast(({ id }) => includesId(id, input.node.sources?.stored))

@@ -1,12 +1,14 @@
 /** The conditions that depend only on the release and this machine. */
 import { isAtLeast } from '../../base/parse.ts'
+import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import type { ConditionResults } from '../state/decision.ts'
 import { matchesSelector, unmetRequirement } from './operator-conditions.ts'
 import { selectArtifact } from './select-artifact.ts'
-import { canMigrateSchema, checkUpgradePath } from './upgrade-path.ts'
+import { canMigrateSchema, checkUpgradePath, schemaMismatchPrefix } from './upgrade-path.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
 /** Whether the release is meant for this node and can run on it. */
@@ -21,11 +23,11 @@ export function eligibilityConditions(context: RolloutContext): ConditionResults
   const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
   const supportsProtocol =
     requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
-  const schema = input.node.schema ?? null
   const unfit =
+    schemaMismatch(context) ??
     unmetRequirement(context) ??
     self.keyring?.problemWith(input.trustState, facts.known.body) ??
-    (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
+    null
   return {
     platform: offer.code === null ? hasTree : { ...hasTree, code: offer.code },
     channel: result(channel === self.channel, `channel ${channel}`),
@@ -43,9 +45,20 @@ export function eligibilityConditions(context: RolloutContext): ConditionResults
   }
 }
 
-/** Reports a schema mismatch from the policy, before the tree is downloaded. */
-function schemaMismatchText({ targeting }: Policy, schema: number | null): string {
-  return `requires state schema ${targeting.requires.schemas.join(', ')}, this node has ${schema}`
+/** Why the release cannot take over the node's data, as known before its tree is downloaded. */
+function schemaMismatch({ input, facts }: RolloutContext): string | null {
+  const { schema, convertedBy } = input.node
+  const { body } = facts.known
+  const own = dataFormatOf(body)
+  if (!canMigrateSchema(body, schema)) {
+    const { schemas } = body.policy.targeting.requires
+    const accepted = new Set([...schemas, ...(own === null ? [] : [own.schema])])
+    return `${schemaMismatchPrefix} ${[...accepted].join(' or ')}, this node has ${schema}`
+  }
+  if (convertedBy === undefined || compareOrder(body, convertedBy.body) >= 0) return null
+  return preventsReturn(dataFormatOf(convertedBy.body), own)
+    ? `${convertedBy.body.label || 'a later release'} may have converted the data on this node`
+    : null
 }
 
 /** Describes the release's daemon requirements. A protocol mismatch takes priority. */

@@ -1,6 +1,7 @@
 /** Finds the release that is in service in a channel, from the outcomes of its rollouts. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { NamedOutcomes } from '../../records/authority/in-service-extension.ts'
+import { pathReleases } from '../../trust/queries/path-releases.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, namedInService } from '../../trust/state/release-order.ts'
@@ -83,13 +84,14 @@ function questionFor({ first, known }: ReleaseFacts): 'service' | 'name' {
   return first && known.body.seq === 1 ? 'service' : 'name'
 }
 
-/** The releases whose files a seeder keeps: each channel's newest, and the one in service. */
+/** The releases that a seeder keeps: each channel's newest, the one in service, and those on the way to it. */
 export function releasesToSeed(trustState: TrustState, newest: number): readonly KnownRelease[] {
   const channels = new Set(trustState.releases.map(({ body }) => body.channel))
   return [...channels].flatMap((channel) => {
     const all = admittedReleases(trustState, channel)
     const usable = all.filter(({ id }) => refusals(trustState, id).aborted.length === 0)
     const inService = namedInService(usable, all)
-    return all.filter((release, index) => index < newest || inService.includes(release))
+    const kept = [...inService, ...pathReleases(trustState, channel)]
+    return all.filter((release, index) => index < newest || kept.includes(release))
   })
 }

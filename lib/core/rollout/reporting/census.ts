@@ -193,7 +193,7 @@ function draftCensus(
   { interval, seq, isWaiting }: CensusEntry
 ): EvidenceDraft {
   const { running } = node
-  const policy = pool.rollout(toHex(anchor))?.policy
+  const release = pool.rollout(toHex(anchor))?.known.body
   const flags =
     (self.hold ? 1 : 0) +
     (self.pinned === null ? 0 : 2) +
@@ -213,7 +213,7 @@ function draftCensus(
         protoLow: wireVersions.low,
         protoHigh: wireVersions.high,
         eraBits: self.eras?.bits ?? 0,
-        migratable: policy === undefined || canMigrateSchema(policy, node.schema ?? null),
+        migratable: release === undefined || canMigrateSchema(release, node.schema),
         platform: censusPlatforms.indexOf(self.platform) + 1,
         flags
       }

@@ -1,6 +1,7 @@
 /** The input of `decide`. */
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { Cause } from '../../records/evidence/types.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { AnalysisState } from '../analysis/types.ts'
 import type { Labels } from '../plan/selector.ts'
@@ -103,6 +104,10 @@ export interface NodeFacts {
   readonly running: Bytes | null
   /** Schema of the app's state. Null if there is no state, absent if unknown. */
   readonly schema?: number | null
+  /** The running release has converted the data one way, so that the previous one cannot read it. */
+  readonly isConverted?: boolean
+  /** A newer one-way release that was started here, if the running one has not served since. */
+  readonly convertedBy?: KnownRelease
   readonly previous: Bytes | null
   /** A rollback has failed or would lose data, so only a newer release or the operator can help. */
   readonly cannotRollBack?: boolean

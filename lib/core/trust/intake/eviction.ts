@@ -23,6 +23,7 @@ import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
 import { heldRecords, keyPartOf } from '../private/held-records.ts'
 import { isMerged, replaces } from '../merged-revokes.ts'
 import { memoize } from '../../base/memoize.ts'
+import { pathStatements } from '../queries/path-releases.ts'
 import { refusals } from '../queries/release-permission.ts'
 import { retirementOf } from '../../records/authority/control.ts'
 
@@ -177,7 +178,7 @@ function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
   return { candidates, needed }
 }
 
-/** Hex ids of the releases that controls, floors and draws depend on. */
+/** Hex ids of the releases that controls, floors, draws and the paths of old nodes depend on. */
 function protectedReleases(trustState: TrustState): ReadonlySet<string> {
   const needed = new Set<string>()
   const draws = new Map<number, string>()
@@ -186,6 +187,8 @@ function protectedReleases(trustState: TrustState): ReadonlySet<string> {
     if (parsed.tag === 'release' && settled)
       protectForRelease(parsed.known, hex, { ledger: trustState, needed, draws })
   })
+  for (const channel of new Set(trustState.releases.map(({ body }) => body.channel)))
+    for (const hex of pathStatements(trustState, channel)) needed.add(hex)
   // A new home takes the next draw number from it.
   const lastDraw = draws.get(Math.max(...draws.keys()))
   return lastDraw === undefined ? needed : needed.add(lastDraw)

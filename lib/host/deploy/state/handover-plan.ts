@@ -28,7 +28,7 @@ export function planHandover({ spec, rules, before, gen }: HandoverPlanInput): H
     })
   }
   const schemaChanges = before !== null && before.schema !== rules.schema
-  const shares = rules.class === 'none' || rules.class === 'external'
+  const shares = rules.class === 'none' || (rules.class === 'external' && rules.oneWay !== true)
   const { warmMs, observeMs, level, split, shadow, egress } = spec
   const handover = schemaChanges && !shares ? 'exclusive' : spec.handover
   const effective = (policy: CheckRequirement): CheckRequirement =>
