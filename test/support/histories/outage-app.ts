@@ -73,6 +73,15 @@ export class OutageApp extends App {
     await super.append(...args)
   }
 
+  /** The machine stops, and all processes with it. */
+  powerOff(): void {
+    this.count()
+    this.#web.clear()
+    this.#worker = null
+    this.#state = emptyState
+    this.recover(false)
+  }
+
   override perform(command: Command): boolean {
     if (command.tag === 'end') this.#web.delete(command.slot)
     if (command.tag !== 'start') return super.perform(command)

@@ -60,18 +60,18 @@ export function drawOutageHistory(seed: number, quality: 'good' | 'bad'): Outage
   return { ...history, defectMs, connectMs, isWordingKnown: false, forMs: pick(0, history.forMs) }
 }
 
-class ServiceWorld extends World implements OutageWorld {
+export class ServiceWorld extends World implements OutageWorld {
   readonly symptoms: OutageHistory
   isHalted = false
   isCompleted = false
   /** Null until the outage is scheduled. */
   endMs: number | null = null
+  isDown = false
   readonly followers: Follower[] = []
   readonly #upgraded = new Set<Server>()
-  #isDown = false
   #switchedMs = 0
 
-  constructor(history: OutageHistory) {
+  constructor(history: OutageHistory, hasShadows = false) {
     const { seed, servers, rollout } = history
     super({
       seed,
@@ -80,9 +80,24 @@ class ServiceWorld extends World implements OutageWorld {
       traffic: 10,
       isStaged: rollout === 'staged',
       isOpen: rollout === 'open',
+      hasShadows,
       steps: []
     })
     this.symptoms = history
+  }
+
+  /** Starts the nodes on the first release, and publishes the second. */
+  async beginRollout(): Promise<void> {
+    const { servers, followers, rollout, web } = this.symptoms
+    const { team } = this
+    team.verifies = web === 'verify'
+    await team.found()
+    for (let count = 0; count < servers; count++) await this.join()
+    for (let count = 0; count < followers; count++) this.followers.push(new Follower(this))
+    for (const follower of this.followers) await follower.boot()
+    await this.network.run(4 * MINUTE)
+    if (rollout === 'hotfix') await team.hotfix('good')
+    else await team.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
   }
 
   get nodes(): readonly Server[] {
@@ -103,7 +118,7 @@ class ServiceWorld extends World implements OutageWorld {
   fails(release: string, ageMs: number): boolean {
     const { defectMs } = this.symptoms
     return (
-      this.#isDown || (defectMs !== null && ageMs >= defectMs && this.buildOf(release).number > 1)
+      this.isDown || (defectMs !== null && ageMs >= defectMs && this.buildOf(release).number > 1)
     )
   }
 
@@ -138,15 +153,15 @@ class ServiceWorld extends World implements OutageWorld {
       from === 'completion' ? this.isCompleted : this.#upgraded.size >= (from === 'first' ? 1 : 2)
     if (!isDue || this.endMs !== null) return
     this.endMs = this.network.nowMs + afterMs + forMs
-    this.network.clock.after(afterMs, () => this.#setDown(true))
-    this.network.clock.after(afterMs + forMs + 1, () => this.#setDown(false))
+    this.network.clock.after(afterMs, () => this.setDown(true))
+    this.network.clock.after(afterMs + forMs + 1, () => this.setDown(false))
   }
 
-  #setDown(isDown: boolean): void {
+  protected setDown(isDown: boolean): void {
     this.log(isDown ? 'the outage begins' : 'the outage ends')
     const apps = this.nodes.map(({ app }) => app as OutageApp)
     for (const app of apps) app.count()
-    this.#isDown = isDown
+    this.isDown = isDown
     for (const app of apps) app.wake()
   }
 }
@@ -159,17 +174,10 @@ export async function playOutage(
   history: OutageHistory
 ): Promise<{ violation: string | null; trace: readonly string[] }> {
   const world = new ServiceWorld(history)
-  const { network, team, checker, trace } = world
+  const { network, checker, trace } = world
   const { servers, followers, rollout, defectMs } = history
   const nodes = servers + followers
-  team.verifies = history.web === 'verify'
-  await team.found()
-  for (let count = 0; count < servers; count++) await world.join()
-  for (let count = 0; count < followers; count++) world.followers.push(new Follower(world))
-  for (const follower of world.followers) await follower.boot()
-  await network.run(4 * MINUTE)
-  if (rollout === 'hotfix') await team.hotfix('good')
-  else await team.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
+  await world.beginRollout()
   const isRight = (): boolean => {
     if (defectMs !== null) {
       const hasFailed = world.isHalted || trace.some((line) => line.includes('report failed'))

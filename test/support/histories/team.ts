@@ -13,7 +13,8 @@ import {
   withImmediate,
   withPace,
   withVerify,
-  withLastingHold
+  withLastingHold,
+  withReleaseCommand
 } from '../../../lib/core/records/authority/pace-extension.ts'
 import type { Control } from '../../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
@@ -52,6 +53,8 @@ export class Team {
   readonly laptop: Publisher
   /** Whether its releases have a `verify` command. */
   verifies = false
+  /** Whether its releases, other than rollbacks, have a `release` command. */
+  migrates = false
   readonly #world: TeamWorld
   readonly #history: HardHistory
   readonly #networkId: Bytes
@@ -165,10 +168,11 @@ export class Team {
     this.#world.count('the liar is excluded')
   }
 
-  /** Resumes every paused release, and else the last one if it is halted. */
-  async resume({ isPausedOnly = false } = {}): Promise<void> {
+  /** Resumes every paused release, and else the last one if it is halted or `isAlways` is set. */
+  async resume({ isPausedOnly = false, isAlways = false } = {}): Promise<void> {
     const last = this.#world.checker.releases.at(-1)!
-    const isRetry = !isPausedOnly && this.#pauses.size === 0 && last.isHalted && !last.isAborted
+    const isWanted = (last.isHalted || isAlways) && !last.isAborted
+    const isRetry = !isPausedOnly && this.#pauses.size === 0 && isWanted
     for (const release of isRetry ? [last] : this.#pauses.keys()) {
       const pause = this.#pauses.get(release)
       this.#pauses.delete(release)
@@ -181,7 +185,7 @@ export class Team {
     }
   }
 
-  async rollBack(): Promise<void> {
+  async rollBack({ hasPlan = false } = {}): Promise<void> {
     const { checker } = this.#world
     await this.openLaptop()
     const history = fleetHistory(
@@ -212,8 +216,9 @@ export class Team {
       checker.fail('rollback', `it returns to ${earlier.seq}, which was never in service`)
     this.#world.count('rollback published')
     const fields = { artifacts: target.body.artifacts, supersedes: ended.id }
-    const staged = this.#draft(this.laptop, fields, 'urgent')
-    const isStaged = whyRollbackIsStaged(history, target, this.#world.network.nowMs) !== null
+    const staged = this.#draft(this.laptop, fields, 'urgent', false)
+    const isStaged =
+      hasPlan || whyRollbackIsStaged(history, target, this.#world.network.nowMs) !== null
     const body = isStaged ? staged : { ...staged, policy: withoutStages(staged.policy) }
     if (!isStaged) this.#world.count('immediate rollback')
     const release = await this.#publish(this.laptop, earlier.build, body)
@@ -306,14 +311,20 @@ export class Team {
     await this.#world.pass(syncMs)
   }
 
-  #draft(home: Publisher, fields: Partial<Release>, preset: Preset): Release {
+  #draft(
+    home: Publisher,
+    fields: Partial<Release>,
+    preset: Preset,
+    migrates = this.migrates
+  ): Release {
     const { network, checker } = this.#world
     const seq = (checker.releases.at(-1)?.seq ?? 0) + 1
     const nodes = home.peers.filter(({ role }) => role === 'server').length
     const { isStaged, reliesOnGate = false } = this.#history
     const hasStages = (isStaged || reliesOnGate) && preset === 'auto' && nodes >= 4
     const plan = hasStages ? stagedPlan(nodes, reliesOnGate) : compilePlan(preset, { nodes })
-    const policy = checker.isOpen ? { ...plan, ext: withLastingHold(plan.ext) } : plan
+    const held = checker.isOpen ? withLastingHold(plan.ext) : plan.ext
+    const policy = { ...plan, ext: migrates ? withReleaseCommand(held) : held }
     const head = build.headUnder(1, this.#networkId, network.nowMs)
     const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))
     return build.makeRelease(this.#networkId, {

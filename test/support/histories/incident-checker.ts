@@ -1,0 +1,199 @@
+/**
+ * The rules for an incident. They are judged from what the nodes run, and use none of the rollout code.
+ *
+ * - `command`: a command ends each wait that a node has chosen, within 30 seconds.
+ * - `rollback`: no measurement undoes a rollback, and a route or a speed is no finding against it.
+ * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more.
+ * - `recovery`: three minutes after an outage, each canary of a good release serves a version that works.
+ * - `verdict`: a good release completes, and a bad one fails.
+ */
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { IncidentApp } from './incident-app.ts'
+import type { IncidentAction, IncidentWorld } from './incident-history.ts'
+import { Follower, type Server } from './server.ts'
+
+const commandMs = 30 * SECOND
+const recoveryMs = 3 * MINUTE
+/** A resumed plan first agrees on its next canary, which takes a settle period or two. */
+const resumeMs = 150 * SECOND
+/** The default plan spreads its rollbacks over this time for each node. */
+const spreadMs = 10 * SECOND
+/** No release passes on its first node in less time. */
+const provenMs = { hotfix: 10 * SECOND, other: 80 * SECOND }
+/** Longer than it takes to find a regression, and than the period after which it would count. */
+const watchedMs = { withoutFinding: 7 * MINUTE, withFinding: 22 * MINUTE }
+
+interface Expectation {
+  readonly text: string
+  readonly byMs: number
+  readonly isMet: () => boolean
+}
+
+export class IncidentChecker {
+  violation: string | null = null
+  /** The nodes that have begun a handover to the second release, the latest last. */
+  readonly tried: Server[] = []
+  readonly #world: IncidentWorld
+  readonly #done = new Set<IncidentAction>()
+  readonly #applied = new Set<Server>()
+  /** The nodes that have blamed the second release since the last resume. */
+  readonly #failed = new Set<Server>()
+  /** Since when each node has served its release. */
+  readonly #serving = new Map<Server, { readonly seq: number; readonly sinceMs: number }>()
+  readonly #rolledBack = new Set<Server>()
+  #expected: Expectation[] = []
+  #lastActionMs = 0
+  #isProven = false
+  /** A process of the rollback has exited or failed its probe. */
+  #cannotRunOld = false
+
+  constructor(world: IncidentWorld) {
+    this.#world = world
+  }
+
+  onEvent(node: Server, seq: number, event: string, facts: Readonly<Record<string, unknown>>) {
+    if (seq === 2 && event === 'edge' && facts['state'] === 'cutover' && !this.tried.includes(node))
+      this.tried.push(node)
+    if (seq === 2 && event === 'report' && facts['result'] === 'failed') this.#failed.add(node)
+    if (seq === 3 && event === 'analysis' && facts['state'] === 'regressed' && !this.#mayOldFail)
+      this.#fail('rollback', `${node.name} finds ${String(facts['text'])}`)
+  }
+
+  onAction(action: IncidentAction, node: Server): void {
+    const { network, nodes, checker, changes } = this.#world
+    const fromMs = (this.#lastActionMs = network.nowMs)
+    const [first, second, rollback] = checker.releases
+    const hasBegun = ({ app }: Server, release = second!.name): boolean =>
+      app.pointer?.release === release ||
+      ((app as IncidentApp).workedOnMs.get(release) ?? 0) >= fromMs
+    const expect = (text: string, withinMs: number, isMet: () => boolean): void =>
+      void this.#expected.push({ text: `${action}, ${text}`, byMs: fromMs + withinMs, isMet })
+    this.#done.add(action)
+    if (action === 'resume') this.#failed.clear()
+    if (action === 'apply-now') this.#applied.add(node)
+    else if (action !== 'widen-all') this.#expected = []
+    const isHalted = (): boolean => second!.isHalted
+    const waiting = this.tried.filter((one) => !this.#failed.has(one))
+    if (action === 'apply-now') expect(`${node.name} waits`, commandMs, () => hasBegun(node))
+    if (action === 'widen-all' && waiting.length > 0)
+      expect(
+        'the canaries wait',
+        commandMs,
+        () => isHalted() || waiting.some((one) => hasBegun(one))
+      )
+    if (action === 'resume' && changes.rollout !== 'staged')
+      expect('no node tries it', commandMs + resumeMs, () => nodes.some((one) => hasBegun(one)))
+    if (action === 'rollback' && rollback !== undefined)
+      expect('no node begins', commandMs, () => nodes.some((one) => hasBegun(one, rollback.name)))
+    for (const one of action === 'abort' ? nodes : [])
+      expect(`${one.name} stays`, commandMs + spreadMs * nodes.length, () =>
+        hasBegun(one, first!.name)
+      )
+  }
+
+  /** Call it every few seconds. */
+  check(): void {
+    const { network, nodes } = this.#world
+    for (const node of nodes) {
+      const seq = this.#world.seqOf(node.runs)
+      if (this.#serving.get(node)?.seq !== seq)
+        this.#serving.set(node, { seq, sinceMs: network.nowMs })
+    }
+    this.#expected = this.#expected.filter(({ isMet }) => !isMet())
+    const late = this.#expected.find(({ byMs }) => network.nowMs > byMs)
+    if (late !== undefined) this.#fail('command', `after ${late.text}`)
+    this.#checkRollback()
+    this.#checkExposure()
+    this.#checkRecovery()
+    if (this.#isGood && this.#world.isHalted && !this.#isEnded)
+      this.#fail('verdict', 'a good release is halted')
+  }
+
+  /** Whether every rule has had the time to be broken, and the release has its verdict. */
+  get isOver(): boolean {
+    const { network, endMs, nodes, changes } = this.#world
+    const calmMs = network.nowMs - Math.max(this.#lastActionMs, endMs ?? 0)
+    if (calmMs < recoveryMs + MINUTE || this.#expected.length > 0) return false
+    if (this.#done.has('abort')) return true
+    if (this.#isEnded)
+      return calmMs > watchedMs[this.#world.isOldBroken ? 'withFinding' : 'withoutFinding']
+    if (this.#isGood) return this.#world.settledOn(2) === nodes.length
+    // If no version works, there is no right one.
+    return changes.migration === 'breaks-old' || this.#failed.size > 0 || this.#world.isHalted
+  }
+
+  async finish(): Promise<void> {
+    const { nodes } = this.#world
+    if (!this.isOver) this.#fail('verdict', 'the release has no verdict')
+    const isImmediate = this.#done.has('rollback') && this.#world.checker.releases[2]?.isImmediate
+    const left = nodes.find((node) => this.#world.seqOf(node.runs) === 2)
+    if (isImmediate === true && !this.#cannotRunOld && left !== undefined)
+      this.#fail('rollback', `${left.name} is left on the rejected version`)
+  }
+
+  get #isGood(): boolean {
+    return this.#world.changes.defectMs === null
+  }
+
+  get #isEnded(): boolean {
+    return this.#world.checker.releases.length > 2 || this.#world.checker.releases[1]!.isAborted
+  }
+
+  /** Whether the old files have a fault while they run as a rollback, or had one in the last minutes. */
+  get #mayOldFail(): boolean {
+    const { isOldBroken, endMs, checker } = this.#world
+    return isOldBroken || (endMs ?? 0) > checker.releases[2]!.publishedMs
+  }
+
+  #checkRollback(): void {
+    const { nodes, checker, changes, isDown, isOldBroken } = this.#world
+    if (checker.releases.length < 3) return
+    const isProcessFault = [changes.web, changes.worker].some((one) => /exit|probe/.test(one))
+    this.#cannotRunOld ||= isProcessFault && (isDown || isOldBroken)
+    for (const node of nodes) {
+      const seq = this.#world.seqOf(node.runs)
+      if (seq === 3) this.#rolledBack.add(node)
+      if (seq === 2 && this.#rolledBack.has(node) && !this.#cannotRunOld)
+        this.#fail('rollback', `${node.name} returns to the rejected version`)
+    }
+  }
+
+  #checkExposure(): void {
+    const { network, nodes, changes, checker } = this.#world
+    if (changes.rollout === 'staged' || checker.releases[1]?.isImmediate === undefined) return
+    const isHotfix = changes.rollout === 'hotfix'
+    if (checker.releases[1].isImmediate && (!isHotfix || this.#done.has('widen-all'))) return
+    const exposed = nodes.filter(
+      (node) => this.#serving.get(node)?.seq === 2 && !this.#applied.has(node)
+    )
+    const leastMs = provenMs[isHotfix ? 'hotfix' : 'other']
+    // A hotfix needs only its probe, and any other release must also serve without a fault.
+    const isProof = (node: Server): boolean =>
+      !(node instanceof Follower) &&
+      network.nowMs - this.#serving.get(node)!.sinceMs >= leastMs &&
+      (isHotfix || this.#isGood)
+    this.#isProven ||= exposed.some(isProof)
+    if (!this.#isProven && exposed.length > 1)
+      this.#fail('exposure', `${exposed.map(({ name }) => name).join(' and ')} run it, unproven`)
+  }
+
+  #checkRecovery(): void {
+    const { network, endMs, changes } = this.#world
+    if (endMs === null || !this.#isGood || this.#isEnded) return
+    for (const node of this.tried) {
+      const { runs, app } = node
+      const isServing = runs !== null && app.slots[app.routed!]?.status === 'healthy'
+      const works = isServing && !this.#world.fails(runs, Infinity)
+      // A handover that does not overlap has a gap, and so has a reboot.
+      const sinceMs = Math.max(this.#serving.get(node)?.sinceMs ?? 0, this.#lastActionMs)
+      const isInGap = !isServing && network.nowMs - sinceMs < 15 * SECOND
+      if (!works && !isInGap && node.node !== null && network.nowMs > endMs + recoveryMs)
+        this.#fail('recovery', `${node.name} serves no version that works (${changes.migration})`)
+    }
+  }
+
+  #fail(rule: string, text: string): void {
+    if (this.violation === null) this.#world.log(`VIOLATION ${rule}: ${text}`)
+    this.violation ??= `${rule}: ${text}`
+  }
+}
