@@ -72,6 +72,7 @@ Setup
   trust show               show roles and signers; also trust propose, rotate, revoke
 
 Release
+  try DIR                  start the app as a node would, and run its checks
   release DIR              pack, sign, publish and seed in one step
   promote RELEASE          publish the same files on another channel
   rollback                 publish the files of the previous release again

@@ -8,7 +8,7 @@ export const EXIT = {
   OVER_LIMIT: 1, // Received data exceeds a limit.
   PROTOCOL_RANGE: 1, // No supported protocol version is shared. Update the older program.
   SLOT_CLASH: 1, // Two nodes use one key or invite slot. Run `reset-identity`.
-  FAULTS_FOUND: 1, // A `doctor` check failed.
+  FAULTS_FOUND: 1, // A check of `doctor` or `try` failed.
   SIGNER_FAILED: 1, // The external signer returned no signature.
   SLOW_PEER: 1, // A slow peer is temporarily skipped.
   USAGE: 2, // Invalid command or flag. See `help COMMAND`.

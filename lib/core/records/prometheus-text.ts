@@ -13,6 +13,8 @@ export interface Scraped {
 
 const labelPattern = /^\s*(\w+)\s*(!?=)\s*"((?:[^"\\]|\\.)*)"\s*(?:,|(?=\}))/
 const lineMax = 16_384
+const minSimilarity = 0.5
+const similarSeriesMax = 3
 
 /** Parses the `name{label="value"}` at the start of `text`. Values stay escaped. */
 export function parseSeries(text: string): { series: Selector; rest: string } | null {
@@ -56,6 +58,24 @@ export function parsePrintedNumber(output: string): number | null {
 export function formatSelector({ name, labels }: Selector): string {
   const parts = labels.map((one) => `${one.name}${one.isNegated ? '!=' : '='}"${one.value}"`)
   return parts.length === 0 ? name : `${name}{${parts.join()}}`
+}
+
+/** The series of a page whose names share most pairs of letters with that of `wanted`. */
+export function similarSeries(lines: readonly string[], wanted: Selector): readonly string[] {
+  const pairsOf = (name: string) =>
+    new Set(Array.from(name.slice(1), (_, at) => name.slice(at, at + 2).toLowerCase()))
+  const own = pairsOf(wanted.name)
+  return lines
+    .flatMap((line) => (line.length <= lineMax && parseSeries(line.trimStart())?.series) || [])
+    .map((series) => {
+      const pairs = [...pairsOf(series.name)]
+      const shared = pairs.filter((pair) => own.has(pair)).length
+      return { series, similarity: (2 * shared) / (own.size + pairs.length) }
+    })
+    .filter(({ similarity }) => similarity >= minSimilarity)
+    .toSorted((a, b) => b.similarity - a.similarity)
+    .slice(0, similarSeriesMax)
+    .map(({ series }) => formatSelector(series))
 }
 
 /** Many clients omit a counter until its first increase, so a ratio needs only its denominator. */

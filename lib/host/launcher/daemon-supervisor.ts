@@ -55,6 +55,7 @@ export class DaemonSupervisor {
 
   start(): void {
     const { daemon } = this.#config
+    if (daemon.length === 0) return
     if (this.#selector === null) this.#spawn(daemon)
     else {
       this.#selector.program(daemon).then(

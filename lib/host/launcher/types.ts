@@ -20,7 +20,7 @@ import type { StopTarget } from '../../core/records/ota-json/stop-target.ts'
 export interface LaunchConfig {
   /** Absolute path of the home. */
   readonly home: string
-  /** Program and arguments of the daemon. */
+  /** Program and arguments of the daemon. Empty if the launcher's own process acts as the daemon. */
   readonly daemon: readonly string[]
   /** Whether `daemon` can be run only to announce a shutdown. */
   readonly givesNotice?: boolean

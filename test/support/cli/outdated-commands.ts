@@ -77,6 +77,7 @@ export const exempt: Readonly<Record<string, string>> = {
   'keys import': 'reads no statement',
   init: 'creates the network',
   pack: 'signs nothing, and earlier releases only decide which patches there are',
+  try: 'reads no statement',
   rehearse: 'is a simulation',
   seed: 'stays connected, and follows the network',
   dashboard: 'stays connected, and follows the network',

@@ -188,6 +188,28 @@ roll back a state migration, use "abort".`,
     run: async (context) => (await import('../commands/promote-rollback.ts')).rollback(context)
   },
   {
+    name: 'try',
+    synopsis: ['DIR'],
+    description: `Starts the app in DIR on this machine as a node would, with an empty temporary state,
+and shows the result of its probe, each reading, verify.run and verify.peer. The peer test runs against
+the app itself. Exits with 0 only if all of them work. It needs no key and no network, and removes all
+that it creates. It runs no release command, worker or scheduled job, and uses no published variable.
+
+A reading or the peer test may fail for 15 seconds after the probe has passed; --timeout changes that.
+With --verbose, the command also shows the app's output.`,
+    flags: {
+      env: repeatable('NAME[=VALUE]', 'give the app a variable; without VALUE, that of this shell'),
+      listen: repeatable(
+        'NAME=tcp:ADDR:PORT',
+        'address for a listener named under "listen" in ota.json'
+      ),
+      exclude: packFlags.exclude
+    },
+    examples: ['./build', './build --env DATABASE_URL'],
+    args: { min: 1, max: 1, what: 'a folder' },
+    run: async (context) => (await import('../commands/try.ts')).tryFolder(context)
+  },
+  {
     name: 'pack',
     synopsis: ['TREE', '(--git REPO | --source DIR)'],
     description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one

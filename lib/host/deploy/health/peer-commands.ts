@@ -11,6 +11,8 @@ import { TestRunner, type TestRunnerDeps } from './test-runner.ts'
 /** `failure` says how the command failed, and is null for a pass. */
 interface Outcome {
   readonly failure: string | null
+  /** The last lines of a command that has failed. */
+  readonly output?: string
 }
 
 /**
@@ -43,25 +45,35 @@ export class PeerCommands {
     const outcome = await this.#run(release, 'address', { signal, onStdout })
     const address = printed.replaceAll('\r\n', '\n').trim()
     const fault = addressFault(address)
-    return outcome && { address, failure: outcome.failure ?? (fault && `printed ${fault}`) }
+    if (outcome === null) return null
+    const failure = outcome.failure ?? (fault && `printed ${fault}`)
+    return { address, failure, ...(failure !== null && { output: outcome.output }) }
   }
 
   async test(release: string, address: string, signal: AbortSignal): Promise<Outcome | null> {
-    return await this.#run(release, 'run', { signal, variables: { OTA_PEER: address } })
+    const outcome = await this.#run(release, 'run', { signal, variables: { OTA_PEER: address } })
+    return outcome?.failure === null ? { failure: null } : outcome
   }
 
   async #run(
     release: string,
     command: 'address' | 'run',
     bounds: Pick<CommandBounds, 'signal' | 'variables' | 'onStdout'>
-  ): Promise<Outcome | null> {
+  ): Promise<Required<Outcome> | null> {
     const test = (await this.declaredBy(release))?.peerTest
     const app = await this.#runner.serving(release)
     if (test === undefined || app === null || !isSelected(app.spec, mainProcess)) return null
     const { timeoutMs } = test
-    const { end } = await this.#runner.exec(app, { release, run: test[command], timeoutMs }, bounds)
+    const { end, output } = await this.#runner.exec(
+      app,
+      { release, run: test[command], timeoutMs },
+      bounds
+    )
     const isUndisturbed = (await this.#runner.serving(release))?.pid === app.pid
     if (bounds.signal?.aborted === true || !isUndisturbed) return null
-    return { failure: end.exit === 0 && !end.timedOut ? null : describeExit(end, timeoutMs) }
+    return {
+      failure: end.exit === 0 && !end.timedOut ? null : describeExit(end, timeoutMs),
+      output
+    }
   }
 }

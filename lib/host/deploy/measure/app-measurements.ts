@@ -142,7 +142,7 @@ export class AppMeasurements implements TrafficPort {
   /** Takes the readings of a slot at once, without counting them. Null if that is not possible. */
   async readNow(slot: 'a' | 'b'): Promise<readonly Reading[] | null> {
     await this.#startScraper(slot)
-    return (await this.#scrapers.get(slot)?.scraper.read()) ?? null
+    return (await this.#scrapers.get(slot)?.scraper.read({ suggestsSeries: true })) ?? null
   }
 
   close(): void {

@@ -15,6 +15,7 @@ import {
   parsePrintedNumber,
   readingOf,
   scrape,
+  similarSeries,
   type Scraped
 } from '../../../core/records/prometheus-text.ts'
 import { MIB, SECOND } from '../../../core/base/units.ts'
@@ -87,8 +88,11 @@ export class MetricScraper {
     this.#cancel()
   }
 
-  /** Takes each reading once. Null if they could not be attributed to this version. */
-  async read(): Promise<readonly Reading[] | null> {
+  /**
+   * Takes each reading once. Null if they could not be attributed to this version. With
+   * `suggestsSeries`, the output for a missing series lists similar ones.
+   */
+  async read({ suggestsSeries = false } = {}): Promise<readonly Reading[] | null> {
     const { endpoint, locate } = this.#options
     const target = await locate()
     if (target === 'gone') this.stop()
@@ -96,7 +100,9 @@ export class MetricScraper {
     if (typeof target === 'string') return null
     const hasSeries = endpoint.read.flatMap(sourcesOf).some((source) => 'name' in source)
     const page = hasSeries ? this.#fetchPage(target) : Promise.resolve([])
-    const readings = await Promise.all(endpoint.read.map((metric) => this.#take(metric, page)))
+    const readings = await Promise.all(
+      endpoint.read.map((metric) => this.#take(metric, page, suggestsSeries))
+    )
     if (this.#stopping.signal.aborted) return null
     this.#logFailures(readings, target, await page)
     return readings
@@ -121,7 +127,11 @@ export class MetricScraper {
     )
   }
 
-  async #take(metric: ScrapedMetric, page: Promise<string[] | Error>): Promise<Reading> {
+  async #take(
+    metric: ScrapedMetric,
+    page: Promise<string[] | Error>,
+    suggestsSeries: boolean
+  ): Promise<Reading> {
     const { clock, endpoint } = this.#options
     const failed = (failure: ReadFailure): Reading => ({ metric, value: null, failure })
     const sources = sourcesOf(metric)
@@ -143,8 +153,11 @@ export class MetricScraper {
       })
     }
     const scraped = scrape(lines, metric, clock.steadyMs(), printed)
-    if (series !== undefined && !isPresent(scraped))
-      return failed({ cause: `${noSeries}${formatSelector(series)}`, output: '' })
+    if (series !== undefined && !isPresent(scraped)) {
+      const similar = suggestsSeries ? similarSeries(lines, series) : []
+      const output = similar.map((text) => `the page has ${text}`).join('\n')
+      return failed({ cause: `${noSeries}${formatSelector(series)}`, output })
+    }
     const value = readingOf(metric, scraped, this.#previous.get(metric.name))
     this.#previous.set(metric.name, scraped)
     return { metric, value, failure: null }

@@ -1,0 +1,160 @@
+/** Starts a folder's app as a node would, in a temporary home, and tries its checks. */
+import { spawnSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { mkdtemp, realpath } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { copyTree } from '../../core/artifact/copy-tree.ts'
+import { viewInput } from '../../core/artifact/input-view.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { VERSION } from '../../core/base/package-version.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import { mainProcess } from '../../core/records/ota-json/process-names.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import { unpackInput } from '../../host/builder/unpack-input.ts'
+import { runners } from '../../host/deploy/runners/registry.ts'
+import { ScratchNode } from '../../host/deploy/scratch-node.ts'
+import { mergeRunSpec, noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
+import { splitAddress } from '../../host/launcher/listening-sockets.ts'
+import { appNodeVersion } from '../../host/sandbox/jail/app-node.ts'
+import { realDisk } from '../../host/system/disk.ts'
+import { errnoOf } from '../../host/system/system-errors.ts'
+import type { Operation, PublisherContext } from '../context.ts'
+import { openContext } from '../open-context.ts'
+import { commandWarnings } from '../pack/command-warnings.ts'
+import { readOtaJson } from '../pack/pack.ts'
+import { scanFolder, type ScannedFolder } from './pack.ts'
+import { checkResult, tryChecks, type TriedCheck } from './try-checks.ts'
+
+interface TryRequest extends Pick<LocalApp, 'env' | 'listen'> {
+  /** An absolute path. */
+  readonly input: string
+  readonly exclude: readonly string[]
+  readonly patienceMs: number
+  readonly onScanned: (scanned: ScannedFolder) => void
+  readonly onResult: (result: TriedCheck) => void
+  /** Receives each line that the app prints. */
+  readonly onOutput: (line: string) => void
+}
+
+const hangUpExit = 129
+
+/** Reads neither the publisher's home nor its keys, and removes all that it writes. */
+export async function tryRelease(operation: Operation, request: TryRequest): Promise<void> {
+  const root = await realpath(await mkdtemp(join(tmpdir(), 'upswell-try-')))
+  let node: ScratchNode | null = null
+  // A second interrupt, or a closed terminal, ends this process without waiting for anything.
+  const cleanUp = (): void => {
+    node?.kill()
+    removeNow(root)
+  }
+  const onHangUp = (): never => process.exit(hangUpExit)
+  process.once('exit', cleanUp).once('SIGHUP', onHangUp)
+  try {
+    const publisher = openContext(join(root, 'publish'), {})
+    const scanned = await scanInput(operation, publisher, request)
+    const { otaJson } = scanned
+    const local = {
+      ...noLocalApp,
+      env: request.env,
+      listen: request.listen,
+      processes: [mainProcess]
+    }
+    request.onScanned(scanned)
+    if (operation.dryRun) return
+    const taken = await takenAddresses(otaJson, local)
+    for (const result of taken) request.onResult(result)
+    if (taken.length > 0) return
+    node = await createNode(operation, publisher, {
+      ...request,
+      scanned,
+      local,
+      home: join(root, 'node')
+    })
+    operation.out.progress('starting', otaJson.name)
+    const trial = { ...request, node, otaJson, clock: publisher.clock, signal: operation.signal }
+    for await (const result of tryChecks(trial)) request.onResult(result)
+    for (const warning of node.deployer.warningsOf(node.release)) operation.out.warn(warning)
+  } finally {
+    await node?.close()
+    process.off('exit', cleanUp).off('SIGHUP', onHangUp)
+    cleanUp()
+  }
+}
+
+async function scanInput(
+  operation: Operation,
+  publisher: PublisherContext,
+  { input, exclude, listen }: TryRequest
+): Promise<ScannedFolder> {
+  const folder = await unpackInput(publisher.disk, input, publisher.paths.laid)
+  if ((await publisher.disk.stat(folder)) === null)
+    throw new OtaError('USAGE', `there is no folder "${input}"`)
+  const otaJson = await readOtaJson(publisher, folder)
+  if (isDataRelease(otaJson) || otaJson.image !== undefined) {
+    const kind = otaJson.image === undefined ? 'a data release' : 'a container image'
+    throw new OtaError('USAGE', `only a program with "start" can be tried, and this is ${kind}`, {
+      hint: 'release it to a channel that has one test node'
+    })
+  }
+  const unknown = Object.keys(listen).find(
+    (name) => !otaJson.listen.some((one) => one.name === name)
+  )
+  if (unknown !== undefined)
+    throw new OtaError('USAGE', `--listen: ota.json has no listen entry "${unknown}"`)
+  for (const warning of commandWarnings(otaJson)) operation.out.warn(warning)
+  return await scanFolder(operation, publisher, { folder, platform: null, exclude })
+}
+
+interface NodeSetup extends Pick<TryRequest, 'onOutput'> {
+  readonly scanned: ScannedFolder
+  readonly local: LocalApp
+  readonly home: string
+}
+
+async function createNode(
+  { out }: Operation,
+  { disk, clock }: PublisherContext,
+  { scanned, local, home, onOutput }: NodeSetup
+): Promise<ScratchNode> {
+  const { folder, artifact } = scanned.file
+  const view = await viewInput(disk, folder, scanned.exclude)
+  const { platform, arch } = process
+  await disk.makeFolder(home, 0o700)
+  return new ScratchNode({
+    clock,
+    disk: realDisk(),
+    log: (event, facts) => out.detail(`${event} ${JSON.stringify(facts ?? {})}`),
+    home,
+    runners,
+    local: () => local,
+    facts: { platform, arch, node: appNodeVersion(), daemon: VERSION },
+    artifact,
+    copyTo: async (into) => await copyTree(view.disk, folder, { artifact, into }),
+    onOutput: (_slot, bytes) => {
+      for (const line of Buffer.from(bytes).toString().trimEnd().split('\n')) onOutput(line)
+    }
+  })
+}
+
+/** Another copy of the app would answer the checks in place of this one. */
+async function takenAddresses(ota: OtaJson, local: LocalApp): Promise<readonly TriedCheck[]> {
+  const results: TriedCheck[] = []
+  for (const { name, address } of mergeRunSpec({ release: '', ota }, local).listen) {
+    const errno = await new Promise<string | null>((resolve) => {
+      const server = createServer().once('error', (error) => resolve(errnoOf(error)))
+      server.listen(splitAddress(address), () => server.close(() => resolve(null)))
+    })
+    const remedy = `stop what listens there, or pass --listen ${name}=tcp:127.0.0.1:PORT`
+    if (errno === 'EADDRINUSE')
+      results.push(checkResult('start', false, `${address} is in use; ${remedy}`))
+  }
+  return results
+}
+
+/** Release folders are read-only. */
+function removeNow(root: string): void {
+  spawnSync('chmod', ['-R', 'u+rwX', root])
+  rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+}
