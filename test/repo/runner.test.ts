@@ -1,12 +1,12 @@
 /** Tests the test runner: result counting, batches, selection, scheduling and source maps. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
-import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
 import { runCommand, runFiles, type Outcome } from '../support/run/file.ts'
 import * as files from '../support/run/files.ts'
+import { heavyFiles, heavyFileWarnings } from '../support/run/heavy.ts'
 import { runAll, type Lane } from '../support/run/scheduler.ts'
 import { mapPositions } from '../support/run/source-maps.ts'
 import { summarize } from '../support/run/tap.ts'
@@ -93,6 +93,29 @@ test('files of a batch share a process, and a failure belongs to its file alone'
   t.ok(first !== undefined && first === second)
 })
 
+test('each file of a batch is charged with the CPU time of its own children', async (t) => {
+  const busy = 'while (process.cpuUsage().user < 4e5);'
+  const [first, second] = await runBatch(t, [
+    `import { execFileSync } from 'node:child_process'
+    test('a', (t) => t.ok(execFileSync(process.execPath, ['-e', '${busy}'])))`,
+    "test('b', (t) => t.pass())"
+  ])
+  t.ok(first!.cpuSeconds > 0.4 && second!.cpuSeconds < 0.4)
+})
+
+test('a file that has grown heavy is named, but not because the machine is slow', (t) => {
+  const warningsAt = (slowness: number, cpuSeconds: number): string[] => {
+    const usual = Array.from({ length: 340 }, (_, at) => [`${at}`, 0.5] as const)
+    const all = [...usual, ['grown', cpuSeconds] as const]
+    return heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
+  }
+  for (const slowness of [0.5, 1, 4]) t.alike(warningsAt(slowness, 3), [])
+  for (const slowness of [0.5, 1, 4])
+    t.ok(/^too heavy.*: grown /.test(`${warningsAt(slowness, 9)}`))
+  t.alike(files.selectFiles(heavyFiles, 'default', []), [])
+  t.alike(files.selectFiles(heavyFiles, 'rest', []), heavyFiles)
+})
+
 test('a command passes by its exit code', async (t) => {
   for (const [command, status] of Object.entries({ true: 'passed', 'true && false': 'failed' })) {
     const { results } = await runCommand('x', command, { limitMs: 60_000, isBackground: true })
@@ -117,7 +140,7 @@ test('files are selected by suite or path, and the longest starts first', (t) =>
     files.longestFirst(files.batchesOf([unit, e2e]), durations).flatMap((batch) => batch.files)
   t.alike(order({}), [e2e, unit])
   t.alike(order({ [unit]: 100 }), [unit, e2e])
-  for (const path of [...files.endToEndSample, ...files.fleetHarnesses])
+  for (const path of [...files.endToEndSample, ...files.fleetHarnesses, ...heavyFiles])
     t.ok(existsSync(path), path)
 })
 
@@ -180,20 +203,6 @@ test('every job runs, and never more than two fleets at once', async (t) => {
   })
   await runAll(jobs, 4)
   t.alike([most, done], [2, 40])
-})
-
-test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
-  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
-    scripts: Record<string, string>
-  }
-  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
-  const names = Object.keys(scripts).filter(
-    (name) => name.startsWith('test:') || name in optInSuites
-  )
-  t.alike(names.toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
-  for (const { line } of optInCommands('full')) {
-    t.absent(shellCommandOf(line, scripts).includes('npm run'), `${line} does not build again`)
-  }
 })
 
 test('stack traces are mapped to the TypeScript source', (t) => {

@@ -9,6 +9,7 @@ import {
   batchesOf,
   importsOf,
   isOptIn,
+  isQuick,
   laneOf,
   longestFirst,
   selectFiles,
@@ -16,6 +17,7 @@ import {
   suites,
   type Suite
 } from './run/files.ts'
+import { heavyFileWarnings } from './run/heavy.ts'
 import { readDurations, saveDurations, saveLog } from './run/history.ts'
 import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
@@ -209,8 +211,10 @@ function printSummary({ suite, parts }: Selection): void {
     print(`security ${scenarioLine(listedScenarios(), results)}`)
   } else if (parts.length === 0) {
     print(`Ran ${outcomes.size} test files in ${process.uptime().toFixed(0)} seconds.`)
-    print('"npm run test:all" adds lint and the slower integration and security tests.')
+    print('"npm run test:all" adds lint and the slower tests.')
   }
+  const quickFiles = [...outcomes].filter(([file]) => isQuick(file))
+  for (const warning of heavyFileWarnings(new Map(quickFiles))) print(warning)
   for (const [file, outcome] of outcomes) {
     for (const { name, status, reason } of outcome.results) {
       if (status === 'passed') continue

@@ -14,7 +14,7 @@ import {
 } from '../install/matrix.ts'
 import { installCommands, installFlags } from '../install/package.ts'
 import { Shell } from '../install/shell.ts'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { reservePort } from '../../support/ports.ts'
 import { Cluster } from './cluster.ts'
 import { Community } from './kubo/community.ts'
@@ -50,11 +50,20 @@ const defaultScenarios = Object.keys({
   ...productionServices,
   ...(isRoot ? stacks : queueStacks)
 })
+const allScenarios = [
+  ...defaultScenarios,
+  ...Object.keys(communities),
+  'verdaccio',
+  'vite',
+  'drills',
+  'secrets',
+  'rollback'
+]
 const { values: flags } = readFlags({
   options: {
-    scenario: { type: 'string', default: defaultScenarios.join() },
+    scenario: namesFlag(allScenarios, defaultScenarios),
     user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
-    steps: { type: 'string', default: Object.keys(steps).join() },
+    steps: namesFlag(Object.keys(steps)),
     'default-timers': { type: 'boolean', default: false },
     // Set by `runIsolated`: the folder in which it has installed the example app.
     installed: { type: 'string' },
@@ -63,15 +72,7 @@ const { values: flags } = readFlags({
     ...matrixFlags
   }
 })
-const scenarios = select(flags.scenario, [
-  ...defaultScenarios,
-  ...Object.keys(communities),
-  'verdaccio',
-  'vite',
-  'drills',
-  'secrets',
-  'rollback'
-])
+const scenarios = select(flags.scenario, allScenarios)
 const stackSteps = select(flags.steps, Object.keys(steps))
 const users = select(flags.user, ['root', 'ordinary'])
 if (users.includes('root') && !isRoot) usageError('--user root must be run as root')

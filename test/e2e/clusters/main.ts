@@ -1,7 +1,7 @@
 // Upgrades real clusters under writes, from an installed package and with default timers.
 import createTestnet from '@hyperswarm/testnet'
 import { execFileSync } from 'node:child_process'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { matrixFlags, runMatrix, select, type Case, type CaseContext } from '../install/matrix.ts'
 import { installCommands, installFlags } from '../install/package.ts'
 import { Shell } from '../install/shell.ts'
@@ -13,9 +13,9 @@ import { redisStore } from './redis.ts'
 const programs = ['etcd', 'redis', 'nats']
 const { values: flags } = readFlags({
   options: {
-    programs: { type: 'string', default: programs.join() },
+    programs: namesFlag(programs),
     members: { type: 'string', default: '3,5' },
-    steps: { type: 'string', default: stepNames.join() },
+    steps: namesFlag(stepNames),
     etcd: { type: 'string', default: 'etcd' },
     nats: { type: 'string', default: '/usr/sbin/nats-server' },
     quick: { type: 'boolean', default: false },

@@ -1,7 +1,7 @@
 // `npm run test:containers`: compares a node with podman, releases images under load and behind
 // firewalls, and upgrades a systemd unit through `activate`.
 import { spawnSync } from 'node:child_process'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { nginxPackages, redisPackages } from '../../support/host/images/images.ts'
 import { hasOwnNetwork, rerunInOwnNetwork } from '../../support/own-network.ts'
 import { distPath } from '../../support/paths.ts'
@@ -33,7 +33,7 @@ const imageCases: Readonly<Record<string, Case['run']>> = {
 }
 const cases = [...Object.keys(imageCases), 'activate']
 const { values: flags } = readFlags({
-  options: { case: { type: 'string', default: cases.join() }, keep: matrixFlags.keep }
+  options: { case: namesFlag(cases), keep: matrixFlags.keep }
 })
 const names = select(flags.case, cases)
 const images = Object.entries(imageCases).filter(([name]) => names.includes(name))

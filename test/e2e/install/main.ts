@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { matrixFlags, runMatrix, select, usageError, type CaseContext } from './matrix.ts'
 import { createRepository, installInProject, npm, packTarball } from './package.ts'
 import { Shell } from './shell.ts'
@@ -13,7 +13,7 @@ const methods = ['tarball', 'global', 'git', 'git-global']
 const { values: flags } = readFlags({
   options: {
     node: { type: 'string', default: process.execPath },
-    method: { type: 'string', default: methods.join() },
+    method: namesFlag(methods),
     ...matrixFlags
   }
 })

@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os'
 import { join, resolve } from 'node:path'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
 import { buildPackages, formats } from '../../../scripts/package/build.ts'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError } from '../install/matrix.ts'
 import { activateScenario } from './activate-scenario.ts'
@@ -40,7 +40,7 @@ const scenarios = {
 }
 const { values: flags } = readFlags({
   options: {
-    case: { type: 'string', default: Object.keys(scenarios).join() },
+    case: namesFlag(Object.keys(scenarios)),
     packages: { type: 'string', default: '' },
     quick: { type: 'boolean', default: false },
     keep: matrixFlags.keep

@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { readFlags } from '../../support/flags.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
 import { installPacked } from '../../support/package/install-packed.ts'
 import { repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError, type Case } from '../install/matrix.ts'
@@ -17,7 +17,7 @@ import { networkFlags, runSigner, writeService, type Machines } from './signer.t
 const caseNames = ['windows-signer', 'windows-library', 'arm64']
 const { values: flags } = readFlags({
   options: {
-    case: { type: 'string', default: caseNames.join() },
+    case: namesFlag(caseNames),
     'windows-node': { type: 'string', default: '' },
     'arm64-node': { type: 'string', default: '' },
     wine: { type: 'string', default: 'wine' },

@@ -44,12 +44,18 @@ async function runTests(file: string): Promise<void> {
   clearInterval(leakCheck)
 }
 
+/** Of this process and of its children that have ended. Only Linux reports the children's. */
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  const stat = process.platform === 'linux' ? readFileSync('/proc/self/stat', 'utf8') : ''
+  // `cutime` and `cstime` in proc(5), in hundredths of a second.
+  const childTicks = stat.slice(stat.lastIndexOf(')')).split(' ').slice(14, 16)
+  return childTicks.reduce((sum, ticks) => sum + Number(ticks) / 100, (user + system) / 1e6)
+}
+
 for (const [index, file] of files.entries()) {
   // The files after a failure get a new process.
   if (process.exitCode) break
-  if (index > 0) {
-    const { user, system } = process.cpuUsage()
-    process.stdout.write(`\n${nextFileMark} ${process.uptime()} ${(user + system) / 1e6}\n`)
-  }
+  if (index > 0) process.stdout.write(`\n${nextFileMark} ${process.uptime()} ${cpuSeconds()}\n`)
   await runTests(file)
 }

@@ -28,7 +28,11 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
-  'test:chaos': { short: '--releases 1 --quick', lane: 'fleet' },
+  'test:chaos': {
+    full: ['', '--seed 1', '--seed 2 --rendezvous'],
+    short: '--releases 1 --quick',
+    lane: 'fleet'
+  },
   'test:faults': {
     short: '--only home:read-only+clock:1970,daemon:full+port:udp,power:write+home:read-only',
     lane: 'fleet'
@@ -43,7 +47,11 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '',
       '--scenario verdaccio,vite',
       '--scenario rails-sidekiq --default-timers',
-      '--scenario kubo --default-timers'
+      '--scenario kubo --default-timers',
+      '--scenario kubo-checks --default-timers',
+      '--scenario nebula-checks --default-timers',
+      '--scenario drills',
+      '--scenario secrets,rollback'
     ]
   },
   'test:clusters': {},

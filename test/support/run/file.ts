@@ -44,7 +44,6 @@ export async function runFiles(files: readonly string[], settings: Settings): Pr
   return [...outcomes, ...(await runFiles(files.slice(runs.length), settings))]
 }
 
-/** The last file is charged with the CPU time of all child processes. */
 function splitByFile(run: Execution): Execution[] {
   const mark = new RegExp(`^${nextFileMark} (\\S+) (\\S+)$`, 'gm')
   const ends = [...run.output.matchAll(mark)].map(({ index, 1: wall, 2: cpu }) => ({

@@ -1,6 +1,7 @@
 /** Decides which test files run, and which share a process. */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { heavyFiles } from './heavy.ts'
 import type { Lane } from './scheduler.ts'
 
 export const suites = ['default', 'rest', 'e2e', 'all', 'opt-in'] as const
@@ -18,9 +19,7 @@ export interface Batch {
 /** With these, a pass of the default suite means that a release reaches a node. */
 export const endToEndSample: readonly string[] = [
   'test/e2e/fleet/fast-plan.test.ts',
-  'test/e2e/fleet/peer-seeding.test.ts',
-  'test/integration/cli/publish/release.test.ts',
-  'test/integration/daemon/node/histories.test.ts'
+  'test/integration/cli/publish/release.test.ts'
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
@@ -36,6 +35,11 @@ export const fleetHarnesses: readonly string[] = [
 /** Starts a single daemon, and then waits for minutes. */
 const singleNodeHarness = 'test/support/fleet/measured-node.ts'
 
+/** Whether `npm test` runs the file because it is expected to take little CPU time. */
+export function isQuick(file: string): boolean {
+  return /^test\/(?:unit|repo)\//.test(file) && !heavyFiles.includes(file)
+}
+
 /** The files whose path contains one of `parts`; without parts, the files of `suite`. */
 export function selectFiles(
   files: readonly string[],
@@ -45,7 +49,7 @@ export function selectFiles(
   return files.filter((file) => {
     if (parts.length > 0) return parts.some((part) => file.includes(part))
     if (isOptIn(file) || suite === 'opt-in') return false
-    const isDefault = /^test\/(?:unit|repo)\//.test(file) || endToEndSample.includes(file)
+    const isDefault = isQuick(file) || endToEndSample.includes(file)
     if (suite === 'default') return isDefault
     if (suite === 'rest') return !isDefault
     return suite === 'all' || file.startsWith('test/e2e/')

@@ -1,0 +1,74 @@
+/** Every suite, scenario and test file is in `.ci/run` or in the weekly run of the opt-in suites. */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
+import test from 'brittle'
+import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
+import { selectFiles } from '../support/run/files.ts'
+import { sourceFiles } from '../support/sources.ts'
+
+const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+  scripts: Record<string, string>
+}
+const weekly = optInCommands('full').map(({ line }) => shellCommandOf(line, scripts))
+const sources = sourceFiles('test')
+const compiled = (file: string): string => `dist/${file.replace(/\.ts$/, '.js')}`
+const read = (file: string): string => readFileSync(file, 'utf8')
+
+test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
+  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
+  const names = Object.keys(scripts).filter(
+    (name) => name.startsWith('test:') || name in optInSuites
+  )
+  t.alike(names.toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
+  for (const command of weekly) t.absent(command.includes('npm run'), `${command} does not build`)
+})
+
+test('every test file is in a scheduled run', (t) => {
+  const files = sources.filter((file) => file.endsWith('.test.ts'))
+  const parts = weekly.flatMap((command) => /run\.js ([^-].*)/.exec(command)?.[1]?.split(' ') ?? [])
+  const run = new Set([...selectFiles(files, 'all', []), ...selectFiles(files, 'all', parts)])
+  t.alike(
+    files.filter((file) => !run.has(file)),
+    []
+  )
+})
+
+test('every suite that is a program is in a scheduled run', (t) => {
+  const isScheduled = (file: string): boolean =>
+    weekly.some((command) => command.includes(compiled(file)))
+  const isStartedByTest = (file: string): boolean =>
+    basename(file) !== 'main.ts' &&
+    sources
+      .filter((other) => other !== file && other.startsWith(dirname(dirname(file))))
+      .some((other) => read(other).includes(basename(compiled(file))))
+  const programs = sources.filter((file) => /^test\/(?:e2e|security)\/.*main\.ts$/.test(file))
+  t.alike(
+    programs.filter((file) => !isScheduled(file) && !isStartedByTest(file)),
+    [],
+    'add each to package.json and to test/support/run/commands.ts'
+  )
+})
+
+test('every scenario of a suite is in a scheduled run', (t) => {
+  const programs = sources.filter(
+    (file) => /main\.ts$/.test(file) && /namesFlag\(/.test(read(file))
+  )
+  t.ok(programs.includes('test/e2e/acceptance/main.ts'))
+  for (const program of programs.map(compiled)) {
+    const help = execFileSync(process.execPath, [program, '--help'], { encoding: 'utf8' })
+    const lists = [...help.matchAll(/^(--\S+) takes: (.*)$/gm)]
+    t.ok(lists.length > 0)
+    for (const [, flag, choices = ''] of lists) {
+      const valueIn = (text: string) => new RegExp(`${flag} ([^\\s\\]]+)`).exec(text)?.[1]
+      const scheduled = weekly
+        .filter((command) => command.includes(program))
+        .flatMap((command) => (valueIn(command) ?? valueIn(help) ?? '').split(','))
+      t.alike(
+        [...new Set(scheduled)].toSorted(),
+        choices.split(',').toSorted(),
+        `test/support/run/commands.ts has every ${flag} of ${program}`
+      )
+    }
+  }
+})
