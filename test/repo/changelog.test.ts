@@ -22,9 +22,13 @@ test('an entry has its warnings, one list of upgrade steps and its changes, in t
   }
 })
 
-test('the manual names only versions that have an entry', (t) => {
+test('an entry opens with three lines of summary', (t) => {
+  for (const entry of entries) t.ok(/^.+\n\n(?:- .+\n){3}\n(?!- )/.test(entry), titleOf(entry))
+})
+
+test('the manual and the changelog name only versions that have an entry', (t) => {
   const known = new Set(entries.map((entry) => titleOf(entry).replace(/\+.*/, '')))
-  const unknown = ['README.md', 'SECURITY.md', ...pagesIn('docs')].flatMap((path) =>
+  const unknown = ['README.md', 'SECURITY.md', 'CHANGELOG.md', ...pagesIn('docs')].flatMap((path) =>
     [...readFileSync(path, 'utf8').matchAll(/(?<![\d.])0\.[1-9]\d*\.0\b/g)]
       .filter(([version]) => !known.has(version))
       .map(([version]) => `${path}: ${version}`)
@@ -40,15 +44,19 @@ test('no upgrade step asks users to check their scripts', (t) => {
 })
 
 test('each entry has a date, newest first', (t) => {
-  const dates = entries.flatMap((entry) => /^.+\n\n.*?(\d{4}-\d\d-\d\d)/.exec(entry)?.[1] ?? [])
+  const dates = entries.flatMap(
+    (entry) => /^(?:Dated|Released on) (\d{4}-\d\d-\d\d)/m.exec(entry)?.[1] ?? []
+  )
   t.is(dates.length, entries.length)
   t.alike(dates, dates.toSorted().toReversed())
 })
 
-test('a warning begins with who is affected', (t) => {
-  const warnings = [...changelog.matchAll(/^### Warnings\n\n([^]*?)^### /gm)].flatMap(
-    ([, text = '']) => text.split(text.startsWith('####') ? /^#### .+\n\n/m : /^- /m).slice(1)
-  )
+test('warnings are grouped by reader, and each begins with who is affected', (t) => {
+  const sections = [...changelog.matchAll(/^### Warnings\n\n([^]*?)^### /gm)]
+  for (const [, text = ''] of sections) t.ok(text.startsWith('#### For '), text.slice(0, 60))
+  const warnings = sections
+    .flatMap(([, text = '']) => text.split(/^#### For .+\n\n/m))
+    .flatMap((text) => text.split(text.startsWith('#') ? /^##### .+\n\n/m : /^- /m).slice(1))
   t.ok(warnings.length > 0)
   t.alike(
     warnings.filter((warning) => !warning.startsWith('**If ')),
