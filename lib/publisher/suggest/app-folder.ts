@@ -112,18 +112,29 @@ export class AppFolder {
 
   /** A missing or invalid file has no values. */
   async pyproject(): Promise<Pick<PackageJson, 'name' | 'version'>> {
-    const none = { name: null, version: null }
+    const { value } = await this.#readPyproject()
+    const at = (key: string): string | null =>
+      textAt(value, 'project', key) ?? textAt(value, 'tool', 'poetry', key)
+    return { name: at('name'), version: at('version') }
+  }
+
+  async pyprojectWarnings(): Promise<readonly string[]> {
+    const { invalidLine } = await this.#readPyproject()
+    if (invalidLine === undefined) return []
+    return [
+      `pyproject.toml is invalid at line ${invalidLine}, so its name and version are not used.`
+    ]
+  }
+
+  async #readPyproject(): Promise<{ readonly value?: unknown; readonly invalidLine?: number }> {
     const text = await this.text('pyproject.toml')
-    if (text === '') return none
+    if (text === '') return {}
     const { parse, TomlError } = await import('smol-toml')
     try {
-      const value = parse(text)
-      const at = (key: string): string | null =>
-        textAt(value, 'project', key) ?? textAt(value, 'tool', 'poetry', key)
-      return { name: at('name'), version: at('version') }
+      return { value: parse(text) }
     } catch (error) {
       if (!(error instanceof TomlError)) throw error
-      return none
+      return { invalidLine: error.line }
     }
   }
 }

@@ -54,7 +54,8 @@ export async function suggestOtaJson(
         : await completeGuess(found, ask)
   const guess = withStopSignals(await withAssets(folder, completed))
   const text = formatOtaJson(shortForm(name, guess) ?? fullForm(name, guess))
-  return { text, isComplete: found !== null, isData: false, notes: notesOf(guess) }
+  const notes = [...notesOf(guess), ...(await folder.pyprojectWarnings())]
+  return { text, isComplete: found !== null, isData: false, notes }
 }
 
 export function appName(declared: string | null, fileName: string | null, path: string): string {
@@ -161,6 +162,8 @@ function notesOf(guess: Guess): readonly string[] {
       port.tag === 'proxied' && !port.isHttp,
     [`Only the node itself can reach ${address}, so put a web server for HTTPS in front. For a load balancer or direct access, set the address in "listen" to ${address?.replace('127.0.0.1', '0.0.0.0')}.`]:
       isBehindProxy(guess),
+    [`Other machines can reach ${address} directly, without HTTPS. If a web server on the same machine is in front, set the address in "listen" to ${address?.replace('0.0.0.0', '127.0.0.1')}, and forward to that.`]:
+      isWebApp(guess) && !isBehindProxy(guess),
     'The health check only connects to the port. If a path answers with 200, use the probe { "http": "http:/PATH" }.':
       isBehindProxy(guess) && guess.health === undefined,
     'The proxy "hold" is for plain HTTP. For any other protocol, choose "bytes".':

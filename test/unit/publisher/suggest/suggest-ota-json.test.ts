@@ -200,3 +200,15 @@ test('the port of a script is read from its source', async (t) => {
   t.is(await service('a.listen(process.env.PORT || 6379)'), '6379 bytes overlap none')
   t.is(await service('a.listen(3001)'), '3001 off exclusive none')
 })
+
+test('the notes name an address that is open to all, and an invalid pyproject.toml', async (t) => {
+  const app = {
+    'package.json': '{ "main": "a.js" }',
+    'a.js': 'http.createServer().listen(process.env.PORT ?? 5000)'
+  }
+  const { notes } = await suggest(t, { ...app, 'pyproject.toml': '[project]\nname = ' })
+  t.ok(notes.includes('Other machines can reach 0.0.0.0:5000'), notes)
+  t.ok(notes.includes('pyproject.toml is invalid at line 2'), notes)
+  const valid = await suggest(t, { ...app, 'pyproject.toml': '[project]\nname = "a"' })
+  t.absent(valid.notes.includes('pyproject.toml'))
+})
