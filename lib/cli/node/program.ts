@@ -64,6 +64,7 @@ Runs an app, keeps it up to date, and rolls back failed upgrades.
 
 Daily commands
   setup INVITE             set up a node on this server, or change its settings
+  run --network JOIN       follow a public network, in the foreground
   status                   show what runs here, and any problem
   logs [-f]                show the app's output
   exec COMMAND             run a console or a script as the app runs
