@@ -41,6 +41,7 @@ Ships signed releases of a program to every node that runs it.
 Daily commands
   init                        once: create a network, with a key and an invite
   release DIR                 pack, sign and publish a new version
+  sign [NAME]                 review and sign what another signer has drafted
   status                      show what is in service and what is rolling out
   nodes                       list the nodes; dashboard: as a live web page
   env set NAME                set a secret or other variable on every node
@@ -54,7 +55,7 @@ More help
   ota-publish help --all      every command, and the flags that all of them take
 
 Example:
-  $ ota-publish init --name demo --solo --private --slots 65535
+  $ ota-publish init --name demo
   $ ota-publish release app
 `
 
@@ -65,7 +66,7 @@ Ships new versions of a program, signed by k of n people, to every node that run
 
 Setup
   keys new                 create a signing key; also keys list, card, export, import
-  init                     create a network; --solo for a single signer
+  init                     create a network; with only --name, a private one
   join                     join a network, or print its join string
   invite, revoke           grant or revoke node membership
   rekey                    update who can read private releases
