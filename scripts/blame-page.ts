@@ -1,47 +1,50 @@
 /** Generates the specification of the table of blame from its rows. */
-import { blameTable } from '../lib/core/blame/blame.ts'
-import {
-  defaultCircumstances,
-  guessedSignals,
-  measuredSignals,
-  processSignals
-} from '../lib/core/blame/situation.ts'
-import { code, described, table, type Row } from './markdown.ts'
+import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame/analysis-rows.ts'
+import type { Decision, Fault } from '../lib/core/blame/blame.ts'
+import * as otherRows from '../lib/core/blame/other-rows.ts'
+import { processRows } from '../lib/core/blame/process-rows.ts'
+import { code, table, type Row } from './markdown.ts'
 
-const signalGroups: Readonly<Record<string, readonly string[]>> = {
-  process: processSignals,
-  measured: measuredSignals,
-  guessed: guessedSignals
-}
+type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
 
-function signalsText(signals: readonly string[]): string {
-  const groups = Object.entries(signalGroups).filter(([, all]) =>
-    all.every((one) => signals.includes(one))
-  )
-  const others = signals.filter((one) => !groups.some(([, all]) => all.includes(one)))
-  return [...groups.map(([name]) => name), ...others.map(code)].join(', ') || 'any'
-}
+/** Gives the comment of a constant, or of a field as `Type.field`. */
+type Describe = (name: string) => string
 
 function conditionText([fact, value]: readonly [string, unknown]): string {
   if (typeof value === 'boolean') return `${value ? '' : 'not '}${code(fact)}`
   return `${code(fact)} is ${[value].flat().join(' or ')}`
 }
 
-/** `describe` gives the comment of a fact in the source. */
-export function blamePage(describe: (fact: string) => string | undefined): Row {
-  const rows = blameTable.map(({ name, when: { signal = [], ...facts }, action, fault }) => [
-    name,
-    signalsText([signal].flat()),
-    Object.entries(facts).map(conditionText).join('; '),
-    action,
-    fault
-  ])
+function section(rows: Rows, factsType: string, describe: Describe): Row {
+  const facts = new Set(rows.flatMap(({ when }) => Object.keys(when)))
+  const hasFaults = rows.some(({ fault }) => fault !== undefined)
   return [
-    'One table decides whose fault a failure is. A check states what it has seen, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in spec/failures.md and spec/canary-analysis.md.',
-    table(['Row', 'Signals', 'Conditions', 'Action', 'Fault'], rows),
-    '## Actions',
     table(
-      ['Action', 'The node'],
+      ['Row', 'Conditions', 'Action', ...(hasFaults ? ['Fault'] : []), 'Explanation'],
+      rows.map(({ name, when, action, fault, explanation }) => [
+        name,
+        Object.entries(when).map(conditionText).join('; ') || 'otherwise',
+        action,
+        ...(fault ? [fault] : []),
+        explanation
+      ])
+    ),
+    table(
+      ['Fact', 'Meaning'],
+      [...facts].map((fact) => [code(fact), describe(`${factsType}.${fact}`)])
+    )
+  ]
+}
+
+export function blamePage(describe: Describe): Row {
+  const questions = Object.entries(otherRows).flatMap(([name, rows]) => {
+    const factsType = name.replace(/^./, (first) => first.toUpperCase()).replace(/Rows$/, 'Facts')
+    return [`### ${describe(name)}`].concat(section(rows, factsType, describe))
+  })
+  return [
+    'The table decides whose fault a failure is. It has three parts. For each question, one function computes the facts, the first row that matches answers, and the node carries the answer out. Only the fault `release` counts against a rollout or a change of variables. The times are in spec/failures.md and spec/canary-analysis.md.',
+    table(
+      ['Action in the first two parts', 'The node'],
       [
         ['roll-back', 'returns to the previous version, or stays there'],
         [
@@ -57,37 +60,12 @@ export function blamePage(describe: (fact: string) => string | undefined): Row {
         ['continue', 'goes on as if nothing had been found']
       ]
     ),
-    '## Signals',
-    table(
-      ['Signals', 'Meaning'],
-      [
-        ...Object.entries(signalGroups).map(([name, all]) => [name, all.map(code).join(', ')]),
-        ['`failed-rollback`', 'The old version does not start after a rollback.'],
-        [
-          '`member-down`',
-          "Another node of the canary's cluster fails its probe or does not answer."
-        ],
-        [
-          '`late-failure`',
-          "A failure after the trial, which `wait` leaves out of the node's reports."
-        ],
-        ['`traffic`', 'A window of measurements, which `wait` leaves out of the analysis.']
-      ]
-    ),
-    '## Facts',
-    table(
-      ['Fact', 'Meaning'],
-      [
-        ['`process`', 'The web process or a worker.'],
-        [
-          '`stage`',
-          "`completed` once the rollout is complete. Before that, `trial` during the node's trial, and then `rolling-out`."
-        ],
-        ...Object.keys(defaultCircumstances).map((fact) => [
-          code(fact),
-          described(fact, describe(fact))
-        ])
-      ]
-    )
+    '## Processes',
+    ...section(processRows, 'ProcessFacts', describe),
+    '## Measurements',
+    `The analysis measures ${measuredSignals.map(code).join(', ')}. It only guesses from ${guessedSignals.map(code).join(', ')}, which an intended change can also cause.`,
+    ...section(analysisRows, 'AnalysisFacts', describe),
+    '## Other questions',
+    ...questions
   ]
 }

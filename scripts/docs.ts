@@ -280,9 +280,11 @@ function otaJson(path: string): Row {
 }
 
 function blame(path: string): Row {
-  const source = readFileSync(`${path}/situation.ts`, 'utf8')
+  const source = ['process', 'analysis', 'other']
+    .map((part) => readFileSync(`${path}/${part}-rows.ts`, 'utf8'))
+    .join('\n')
   const comments = commentsIn(source.replaceAll('interface ', 'const ').replaceAll('readonly ', ''))
-  return blamePage((fact) => comments.get(`Circumstances.${fact}`))
+  return blamePage((name) => described(name, comments.get(name)))
 }
 
 /** Each page's path, title, source and content. */

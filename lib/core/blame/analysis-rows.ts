@@ -1,106 +1,188 @@
-/** The rows of the table of blame for what the canary analysis measures or guesses. */
-import { guessedSignals, measuredSignals, type Row } from './situation.ts'
+/** The part of the table of blame for what the canary analysis measures or guesses. */
+import type { Fault, Row } from './blame.ts'
 
-const signal = [...measuredSignals, ...guessedSignals]
+/** Facts that the canary analysis measures. `error-lines` includes stack traces and failed jobs. */
+export const measuredSignals = [
+  'verify',
+  'peer-test',
+  'requests',
+  'latency',
+  'metric',
+  'connections',
+  'error-lines'
+] as const
+
+/** Signals that an intended change can also cause. `failure-words` are in any other line. */
+export const guessedSignals = ['idle', 'failure-words', 'resources'] as const
+
+export type BlameSignal = (typeof measuredSignals | typeof guessedSignals)[number]
+
+/** `analysisFacts` in `rollout/analysis/finding.ts` computes them. */
+export interface AnalysisFacts {
+  /** The check that has found something. */
+  readonly signal: BlameSignal
+  /** What is being judged. */
+  readonly change: 'release' | 'variables'
+  /**
+   * How the previous version, or the previous variables, fared under the same check. `unclear`: the
+   * check ran without a result. `untestable`: the node cannot roll back.
+   */
+  readonly oldVersion: 'untested' | 'works' | 'fails' | 'unclear' | 'untestable'
+  /**
+   * `present`: seen for the first time. `ended`: it went away without a rollback. `returned`: seen
+   * again at a second attempt. `lasting`: it has outlasted the time that it was given.
+   */
+  readonly symptom: 'present' | 'ended' | 'returned' | 'lasting'
+  /** The release has used up its attempts on this node. */
+  readonly isLastAttempt: boolean
+  /** The release was published with `--now`. */
+  readonly isHotfix: boolean
+  /** The release returns to files that have been in service. */
+  readonly isRollback: boolean
+  /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
+  readonly hasOldWorker: boolean
+  /** The release's author or its signers have accepted this kind of finding. */
+  readonly isAccepted: boolean
+}
+
+export interface AnalysisRow extends Row<
+  AnalysisFacts,
+  'roll-back' | 'test-previous' | 'retry' | 'ask' | 'wait' | 'continue'
+> {
+  readonly fault: Fault
+}
 
 /** The node has rolled back, or other nodes show how the old version fares. */
-const withOldVersion: readonly Row[] = [
+const withOldVersion: readonly AnalysisRow[] = [
   {
     name: 'regression-returned',
-    when: { signal, oldVersion: 'works', symptom: 'returned' },
+    when: { oldVersion: 'works', symptom: 'returned' },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation:
+      'The release measured worse at two attempts, and the previous version did not, so the release is blamed.'
   },
   // An outage may have ended just as the node rolled back.
   {
     name: 'second-attempt',
-    when: { signal, oldVersion: 'works' },
+    when: { oldVersion: 'works' },
     action: 'retry',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The previous version measures well, but an outage may have ended just then, so the release gets a second attempt.'
   },
   {
     name: 'empty-queue',
     when: { signal: 'idle', oldVersion: 'fails' },
     action: 'retry',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      "The previous version's workers are idle too, so the queue is empty and the node tries the release again."
   },
   {
     name: 'both-measure-worse',
-    when: { signal, oldVersion: ['fails', 'unclear'], symptom: 'present' },
+    when: { oldVersion: ['fails', 'unclear'], symptom: 'present' },
     action: 'wait',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'The previous version measures worse too, so the node assumes an outage and waits for its end.'
   },
   // The old version has no `verify` command, so its failure does not prove an outage.
   {
     name: 'verify-never-passed',
     when: { signal: 'verify', oldVersion: 'unclear', isLastAttempt: true },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation:
+      'The verify command failed at every attempt, and nothing proves an outage, so the release is blamed.'
   },
   {
     name: 'never-attributed',
-    when: { signal, oldVersion: ['fails', 'unclear'], isLastAttempt: true },
+    when: { oldVersion: ['fails', 'unclear'], isLastAttempt: true },
     action: 'roll-back',
-    fault: 'host'
+    fault: 'host',
+    explanation:
+      'Both versions measured worse at every attempt, so the node stays on the previous version and does not blame the release.'
   },
   {
     name: 'attempt-after-outage',
-    when: { signal, oldVersion: ['fails', 'unclear'] },
+    when: { oldVersion: ['fails', 'unclear'] },
     action: 'retry',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'The previous version was affected too, so the node assumes an outage and tries the release again.'
   }
 ]
 
-const whileNewVersionServes: readonly Row[] = [
+const whileNewVersionServes: readonly AnalysisRow[] = [
   {
     name: 'symptom-ended',
-    when: { signal, symptom: 'ended' },
+    when: { symptom: 'ended' },
     action: 'continue',
-    fault: 'outage'
+    fault: 'outage',
+    explanation: 'The finding went away without a rollback, so the analysis goes on.'
   },
   {
     name: 'old-worker-running',
     when: { signal: ['error-lines', 'connections', 'failure-words', 'idle'], hasOldWorker: true },
     action: 'wait',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'A worker of the previous version still runs and may hold a lock, so the finding does not count yet.'
   },
-  { name: 'resource-use', when: { signal: 'resources' }, action: 'ask', fault: 'unknown' },
+  {
+    name: 'resource-use',
+    when: { signal: 'resources' },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'The release uses more resources, which may be intended, so the node blocks the rollout and asks the signers.'
+  },
   // The old version is known to be harmful.
   {
     name: 'guess-in-hotfix',
     when: { signal: guessedSignals, isHotfix: true },
     action: 'ask',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The finding may be intended, and a hotfix replaces a harmful version, so the node keeps the hotfix and asks the signers.'
   },
   // An intended change also goes away on the old version, and the switch itself can do harm.
   {
     name: 'guess',
     when: { signal: guessedSignals, symptom: 'present' },
     action: 'ask',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation: 'The finding may be intended, so the node blocks the rollout and asks the signers.'
   },
   {
     name: 'output-without-rollback',
     when: { signal: ['error-lines', 'connections', ...guessedSignals], oldVersion: 'untestable' },
     action: 'ask',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The node cannot roll back to compare the output, so it blocks the rollout and asks the signers.'
   },
   {
     name: 'lasting-without-rollback',
-    when: { signal, oldVersion: 'untestable', symptom: 'lasting' },
+    when: { oldVersion: 'untestable', symptom: 'lasting' },
     action: 'wait',
-    fault: 'release'
+    fault: 'release',
+    explanation:
+      'The release has measured worse for a whole period, so it is blamed, and it keeps running because the node cannot roll back.'
   },
   {
     name: 'regression',
-    when: { signal, oldVersion: 'untested' },
+    when: { oldVersion: 'untested' },
     action: 'test-previous',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The release measures worse than the previous version did, so the node rolls back to test that version.'
   }
 ]
 
 /** The previous values are still safe, and setting the new ones again is cheap. */
-const forVariables: readonly Row[] = [
+const forVariables: readonly AnalysisRow[] = [
   {
     name: 'variables-regressed',
     when: {
@@ -109,26 +191,45 @@ const forVariables: readonly Row[] = [
       symptom: 'lasting'
     },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation: 'The app measures worse with the new variables, so the node refuses them.'
   },
   {
     name: 'variables-stopped-jobs',
     when: { signal: 'idle', change: 'variables', oldVersion: 'works' },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation:
+      'A worker takes jobs only with the previous variables, so the node refuses the new ones.'
   }
 ]
 
-export const analysisRows: readonly Row[] = [
-  { name: 'accepted', when: { signal, isAccepted: true }, action: 'continue', fault: 'unknown' },
+export const analysisRows: readonly AnalysisRow[] = [
+  {
+    name: 'accepted',
+    when: { isAccepted: true },
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      "The release's author or its signers have accepted this kind of finding, so it does not count."
+  },
   // A return to earlier files may end the jobs that a later version brought.
   {
     name: 'idle-after-rollback',
     when: { signal: 'idle', isRollback: true },
     action: 'continue',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'A rollback may end the jobs that a later version brought, so an idle worker does not count.'
   },
   ...forVariables,
   ...withOldVersion,
-  ...whileNewVersionServes
+  ...whileNewVersionServes,
+  {
+    name: 'undecided',
+    when: {},
+    action: 'wait',
+    fault: 'unknown',
+    explanation: 'The node cannot tell yet whose fault the finding is, so it leaves the app alone.'
+  }
 ]

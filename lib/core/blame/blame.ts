@@ -1,32 +1,37 @@
 /**
- * Decides whose fault a failure is, and what the node does about it. Checks state facts, this table
- * answers, and the caller carries the answer out. No other code excuses or blames a version.
+ * The table of blame decides whose fault a failure is, and what the node does about it. It has three
+ * parts: `process-rows.ts`, `analysis-rows.ts` and `other-rows.ts`. For each question, one function
+ * computes the facts, the rows answer, and the caller carries the answer out.
  */
-import { analysisRows } from './analysis-rows.ts'
-import { processRows } from './process-rows.ts'
-import {
-  defaultCircumstances,
-  type Circumstances,
-  type Finding,
-  type Row,
-  type Situation,
-  type Stage
-} from './situation.ts'
+import { assert } from '../base/assert.ts'
 
-/** A node that cannot know leaves the app alone. */
-const undecided: Row = { name: 'undecided', when: {}, action: 'wait', fault: 'unknown' }
-
-/** The first row that matches decides. */
-export const blameTable: readonly Row[] = [...processRows, ...analysisRows, undecided]
-
-export function blame(finding: Finding, stage: Stage, known: Partial<Circumstances> = {}): Row {
-  const situation: Situation = { ...defaultCircumstances, ...known, ...finding, stage }
-  return blameTable.find((row) => matches(row, situation)) ?? undecided
+/** What every answer has, for the log and for `ota-node why`. */
+export interface Decision<Action extends string = string> {
+  readonly name: string
+  readonly action: Action
+  /** One sentence for an operator: what the node has seen, and what it does. */
+  readonly explanation: string
 }
 
-function matches({ when }: Row, situation: Situation): boolean {
-  return (Object.keys(when) as (keyof Situation)[]).every((fact) => {
-    const wanted: unknown = when[fact]
-    return Array.isArray(wanted) ? wanted.includes(situation[fact]) : wanted === situation[fact]
-  })
+/** Only `release` counts against a rollout, or against a change of variables. */
+export type Fault = 'release' | 'host' | 'outage' | 'unknown'
+
+export interface Row<Facts, Action extends string> extends Decision<Action> {
+  /** Each fact that is named must have this value, or one of these. */
+  readonly when: { readonly [Fact in keyof Facts]?: Facts[Fact] | readonly Facts[Fact][] }
+}
+
+/** The first row that matches decides. The last row has no conditions. */
+export function decide<Facts, Answer>(
+  rows: readonly (Answer & Pick<Row<Facts, string>, 'when'>)[],
+  facts: Facts
+): Answer {
+  const row = rows.find(({ when }) =>
+    (Object.keys(when) as (keyof Facts)[]).every((fact) => {
+      const wanted: unknown = when[fact]
+      return Array.isArray(wanted) ? wanted.includes(facts[fact]) : wanted === facts[fact]
+    })
+  )
+  assert(row !== undefined, 'the last row must match any facts')
+  return row
 }

@@ -1,82 +1,124 @@
-/** The rows of the table of blame for exits, crash loops and failed probes. */
-import { processSignals as signal, type Row } from './situation.ts'
+/** The part of the table of blame for exits, crash loops and failed probes. */
+import type { Fault, Row } from './blame.ts'
+
+/** `processFacts` in `cutover/failure-blame.ts` computes them. */
+export interface ProcessFacts {
+  /** What the process's supervisor has seen. */
+  readonly signal: 'exit' | 'crash-loop' | 'probe'
+  /** The process that fails. */
+  readonly process: 'web' | 'worker'
+  /** `completed` once the rollout is complete. Before that, `trial` during the node's trial, and then `rolling-out`. */
+  readonly stage: 'trial' | 'rolling-out' | 'completed'
+  /** How the previous version fared under the same check. `untestable`: the node cannot roll back. */
+  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable'
+  /**
+   * `present`: seen for the first time. `ended`: the old version has recovered. `returned`: seen
+   * again at a second attempt. `lasting`: it has outlasted the time that it was given.
+   */
+  readonly symptom: 'present' | 'ended' | 'returned' | 'lasting'
+  /** The release has used up its attempts on this node. */
+  readonly isLastAttempt: boolean
+  /** An earlier attempt on this node has ended in an outage. */
+  readonly followsOutage: boolean
+  /** The node has not committed the version yet. */
+  readonly isInTrial: boolean
+  /** The version is being installed on a node that had none. */
+  readonly isFirstInstall: boolean
+  /** Where the new version has been seen to work before this failure. */
+  readonly hasWorked: 'nowhere' | 'elsewhere' | 'here'
+  /** The web process still serves: a worker fails, or the web process crashes only now and then. */
+  readonly isServing: boolean
+  /** The upgrade was within the last hour, and the app's settings have not changed since. */
+  readonly isRecent: boolean
+  /** The process has just failed, and its last output says that it cannot reach another service. */
+  readonly loggedConnectionError: boolean
+  /** The process has just failed, and a fault of the machine explains that. */
+  readonly hasHostFault: boolean
+  /** The process has just failed, and its failures began within ten minutes of the node's start. */
+  readonly followsNodeStart: boolean
+  /**
+   * The other members under `maxUnavailable`. `healthy`: all pass their probes. `down`: some have
+   * failed for far longer than a failover takes. `unknown`: neither, so far.
+   */
+  readonly group: 'none' | 'unknown' | 'healthy' | 'down'
+  /** The release was installed while its group was down. */
+  readonly isOutageFix: boolean
+}
+
+export interface ProcessRow extends Row<
+  ProcessFacts,
+  'roll-back' | 'test-previous' | 'retry' | 'wait'
+> {
+  readonly fault: Fault
+}
 
 const hasWorked = ['here', 'elsewhere'] as const
 
-/** The previous values are still safe, and setting the new values again is cheap. */
-const forVariables: readonly Row[] = [
-  {
-    name: 'broken-before-variables',
-    when: { signal, change: 'variables', oldVersion: 'fails' },
-    action: 'continue',
-    fault: 'outage'
-  },
-  {
-    name: 'variables-of-first-install',
-    when: { signal, change: 'variables', oldVersion: 'untested' },
-    action: 'test-previous',
-    fault: 'unknown'
-  },
-  {
-    name: 'variables-failed',
-    when: { signal, change: 'variables' },
-    action: 'roll-back',
-    fault: 'release'
-  }
-]
-
 /** The node has tested the old version, or cannot test it. */
-const withOldVersion: readonly Row[] = [
+const withOldVersion: readonly ProcessRow[] = [
   {
     name: 'both-fail',
-    when: { signal, oldVersion: 'fails', symptom: 'present' },
+    when: { oldVersion: 'fails', symptom: 'present' },
     action: 'wait',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'The previous version fails too, so the node assumes an outage and does not blame the release.'
   },
   // The old version recovers each time that the release is taken away.
   {
     name: 'outage-at-every-attempt',
     when: {
-      signal,
       oldVersion: 'fails',
       symptom: 'ended',
       isLastAttempt: true,
       hasWorked: 'nowhere'
     },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation:
+      'The release has worked nowhere, and the previous version failed after each of its attempts and then recovered, so the release is blamed.'
   },
   {
     name: 'both-keep-failing',
-    when: { signal, oldVersion: 'fails', isLastAttempt: true },
+    when: { oldVersion: 'fails', isLastAttempt: true },
     action: 'roll-back',
-    fault: 'host'
+    fault: 'host',
+    explanation:
+      'Both versions failed at every attempt, so the node stays on the previous version and does not blame the release.'
   },
   {
     name: 'start-after-outage',
-    when: { signal, oldVersion: 'fails', symptom: ['ended', 'lasting'] },
+    when: { oldVersion: 'fails', symptom: ['ended', 'lasting'] },
     action: 'retry',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'The previous version failed too, so the node assumes an outage and tries the release again.'
   },
   // An outage may have ended just before the test.
   {
     name: 'second-start',
-    when: { signal, oldVersion: 'works', symptom: 'present', hasWorked },
+    when: { oldVersion: 'works', symptom: 'present', hasWorked },
     action: 'retry',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The release has worked before, and an outage may have ended just before the previous version started, so the release gets a second attempt.'
   },
   // The outage may have returned. The plan grants no retry to a canary that has announced a delay.
   {
     name: 'second-start-after-outage',
-    when: { signal, oldVersion: 'works', symptom: 'present', followsOutage: true },
+    when: { oldVersion: 'works', symptom: 'present', followsOutage: true },
     action: 'retry',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'An earlier attempt met an outage, which may have returned, so the release gets another attempt.'
   },
   {
     name: 'no-way-to-test',
-    when: { signal, oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
+    when: { oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
     action: 'wait',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The release has worked before and the node cannot roll back, so it keeps restarting the release and does not blame it.'
   },
   // Three exits take only seconds, and so does the restart of a service.
   {
@@ -88,65 +130,106 @@ const withOldVersion: readonly Row[] = [
       group: 'none'
     },
     action: 'wait',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'The node cannot roll back, and a service may only be restarting, so it restarts the release for a minute before it blames it.'
   },
   {
     name: 'only-new-fails',
-    when: { signal, oldVersion: ['works', 'untestable'] },
+    when: { oldVersion: ['works', 'untestable'] },
     action: 'roll-back',
-    fault: 'release'
+    fault: 'release',
+    explanation: 'The release failed, and nothing points to an outage, so the release is blamed.'
   }
 ]
 
 /** Whether a failure is worth a test of the old version, which disturbs the app. */
-const beforeTest: readonly Row[] = [
+const beforeTest: readonly ProcessRow[] = [
   {
     name: 'host-fault',
-    when: { signal, stage: 'completed', isInTrial: false, hasHostFault: true },
+    when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, hasHostFault: true },
     action: 'wait',
-    fault: 'host'
+    fault: 'host',
+    explanation:
+      'A fault of this machine explains the failure of a completed release, so the node only restarts the app.'
   },
   {
     name: 'connection-error',
-    when: { signal, stage: 'completed', isInTrial: false, loggedConnectionError: true },
+    when: {
+      oldVersion: 'untested',
+      stage: 'completed',
+      isInTrial: false,
+      loggedConnectionError: true
+    },
     action: 'wait',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'The completed release says that it cannot reach another service, so the node only restarts the app.'
   },
   {
     name: 'node-start',
-    when: { signal, stage: 'completed', isInTrial: false, followsNodeStart: true },
+    when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, followsNodeStart: true },
     action: 'wait',
-    fault: 'host'
+    fault: 'host',
+    explanation:
+      'The completed release began to fail soon after the node started, when a service may be late, so the node only restarts the app.'
   },
-  { name: 'outage-fix', when: { signal, isOutageFix: true }, action: 'wait', fault: 'outage' },
+  {
+    name: 'outage-fix',
+    when: { oldVersion: 'untested', isOutageFix: true },
+    action: 'wait',
+    fault: 'outage',
+    explanation: 'The release was installed while the cluster was down, so the node keeps it.'
+  },
   {
     name: 'group-may-be-down',
-    when: { signal: 'probe', group: 'unknown' },
+    when: { oldVersion: 'untested', signal: 'probe', group: 'unknown' },
     action: 'wait',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'Other members of the cluster may be down too, so the node waits for their answers.'
   },
   {
     name: 'group-is-down',
-    when: { signal: 'probe', group: 'down', isInTrial: false },
+    when: { oldVersion: 'untested', signal: 'probe', group: 'down', isInTrial: false },
     action: 'wait',
-    fault: 'outage'
+    fault: 'outage',
+    explanation: 'Other members of the cluster are down too, so the node keeps the app running.'
+  },
+  // A first install has no version to go back to, and so would only be blamed.
+  {
+    name: 'group-down-at-first-install',
+    when: {
+      oldVersion: 'untested',
+      signal: 'probe',
+      group: 'down',
+      isInTrial: true,
+      isFirstInstall: true
+    },
+    action: 'wait',
+    fault: 'outage',
+    explanation:
+      'Other members of the cluster are down too, so the node keeps its first release running.'
   },
   {
     name: 'worker-connection-error',
     when: {
-      signal,
+      oldVersion: 'untested',
       process: 'worker',
       stage: ['rolling-out', 'completed'],
       hasWorked: 'here',
       loggedConnectionError: true
     },
     action: 'wait',
-    fault: 'outage'
+    fault: 'outage',
+    explanation:
+      'A worker that has worked here says that it cannot reach another service, so the node only restarts it.'
   },
   // The web process serves meanwhile, so a restart of a service needs no switch of versions.
   {
     name: 'brief-worker-crashes',
     when: {
+      oldVersion: 'untested',
       signal: 'crash-loop',
       process: 'worker',
       stage: ['rolling-out', 'completed'],
@@ -154,11 +237,14 @@ const beforeTest: readonly Row[] = [
       symptom: 'present'
     },
     action: 'wait',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'A worker has only just begun to crash, so the node restarts it before it tests the previous version.'
   },
   {
     name: 'recent-crash-loop',
     when: {
+      oldVersion: 'untested',
       signal: 'crash-loop',
       stage: 'rolling-out',
       isRecent: true,
@@ -167,82 +253,27 @@ const beforeTest: readonly Row[] = [
       loggedConnectionError: false
     },
     action: 'test-previous',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation:
+      'A process keeps crashing soon after the upgrade, so the node tests the previous version.'
   },
   {
     name: 'still-serving',
-    when: { signal, isServing: true, isInTrial: false },
+    when: { oldVersion: 'untested', isServing: true, isInTrial: false },
     action: 'wait',
-    fault: 'unknown'
-  },
-  { name: 'process-failed', when: { signal }, action: 'test-previous', fault: 'unknown' }
-]
-
-/** Failures that are not the new version's own. */
-const indirect: readonly Row[] = [
-  // The rejected version could damage data that the operator is restoring.
-  {
-    name: 'rejected-by-operator',
-    when: { signal: 'failed-rollback', isByOperator: true },
-    action: 'wait',
-    fault: 'unknown'
-  },
-  {
-    name: 'old-connection-error',
-    when: { signal: 'failed-rollback', loggedConnectionError: true, isServing: false },
-    action: 'wait',
-    fault: 'outage'
-  },
-  {
-    name: 'old-cannot-start',
-    when: { signal: 'failed-rollback' },
-    action: 'retry',
-    fault: 'unknown'
-  },
-  {
-    name: 'member-shut-down',
-    when: { signal: 'member-down', isByOperator: true },
-    action: 'continue',
-    fault: 'host'
-  },
-  { name: 'member-harmed', when: { signal: 'member-down' }, action: 'ask', fault: 'unknown' },
-  {
-    name: 'traffic-in-outage',
-    when: { signal: 'traffic', group: 'down' },
-    action: 'wait',
-    fault: 'outage'
-  },
-  {
-    name: 'traffic-after-boot',
-    when: { signal: 'traffic', stage: 'completed', followsNodeStart: true },
-    action: 'wait',
-    fault: 'host'
-  },
-  { name: 'traffic-counts', when: { signal: 'traffic' }, action: 'continue', fault: 'unknown' },
-  {
-    name: 'late-host-fault',
-    when: { signal: 'late-failure', hasHostFault: true },
-    action: 'wait',
-    fault: 'host'
-  },
-  // A completed release is blamed only by its rollback, however long an outage lasts.
-  {
-    name: 'late-after-completion',
-    when: { signal: 'late-failure', stage: 'completed', oldVersion: 'untested' },
-    action: 'wait',
-    fault: 'unknown'
-  },
-  {
-    name: 'late-failure-counts',
-    when: { signal: 'late-failure' },
-    action: 'continue',
-    fault: 'unknown'
+    fault: 'unknown',
+    explanation: 'The web process still serves, so the node only restarts the process that fails.'
   }
 ]
 
-export const processRows: readonly Row[] = [
-  ...forVariables,
+export const processRows: readonly ProcessRow[] = [
   ...withOldVersion,
   ...beforeTest,
-  ...indirect
+  {
+    name: 'process-failed',
+    when: {},
+    action: 'test-previous',
+    fault: 'unknown',
+    explanation: 'A process of the release failed, so the node tests the previous version.'
+  }
 ]

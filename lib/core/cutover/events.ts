@@ -1,7 +1,7 @@
 import type { ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
 import type { GroupFacts, HandoverPlan, ProcessFinding, SlotName, Verdict } from './state.ts'
-import type { Circumstances } from '../blame/situation.ts'
+import type { ProcessFacts } from '../blame/process-rows.ts'
 
 /** Inputs of the cutover state machine. An event with an outdated op number is ignored. */
 export type Event =
@@ -76,7 +76,7 @@ export type Event =
       readonly release: ReleaseName
       readonly finding: ProcessFinding | undefined
       readonly facts: Partial<
-        Pick<Circumstances, 'isRecent' | 'loggedConnectionError' | 'hasHostFault'>
+        Pick<ProcessFacts, 'isRecent' | 'loggedConnectionError' | 'hasHostFault'>
       >
     }
   | {

@@ -1,15 +1,28 @@
-/** States what the cutover knows about a failure, and asks the table of blame. */
-import { blame } from '../blame/blame.ts'
-import type { BlameSignal, Circumstances, Row, Stage, Finding } from '../blame/situation.ts'
-import type { Reason } from './failure-reasons.ts'
+/** Computes the facts about a failed process, and asks the table of blame. */
+import { unreachable } from '../base/assert.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
+import { decide } from '../blame/blame.ts'
+import { memberProbeRows, ownRollbackRows } from '../blame/other-rows.ts'
+import { processRows, type ProcessFacts, type ProcessRow } from '../blame/process-rows.ts'
+import { mainProcess } from '../records/ota-json/process-names.ts'
+import type { Event, SlotEvent } from './events.ts'
+import { quarantineKind, type Reason } from './failure-reasons.ts'
 import { runsOutageFix } from './guard/member-failure.ts'
-import type { CutoverState } from './state.ts'
+import type { CutoverState, LateFailure, Op, ProcessFinding, SuspectedFailure } from './state.ts'
 import { isRestartOp } from './edges/operation.ts'
+import { hasFailedBefore } from './quarantine.ts'
 import { versionHealth } from './version-health.ts'
+
+/** A failure that begins this soon after the daemon's start is attributed to the restart. */
+export const bootMs = 10 * MINUTE
+/** The attempts of a release on one node, if each ends in an outage. */
+export const attemptsMax = 5
+/** A service that only restarts is back within this time. A crash loop spans at least two runs. */
+const briefOutageMs = 45 * SECOND
 
 const groupStates = { open: 'unknown', own: 'healthy', lasting: 'down' } as const
 
-const signals: Readonly<Partial<Record<Reason, BlameSignal>>> = {
+const signals: Readonly<Partial<Record<Reason, ProcessFacts['signal']>>> = {
   exit: 'exit',
   watchdog: 'exit',
   'crash-loop': 'crash-loop',
@@ -18,24 +31,126 @@ const signals: Readonly<Partial<Record<Reason, BlameSignal>>> = {
   pause: 'probe'
 }
 
-/** By default, the failure is that of the installed release's web process. */
-export type FailureFacts = Partial<
-  Circumstances & Pick<Finding, 'process'> & { readonly release: string }
->
+/** What the state machine has seen. */
+export type Observation =
+  /** The web process has failed in its trial. */
+  | { readonly tag: 'trial-failure'; readonly reason: Reason }
+  /** A process fails while the web process serves. */
+  | {
+      readonly tag: 'finding'
+      readonly finding: Exclude<ProcessFinding, { status: 'starting' }>
+      readonly facts: Extract<Event, { tag: 'process-finding' }>['facts']
+      readonly nowMs: number
+    }
+  /** The web process of a committed release has just failed. */
+  | { readonly tag: 'late-event'; readonly failure: LateFailure; readonly event: SlotEvent }
+  /** Such a failure goes on. */
+  | { readonly tag: 'late-failure'; readonly failure: LateFailure }
+  /** The old version has been observed after a rollback. */
+  | { readonly tag: 'old-version-observed'; readonly failure: SuspectedFailure }
+  /** The old version does not start. `isRepeat`: the release has worked since it last did not. */
+  | { readonly tag: 'rollback-failed'; readonly op: Op; readonly isRepeat: boolean }
+  /** There is no version to roll back to. `isLasting`: the release has since had time to recover. */
+  | { readonly tag: 'rollback-impossible'; readonly op: Op; readonly isLasting: boolean }
 
-export function blameFailure(
-  state: CutoverState,
-  signal: BlameSignal,
-  facts: FailureFacts = {}
-): Row {
-  const { process = 'web', release = state.pointer?.release ?? '', ...known } = facts
-  return blame({ process, signal }, stageOf(state), {
-    isInTrial: state.op?.state === 'trial',
+export function blameFailure(state: CutoverState, seen: Observation): ProcessRow {
+  return decide(processRows, processFacts(state, seen))
+}
+
+function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
+  const { op, recoveredMs } = state
+  const suspected = seen.tag === 'old-version-observed' ? seen.failure : null
+  const late = seen.tag === 'late-event' ? seen : null
+  const found = seen.tag === 'finding' ? seen : null
+  const release =
+    'op' in seen ? seen.op.release : (suspected?.release ?? state.pointer?.release ?? '')
+  const attempts = suspected?.attempts ?? 0
+  const isWorker = found !== null && found.finding.process !== mainProcess
+  const isInTrial = op?.state === 'trial'
+  return {
+    signal: observedSignal(state, seen),
+    process: suspected?.process ?? (isWorker ? 'worker' : 'web'),
+    stage: isCompleted(state) ? 'completed' : isInTrial ? 'trial' : 'rolling-out',
+    ...comparison(state, seen),
+    isLastAttempt: attempts >= attemptsMax,
+    followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
+    isInTrial,
+    isFirstInstall: isInTrial && op.from === null,
     hasWorked: whereItWorked(state, release),
-    group: state.group === null ? 'none' : groupStates[state.group.verdict],
-    isOutageFix: runsOutageFix(state),
-    ...known
-  })
+    isServing: found !== null,
+    isRecent: found?.facts.isRecent === true,
+    loggedConnectionError: late
+      ? 'loggedConnectionError' in late.event
+      : found?.facts.loggedConnectionError === true,
+    hasHostFault: late
+      ? quarantineKind(late.failure.reason) === 'host'
+      : found?.facts.hasHostFault === true,
+    followsNodeStart:
+      late !== null && recoveredMs !== null && late.failure.sinceMs < recoveredMs + bootMs,
+    group: groupOf(state),
+    isOutageFix: runsOutageFix(state)
+  }
+}
+
+function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['signal'] {
+  if (seen.tag === 'late-failure') {
+    const isProbe = !seen.failure.isCrashLoop || versionHealth(state).status === 'unready'
+    return isProbe ? 'probe' : 'crash-loop'
+  }
+  const { reason } =
+    'op' in seen
+      ? seen.op
+      : 'failure' in seen
+        ? seen.failure
+        : 'finding' in seen
+          ? seen.finding
+          : seen
+  return signalOf(reason)
+}
+
+/** What is known about the old version, and how the failure has developed. */
+function comparison(
+  state: CutoverState,
+  seen: Observation
+): Pick<ProcessFacts, 'oldVersion' | 'symptom'> {
+  const { healthPeriod: period } = state
+  switch (seen.tag) {
+    case 'trial-failure':
+    case 'late-event':
+      return { oldVersion: 'untested', symptom: 'present' }
+    case 'finding': {
+      const failingMs = period?.isWorking === false ? seen.nowMs - period.sinceMs : 0
+      const isLasting = Math.max(failingMs, 2 * (seen.finding.runMs ?? 0)) >= briefOutageMs
+      return { oldVersion: 'untested', symptom: isLasting ? 'lasting' : 'present' }
+    }
+    case 'late-failure': {
+      const { phase } = seen.failure
+      if (phase === 'confirming') return { oldVersion: 'works', symptom: 'present' }
+      return { oldVersion: phase === 'no-target' ? 'untestable' : 'untested', symptom: 'lasting' }
+    }
+    case 'old-version-observed': {
+      const { release, hasOldVersionFailed } = seen.failure
+      if (hasOldVersionFailed)
+        return { oldVersion: 'fails', symptom: period?.isWorking === true ? 'ended' : 'lasting' }
+      const isRepeat = hasFailedBefore(state, release) || state.lateFailure?.phase === 'confirmed'
+      return { oldVersion: 'works', symptom: isRepeat ? 'returned' : 'present' }
+    }
+    case 'rollback-failed':
+      // An old version that failed while the release worked proves no outage.
+      return seen.isRepeat
+        ? { oldVersion: 'untestable', symptom: 'returned' }
+        : { oldVersion: 'fails', symptom: 'present' }
+    case 'rollback-impossible': {
+      const first = hasFailedBefore(state, seen.op.release) ? 'returned' : 'present'
+      return { oldVersion: 'untestable', symptom: seen.isLasting ? 'lasting' : first }
+    }
+    default:
+      return unreachable(seen)
+  }
+}
+
+function groupOf({ group }: CutoverState): ProcessFacts['group'] {
+  return group === null ? 'none' : groupStates[group.verdict]
 }
 
 /** Whether the reason is an exit or a failed probe. The other reasons name their own cause. */
@@ -43,12 +158,12 @@ export function isProcessFailure(reason: Reason | null): boolean {
   return reason !== null && reason in signals
 }
 
-export function signalOf(reason: Reason | null): BlameSignal {
+export function signalOf(reason: Reason | null): ProcessFacts['signal'] {
   return (reason && signals[reason]) ?? 'exit'
 }
 
-/** Neither a daemon nor new settings get the credit of an earlier run. */
-export function whereItWorked(state: CutoverState, release: string): Circumstances['hasWorked'] {
+/** For a self-update or changed settings, an earlier healthy run proves nothing. */
+export function whereItWorked(state: CutoverState, release: string): ProcessFacts['hasWorked'] {
   const { op, isDaemon, workedHere, workedElsewhere } = state
   if (isDaemon || (op?.release === release && isRestartOp(op))) return 'nowhere'
   if (workedHere.includes(release)) return 'here'
@@ -60,17 +175,14 @@ export function isCompleted({ pointer, lastGood, isDaemon }: CutoverState): bool
   return !isDaemon && pointer !== null && pointer.release === lastGood
 }
 
-function stageOf(state: CutoverState): Stage {
-  if (isCompleted(state)) return 'completed'
-  return state.op?.state === 'trial' ? 'trial' : 'rolling-out'
+/** Whether the node may leave the installed release without a person's command or a halt. */
+export function mayRollBackByItself(state: CutoverState): boolean {
+  return decide(ownRollbackRows, { isOutageFix: runsOutageFix(state) }).action === 'roll-back'
 }
 
 /** Whether a member fails its probe in a way that says nothing about its release so far. */
 export function isFailureExcused(state: CutoverState): boolean {
   const isUnready =
     versionHealth(state).status === 'unready' || state.lateFailure?.isCrashLoop === false
-  return (
-    isUnready &&
-    blameFailure(state, 'probe', { isInTrial: false, isOutageFix: false }).action === 'wait'
-  )
+  return isUnready && decide(memberProbeRows, { group: groupOf(state) }).action === 'ignore'
 }

@@ -4,6 +4,7 @@ import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import { edgeNumbers, type EdgeName } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
 import { isRestartOp, isSettingsHandover, needsPreInstallCheck } from './edges/operation.ts'
+import type { Decision } from '../blame/blame.ts'
 import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
@@ -14,6 +15,8 @@ export interface Step {
   readonly state: CutoverState
   readonly lines: readonly JournalDraft[]
   readonly commands: readonly Command[]
+  /** The rows of the table of blame that the step has carried out, in order. */
+  readonly decisions: readonly Decision[]
   /** The event matched no edge and changed nothing. */
   readonly ignored: boolean
 }
@@ -33,6 +36,7 @@ export class StepBuilder {
   state: CutoverState
   readonly #lines: JournalDraft[] = []
   readonly #commands: Command[] = []
+  readonly #decisions: Decision[] = []
 
   constructor(state: CutoverState, nowMs: number) {
     this.state = state
@@ -40,7 +44,14 @@ export class StepBuilder {
   }
 
   result(ignored: boolean): Step {
-    return { state: this.state, lines: this.#lines, commands: this.#commands, ignored }
+    const [lines, commands, decisions] = [this.#lines, this.#commands, this.#decisions]
+    return { state: this.state, lines, commands, decisions, ignored }
+  }
+
+  /** Records the row that the step carries out, and returns it. */
+  follow<Answer extends Decision>(row: Answer): Answer {
+    this.#decisions.push(row)
+    return row
   }
 
   command(command: Command): void {

@@ -2,6 +2,7 @@
 import type { Step, VariablesInput, VariablesState, Vote } from './state.ts'
 import {
   beginWatch,
+  blameVariables,
   excuseWorker,
   failureOf,
   hasPassed,
@@ -11,7 +12,6 @@ import {
 } from './trial.ts'
 import { applyChanges, haveSameValues, type VariableSet } from './values.ts'
 import { isFinal, isVotingOver } from './verdict.ts'
-import { blame } from '../blame/blame.ts'
 
 export function advanceTrial(given: VariablesInput, state: VariablesState, before: Trial): Step {
   const input = { ...given, app: excuseWorker(before, given.app) }
@@ -84,11 +84,7 @@ function fail(input: VariablesInput, state: VariablesState, trial: Trial, cause:
     changes.filter(({ ref }) => trial.tried.changes.includes(ref) && !suspects.includes(ref))
   )
   const reverting = enterPhase(input, trial, 'reverting')
-  const { fault } = blame({ process: 'web', signal: 'probe' }, 'trial', {
-    change: 'variables',
-    oldVersion: isFirstInstall ? 'untested' : 'works'
-  })
-  if (fault === 'release') {
+  if (blameVariables(trial, input.app).action === 'roll-back') {
     const next = { ...reverting, previous: previous ?? trial.previous, judged: [] }
     return vote(input, { ...state, trial: next }, trial, { result: 'failed', cause })
   }

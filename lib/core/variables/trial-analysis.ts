@@ -4,7 +4,7 @@ import { isAccepted, type Analysis } from '../rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
 import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
-import { blameFor, blameSignalOf } from '../rollout/analysis/finding.ts'
+import { blameFor, blameSignalOf, defaultContext } from '../rollout/analysis/finding.ts'
 import {
   beginActivityCheck,
   isIdlenessUndecided,
@@ -68,8 +68,8 @@ export function trialOutcome(analysis: Analysis): TrialOutcome {
   if (state === 'regressed' || state === 'retrying') {
     const tested = confirmations > 0 ? 'works' : 'fails'
     const oldVersion = state === 'regressed' ? 'untested' : tested
-    const facts = { change: 'variables', symptom: 'lasting', oldVersion } as const
-    const { action, fault } = blameFor(blameSignalOf(analysis), facts)
+    const seen = { of: 'variables', oldVersion } as const
+    const { action, fault } = blameFor(blameSignalOf(analysis), seen, defaultContext)
     if (fault === 'release') return 'failed'
     return action === 'test-previous' ? 'idle' : 'passed'
   }

@@ -3,7 +3,8 @@ import { SECOND } from '../base/units.ts'
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
 import type { TrialOutcome } from './trial-analysis.ts'
 import type { VariableSet } from './values.ts'
-import { blame } from '../blame/blame.ts'
+import { decide } from '../blame/blame.ts'
+import { variablesRows } from '../blame/other-rows.ts'
 
 /** Twice the default `badFor`. */
 const watchMs = 30 * SECOND
@@ -65,14 +66,20 @@ export function beginWatch({ exitMs }: AppFacts): Watch {
   return { healthyMs: null, exitMs, exits: 0 }
 }
 
-/** New values are not blamed for a worker that was broken before them. */
-export function excuseWorker({ brokenWorker }: Trial, app: AppFacts): AppFacts {
-  const wasBroken = brokenWorker !== undefined && app.worker?.name === brokenWorker
-  const { action } = blame({ process: 'worker', signal: 'crash-loop' }, 'trial', {
-    change: 'variables',
-    oldVersion: wasBroken ? 'fails' : 'works'
+/** Asks the table of blame about a process that fails with the values on trial. */
+export function blameVariables(
+  { brokenWorker, previous }: Trial,
+  { health, worker }: AppFacts
+): (typeof variablesRows)[number] {
+  return decide(variablesRows, {
+    wasBroken: health !== 'healthy' && brokenWorker !== undefined && worker?.name === brokenWorker,
+    isFirstInstall: previous === null
   })
-  return action === 'continue' ? { ...app, health: 'healthy' } : app
+}
+
+/** New values are not blamed for a worker that was broken before them. */
+export function excuseWorker(trial: Trial, app: AppFacts): AppFacts {
+  return blameVariables(trial, app).action === 'ignore' ? { ...app, health: 'healthy' } : app
 }
 
 /** What the old process does during the handover does not count. */

@@ -1,6 +1,6 @@
 /** Transitions requested by the canary analysis. */
 import type { Event } from '../events.ts'
-import { runsOutageFix } from '../guard/member-failure.ts'
+import { mayRollBackByItself } from '../failure-blame.ts'
 import type { CutoverState } from '../state.ts'
 import { StepBuilder } from '../step-builder.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
@@ -48,7 +48,7 @@ export function canRollBackRegression(state: CutoverState, nowMs: number): boole
     op === null || (!isRestartOp(op) && (op.state === 'trial' || isBefore(op.state, 'cutover')))
   return (
     isFree &&
-    !runsOutageFix(state) &&
+    mayRollBackByItself(state) &&
     !delaysNextRollback(state, nowMs) &&
     findRollbackTarget(new StepBuilder(state, 0), suspected) !== null
   )

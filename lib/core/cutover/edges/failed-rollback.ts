@@ -5,6 +5,8 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
+import { decide } from '../../blame/blame.ts'
+import { failedRollbackRows } from '../../blame/other-rows.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
@@ -14,7 +16,6 @@ import { versionHealth } from '../version-health.ts'
 import { ensureServing } from './handover.ts'
 import { isRestartOp } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
-import { blameFailure } from '../failure-blame.ts'
 
 /** A single exit may have a temporary cause, such as a lock that was not free yet. */
 const exitsMax = 3
@@ -60,11 +61,20 @@ export function hasStayed(state: CutoverState, op: Op): boolean {
 }
 
 /** Whether the node may by itself start a release again that it has left for this reason. */
-export function mayReturnTo(state: CutoverState, reason: Reason | null): boolean {
-  return (
-    blameFailure(state, 'failed-rollback', { isByOperator: reason === 'operator' }).action ===
-    'retry'
-  )
+export function mayReturnTo(reason: Reason | null): boolean {
+  return judgeReturn(reason, null).action === 'switch'
+}
+
+/** `exit` is null unless the live process has just exited. */
+function judgeReturn(
+  reason: Reason | null,
+  exit: { readonly event: SlotEvent; readonly wasServing: boolean } | null
+): (typeof failedRollbackRows)[number] {
+  return decide(failedRollbackRows, {
+    isByOperator: reason === 'operator',
+    loggedConnectionError: exit !== null && 'loggedConnectionError' in exit.event,
+    wasServing: exit?.wasServing === true
+  })
 }
 
 /** When a release that could not be rolled back has recovered for long enough to repeat its trial. */
@@ -91,8 +101,7 @@ export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
     whileServing.has(reason) ||
     whileRunning.has(reason)
   const hasLeft = op.from !== null && !isRestartOp(op) && pointer?.release !== release
-  if (!(hasLeft && hasRun && mayReturnTo(step.state, reason)) && !hasReturned(step.state))
-    return false
+  if (!(hasLeft && hasRun && mayReturnTo(reason)) && !hasReturned(step.state)) return false
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
   const counts = { switches: 0, exits: 0, hasFailed: false }
@@ -115,14 +124,13 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
     return isOtherServing
   }
   if (event.tag !== 'exited' && event.tag !== 'start-failed') return false
-  const { action } = blameFailure(step.state, 'failed-rollback', {
-    loggedConnectionError: 'loggedConnectionError' in event,
-    isServing: isUrgent
-  })
-  const exits = action === 'wait' ? 0 : failed.exits + 1
+  const row = judgeReturn(op.reason, { event, wasServing: isUrgent })
+  const exits = row.action === 'keep' ? 0 : failed.exits + 1
+  if (row.action === 'keep') step.follow(row)
   update(step, { hasFailed: true, exits })
   const isDue = !hasReturned(step.state) || step.nowMs >= failed.dueMs
   if (exits < exitsMax || !isDue || !maySwitch(step.state, op)) return false
+  if (!hasReturned(step.state)) step.follow(row)
   switchVersion(step, op)
   return true
 }
@@ -218,7 +226,7 @@ function maySwitch(state: CutoverState, op: Op): boolean {
   const { suspended, noRollbackTo, slots, live } = state
   const other = slots[otherSlot(live)]
   if (op.from === null || op.gen === null || (other !== null && !isUp(other.status))) return false
-  if (!hasReturned(state)) return !suspended.includes(op.release) && mayReturnTo(state, op.reason)
+  if (!hasReturned(state)) return !suspended.includes(op.release) && mayReturnTo(op.reason)
   // The old version's generation lacks what has been written since the return.
   return op.gen === op.from.gen && !noRollbackTo.includes(op.from.release)
 }

@@ -8,13 +8,15 @@ import { heldReason, runsOutageFix } from '../guard/member-failure.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { beginRollback } from './rollback.ts'
-import { blameFailure, signalOf } from '../failure-blame.ts'
+import { blameFailure, isProcessFailure, signalOf } from '../failure-blame.ts'
 
 /** Rolls back, unless the failure is held. A member that still serves also needs its turn to stop. */
 export function failTrial(step: StepBuilder, reason: Reason, { isRunning = false } = {}): void {
   const { op, group } = step.state
   const needsTurn = isRunning || signalOf(reason) === 'probe'
-  const isHeld = needsTurn || blameFailure(step.state, signalOf(reason)).action === 'wait'
+  const row = blameFailure(step.state, { tag: 'trial-failure', reason })
+  if (isProcessFailure(reason)) step.follow(row)
+  const isHeld = needsTurn || row.action === 'wait'
   if (op === null || group === null || !isHeld)
     return beginRollback(step, 'rollBackOnFailure', reason)
   step.set({ heldFailure: { op: op.op, reason } })

@@ -5,6 +5,8 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
+import { decide } from '../../blame/blame.ts'
+import { lateReportRows, lateRetryRows, lateTestRows, trafficRows } from '../../blame/other-rows.ts'
 import type { SlotEvent } from '../events.ts'
 import { quarantineKind } from '../failure-reasons.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
@@ -24,16 +26,13 @@ import {
 } from './previous-version-test.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { findRollbackTarget, type RollbackTarget } from './rollback.ts'
-import { versionHealth } from '../version-health.ts'
-import { blameFailure, isCompleted, signalOf, whereItWorked } from '../failure-blame.ts'
+import { blameFailure, bootMs, isCompleted, whereItWorked } from '../failure-blame.ts'
 import { commit } from './trial.ts'
 
 /** Bad health must last this long, beyond the release's own `badFor`. */
 const badHealthMs = 30 * SECOND
 /** A crash loop is over once the app has been healthy for this long. */
 const recoveryMs = MINUTE
-/** A failure that begins this soon after the daemon's start is attributed to the restart. */
-const bootMs = 10 * MINUTE
 const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 
 /** Records a failure or recovery of the installed release's process. */
@@ -61,9 +60,12 @@ export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   const base = known ?? { ...begun, excuse: null }
   const failure = { ...base, reason, cycleMs, isCrashLoop: loops, healthyMs: null }
   step.set({ lateFailure: failure })
-  const excuse = findExcuse(step.state, failure, event)
-  if (excuse !== null) excuseRelease(step, excuse)
-  else if (isRetry) enterPhase(step, 'confirmed')
+  const row = blameFailure(step.state, { tag: 'late-event', failure, event })
+  const excuse = row.action === 'wait' ? excuses[row.name] : undefined
+  if (excuse !== undefined) {
+    step.follow(row)
+    excuseRelease(step, excuse)
+  } else if (isRetry) enterPhase(step, 'confirmed')
 }
 
 /** The rows whose answer stands for as long as the failure lasts. */
@@ -71,19 +73,6 @@ const excuses: Readonly<Record<string, LateFailure['excuse']>> = {
   'host-fault': 'host',
   'connection-error': 'dependency',
   'node-start': 'restart'
-}
-
-function findExcuse(
-  state: CutoverState,
-  { reason, sinceMs }: LateFailure,
-  event: SlotEvent
-): LateFailure['excuse'] {
-  const { name, action } = blameFailure(state, signalOf(reason), {
-    hasHostFault: quarantineKind(reason) === 'host',
-    loggedConnectionError: 'loggedConnectionError' in event,
-    followsNodeStart: state.recoveredMs !== null && sinceMs < state.recoveredMs + bootMs
-  })
-  return action === 'wait' ? (excuses[name] ?? null) : null
 }
 
 /** Begins the test that the release has just been stopped for. False if there is none. */
@@ -106,8 +95,8 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   if (phase === 'confirmed') return phaseMs
   if (phase === 'no-target') return phaseMs + MINUTE
   if (phase !== 'observing' && phase !== 'both-fail') return null
-  const isProbe = !lateFailure.isCrashLoop || versionHealth(state).status === 'unready'
-  if (blameFailure(state, isProbe ? 'probe' : 'crash-loop').action === 'wait') return null
+  if (blameFailure(state, { tag: 'late-failure', failure: lateFailure }).action === 'wait')
+    return null
   // Wait for the slot that the previous version needs, and for a fix that may be about to take it.
   const isUpgradeDue = state.op?.turn === 'upgrade'
   if (state.slots[otherSlot(state.live)] !== null || isUpgradeDue) return null
@@ -136,14 +125,16 @@ export function onLateFailureDeadline(step: StepBuilder): void {
     enterPhase(step, 'no-target')
   } else if (phase === 'no-target') enterPhase(step, 'observing')
   else if (phase === 'observing' || phase === 'both-fail') testOrRollBack(step, lateFailure, target)
-  else if (phase === 'confirming' && retriesInPlace(step.state, lateFailure)) retryRelease(step)
+  else if (phase === 'confirming' && retriesInPlace(step, lateFailure)) retryRelease(step)
   else rollBack(step, lateFailure)
 }
 
-/** A restart can hide a hang for a long time, so during a rollout that attempt is a whole trial. */
-function retriesInPlace(state: CutoverState, { reason }: LateFailure): boolean {
-  const { action } = blameFailure(state, signalOf(reason), { oldVersion: 'works' })
-  return action === 'retry' && (isCompleted(state) || reason === 'crash-loop')
+/** Whether the release's second attempt is a restart, and not a new trial after a rollback. */
+function retriesInPlace(step: StepBuilder, failure: LateFailure): boolean {
+  const { state } = step
+  if (blameFailure(state, { tag: 'late-failure', failure }).action !== 'retry') return false
+  const facts = { isCompleted: isCompleted(state), isCrashLoop: failure.reason === 'crash-loop' }
+  return step.follow(decide(lateRetryRows, facts)).action === 'restart'
 }
 
 /**
@@ -160,12 +151,9 @@ export function endTrialForTest(step: StepBuilder, { tag }: SlotEvent): void {
 }
 
 /** Whether a failure that no rollback can end counts against the release. */
-export function isLateFailureBlamed(state: CutoverState, { phase, reason }: LateFailure): boolean {
-  const oldVersion =
-    phase === 'no-target' ? 'untestable' : phase === 'both-fail' ? 'fails' : 'untested'
-  return (
-    blameFailure(state, signalOf(reason), { oldVersion, symptom: 'lasting' }).fault === 'release'
-  )
+export function isLateFailureBlamed(state: CutoverState, failure: LateFailure): boolean {
+  if (failure.phase !== 'no-target') return false
+  return blameFailure(state, { tag: 'late-failure', failure }).fault === 'release'
 }
 
 /** Whether the node keeps the failure out of every rollout's evidence, even as a baseline node. */
@@ -173,17 +161,24 @@ export function isLateFailureUnreported(
   state: CutoverState,
   { phase, reason }: LateFailure
 ): boolean {
-  const { action } = blameFailure(state, 'late-failure', {
+  const { action } = decide(lateReportRows, {
     hasHostFault: quarantineKind(reason) === 'host',
-    oldVersion: phase === 'no-target' ? 'untestable' : 'untested'
+    isCompleted: isCompleted(state),
+    canRollBack: phase !== 'no-target'
   })
-  return action === 'wait'
+  return action === 'ignore'
 }
 
 function testOrRollBack(step: StepBuilder, failure: LateFailure, target: RollbackTarget): void {
-  if (canOverlap(step.state) && target.how === 'code') beginTest(step, target.pair)
-  else if (!isCompleted(step.state)) rollBack(step, failure)
-  else if (target.how !== 'code') excuseRelease(step, 'untestable')
+  const row = decide(lateTestRows, {
+    canOverlap: canOverlap(step.state),
+    sharesState: target.how === 'code',
+    isCompleted: isCompleted(step.state)
+  })
+  const { action } = step.follow(row)
+  if (action === 'test-beside') beginTest(step, target.pair)
+  else if (action === 'roll-back') rollBack(step, failure)
+  else if (action === 'keep') excuseRelease(step, 'untestable')
   else {
     enterPhase(step, 'stopping')
     restartLiveSlot(step)
@@ -199,11 +194,13 @@ function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: Late
 /** Whether failed requests say nothing about the release, because of a reboot or an outage. */
 export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
   const { lateFailure, recoveredMs, isRebooted } = state
-
-  const isBooting = isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
-  if (isCompleted(state) && lateFailure?.phase === 'waiting') return true
-  const group = state.group?.sharesOutage === true ? 'down' : 'none'
-  return blameFailure(state, 'traffic', { group, followsNodeStart: isBooting }).action === 'wait'
+  const { action } = decide(trafficRows, {
+    isCompleted: isCompleted(state),
+    isExcused: lateFailure?.phase === 'waiting',
+    sharesOutage: state.group?.sharesOutage === true,
+    followsBoot: isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
+  })
+  return action === 'ignore'
 }
 
 /** Whether a committed release should be serving, with no handover or rollback in progress. */

@@ -5,20 +5,15 @@ import { isWorking } from '../version-health.ts'
 import { endHeldFailure, failTrial } from './held-failure.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
-import { blameFailure, signalOf } from '../failure-blame.ts'
-import { SECOND } from '../../base/units.ts'
-import { mainProcess } from '../../records/ota-json/process-names.ts'
+import { blameFailure } from '../failure-blame.ts'
 import { runsOutageFix } from '../guard/member-failure.ts'
-
-/** A service that only restarts is back within this time. A crash loop spans at least two runs. */
-const briefOutageMs = 45 * SECOND
 
 /** In a rollback, a healthy main process serves until the old version is back. */
 export function onProcessFinding(
   step: StepBuilder,
   { live, release, finding, facts }: Extract<Event, { tag: 'process-finding' }>
 ): boolean {
-  const { fault, slots, lateFailure, healthPeriod } = step.state
+  const { fault, slots, lateFailure } = step.state
   const slot = slots[live]
   if (live !== step.state.live || slot?.release !== release) return false
   step.slot(live, { ...slot, finding })
@@ -31,14 +26,9 @@ export function onProcessFinding(
     else if (op?.state === 'stuck' && op.from === null) awaitRecovery(step, op)
     return true
   }
-  const { reason, process, runMs = 0 } = finding
-  const failingMs = healthPeriod?.isWorking === false ? step.nowMs - healthPeriod.sinceMs : 0
-  const { action } = blameFailure(step.state, signalOf(reason), {
-    ...facts,
-    process: process === mainProcess ? 'web' : 'worker',
-    isServing: true,
-    symptom: Math.max(failingMs, 2 * runMs) >= briefOutageMs ? 'lasting' : 'present'
-  })
+  const { reason } = finding
+  const seen = { tag: 'finding', finding, facts, nowMs: step.nowMs } as const
+  const { action } = step.follow(blameFailure(step.state, seen))
   if (op?.state === 'trial') {
     // A member holds the failure, and asks the table again as its group answers.
     const isHeld =

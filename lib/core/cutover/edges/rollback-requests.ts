@@ -1,7 +1,8 @@
 /** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
-import { heldReason, runsOutageFix } from '../guard/member-failure.ts'
+import { mayRollBackByItself } from '../failure-blame.ts'
+import { heldReason } from '../guard/member-failure.ts'
 import { lifted, liftedByResume } from '../quarantine.ts'
 import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
 import { cancelRestart } from './baseline-restart.ts'
@@ -130,7 +131,7 @@ export function rollBackNow(
 export function rollBackCommitted(step: StepBuilder, reason: Reason): boolean {
   const { pointer, op, pending, fault } = step.state
   const isBusy = pending !== null || (op !== null && !isBefore(op.state, 'cutover'))
-  if (pointer === null || isBusy || fault !== null || runsOutageFix(step.state)) return false
+  if (pointer === null || isBusy || fault !== null || !mayRollBackByItself(step.state)) return false
   if (findRollbackTarget(step, reason) === null) return false
   step.drop('superseded', 'superseded')
   // A failing process cannot be relied on to restore its old parameters.

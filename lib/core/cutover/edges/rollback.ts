@@ -10,10 +10,9 @@ import { isRestartOp } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
-import { blameFailure, signalOf, isProcessFailure, type FailureFacts } from '../failure-blame.ts'
+import { blameFailure, isProcessFailure, type Observation } from '../failure-blame.ts'
 import { suspectRelease, testOldVersion } from './suspected-failure.ts'
 import { isWorking } from '../version-health.ts'
-import { hasFailedBefore } from '../quarantine.ts'
 
 /** A stuck op has a deadline for as long as its release is not blamed. It is renewed this often. */
 const unblamedMs = { bothFail: 10 * MINUTE, withoutTest: MINUTE }
@@ -71,13 +70,13 @@ export function beginRollback(step: StepBuilder, edge: EdgeName, reason: Reason)
   step.command({ tag: 'disarm' })
   if (destination === null) {
     const failed = { ...op, reason: recordedReason, tries: 0 }
-    markStuck(step, edge, failed, withoutTest(step, op))
+    markStuck(step, edge, { tag: 'rollback-impossible', op: failed, isLasting: false })
     // The old process can no longer be used and would block the next upgrade.
     if (slot === step.state.live) step.end(otherSlot(slot), true)
     return
   }
   suspectRelease(step, op, recordedReason)
-  if (!mayReturnTo(step.state, recordedReason)) step.command({ tag: 'keep', slot, restart: false })
+  if (!mayReturnTo(recordedReason)) step.command({ tag: 'keep', slot, restart: false })
   const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
   const from = destination.pair
   step.set({
@@ -156,7 +155,7 @@ export function onDownMigrationFailed(step: StepBuilder, op: Op): boolean {
   if (op.from === null || pointer === null || op.next !== null) return false
   if (pointer.release === op.from.release) return false
   if (op.acceptsDataLoss) return onDownMigrated(step, op, op.from.gen)
-  markStuck(step, 'rollbackFailed', op, withoutTest(step, op))
+  markStuck(step, 'rollbackFailed', { tag: 'rollback-impossible', op, isLasting: false })
   return true
 }
 
@@ -214,15 +213,9 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
     step.set({ restartAt: step.nowMs })
     return
   }
-  // The release has worked since the old version last failed, so that version proves nothing.
   const isRepeat = step.state.failedRollback?.release === op.release
   step.set({ live: otherSlot(slot) })
-  markStuck(
-    step,
-    'rollbackFailed',
-    op,
-    isRepeat ? { oldVersion: 'untestable', symptom: 'returned' } : { oldVersion: 'fails' }
-  )
+  markStuck(step, 'rollbackFailed', { tag: 'rollback-failed', op, isRepeat })
   const mayReturn = trackFailedRollback(step, op)
   // In a handover that overlaps, the new version serves on until the old one does.
   if (!mayReturn || step.state.slots[slot]?.status !== 'healthy') step.end(slot, false)
@@ -234,8 +227,8 @@ export function onOutageDeadline(step: StepBuilder, op: Op): void {
   const { state } = step
   // A new daemon does not know whether the release had worked.
   const isLasting = hasStayed(state, op) && !isWorking(state) && state.recoveredMs === null
-  const facts = { oldVersion: 'untestable', symptom: 'lasting' } as const
-  if (isLasting && blameFailure(state, signalOf(op.reason), facts).fault === 'release') {
+  const seen = { tag: 'rollback-impossible', op, isLasting } as const
+  if (isLasting && step.follow(blameFailure(state, seen)).fault === 'release') {
     step.edge('updateOp', { ...op, deadline: null })
     step.report(op, 'failed', op.reason)
   } else step.set({ op: { ...op, deadline: outageDeadlineMs(step, op) } })
@@ -243,13 +236,6 @@ export function onOutageDeadline(step: StepBuilder, op: Op): void {
 
 function outageDeadlineMs({ state, nowMs }: StepBuilder, op: Op): number {
   return nowMs + unblamedMs[hasStayed(state, op) ? 'withoutTest' : 'bothFail']
-}
-
-function withoutTest({ state }: StepBuilder, { release }: Op): FailureFacts {
-  return {
-    oldVersion: 'untestable',
-    symptom: hasFailedBefore(state, release) ? 'returned' : 'present'
-  }
 }
 
 /** The old version is serving, or (`isKept`) an operator has chosen to keep it. */
@@ -282,12 +268,16 @@ export function finishRollback(step: StepBuilder, slot: SlotName, { isKept = fal
  * Gives up the rollback, keeps the app running if possible, and alerts the operator. The failure
  * is reported unless it may be an outage.
  */
-function markStuck(step: StepBuilder, edge: EdgeName, op: Op, facts: FailureFacts): void {
+function markStuck(
+  step: StepBuilder,
+  edge: EdgeName,
+  seen: Extract<Observation, { op: Op }>
+): void {
+  const { op } = seen
   const { forbiddenTargets, noRollbackTo, pointer } = step.state
   const { release, reason: why } = op
   const isJudged = isProcessFailure(why) && op.from !== null && !step.state.isDaemon
-  const waits =
-    isJudged && blameFailure(step.state, signalOf(why), { release, ...facts }).action === 'wait'
+  const waits = isJudged && step.follow(blameFailure(step.state, seen)).action === 'wait'
   const deadline = waits ? outageDeadlineMs(step, op) : null
   // Otherwise the fleet's rollback would be tried again, and would displace the next release.
   if ((why === 'halted' || why === 'aborted') && pointer?.release === release)

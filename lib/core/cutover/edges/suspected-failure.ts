@@ -5,8 +5,17 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { decide } from '../../blame/blame.ts'
+import { oldVersionBackRows } from '../../blame/other-rows.ts'
+import type { ProcessRow } from '../../blame/process-rows.ts'
 import { mainProcess } from '../../records/ota-json/process-names.ts'
-import { blameFailure, isProcessFailure, signalOf, whereItWorked } from '../failure-blame.ts'
+import {
+  attemptsMax,
+  blameFailure,
+  isProcessFailure,
+  signalOf,
+  whereItWorked
+} from '../failure-blame.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { isFailing } from '../guard/member-failure.ts'
 import { workingSinceMs } from '../health-period.ts'
@@ -24,7 +33,6 @@ const runMargin = 1.25
 const secondAttemptMaxMs = 30 * MINUTE
 /** The release's migration may be why the old version fails, so the release is tried now and then. */
 const outageBackoff = { leastMs: 10 * MINUTE, mostMs: 2 * HOUR }
-const attemptsMax = 5
 
 /** Records how a release has failed, while its process is still known. */
 export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void {
@@ -82,38 +90,27 @@ export function testOldVersion(step: StepBuilder, op: Op, reason: Reason): Reaso
   } as const
   step.set({ suspected: failure })
   if (reason === 'baseline-bad') return reason
-  if (needsObservation(step.state, failure) || judge(step.state, failure).fault !== 'release')
+  if (needsObservation(step, failure) || judge(step, failure).fault !== 'release')
     return 'suspected-failure'
   step.set({ suspected: null })
   return reason
 }
 
-/**
- * Whether a passed probe says too little about the old version. It is enough if the release did not
- * get that far, and for the first failure of an unproven release, which the rollout's plan retries.
- */
-function needsObservation(state: CutoverState, { release, process }: SuspectedFailure): boolean {
-  if (state.lateFailure?.phase === 'confirmed') return false
-  if (process === 'worker' || whereItWorked(state, release) !== 'nowhere') return true
-  return state.lastServed === release && hasFailedBefore(state, release)
+/** Whether a passed probe says too little about the old version. */
+function needsObservation(step: StepBuilder, { release, process }: SuspectedFailure): boolean {
+  const { state } = step
+  const row = decide(oldVersionBackRows, {
+    wasTested: state.lateFailure?.phase === 'confirmed',
+    process,
+    hasWorked: whereItWorked(state, release) !== 'nowhere',
+    hasServed: state.lastServed === release,
+    hasFailedBefore: hasFailedBefore(state, release)
+  })
+  return step.follow(row).action === 'observe'
 }
 
-function judge(state: CutoverState, failure: SuspectedFailure): ReturnType<typeof blameFailure> {
-  const { release, reason, process, attempts, hasOldVersionFailed } = failure
-  const hasReturned = hasFailedBefore(state, release) || state.lateFailure?.phase === 'confirmed'
-  const facts = hasOldVersionFailed
-    ? ({
-        oldVersion: 'fails',
-        symptom: state.healthPeriod?.isWorking === true ? 'ended' : 'lasting'
-      } as const)
-    : ({ oldVersion: 'works', symptom: hasReturned ? 'returned' : 'present' } as const)
-  return blameFailure(state, signalOf(reason), {
-    release,
-    process,
-    ...facts,
-    followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
-    isLastAttempt: attempts >= attemptsMax
-  })
+function judge(step: StepBuilder, failure: SuspectedFailure): ProcessRow {
+  return step.follow(blameFailure(step.state, { tag: 'old-version-observed', failure }))
 }
 
 /** Call it after each event. A single crash of the old version only prolongs its observation. */
@@ -157,7 +154,7 @@ export function onSuspicionDeadline(step: StepBuilder): void {
     return
   }
   const hasOldVersionFailed = suspected.hasOldVersionFailed || healthPeriod?.isWorking !== true
-  const { action, fault } = judge(step.state, { ...suspected, hasOldVersionFailed })
+  const { action, fault } = judge(step, { ...suspected, hasOldVersionFailed })
   if (action === 'retry') {
     if (fault === 'outage') return
     step.set({ suspected: { ...retrying, ageMs: suspected.ageMs } })

@@ -2,6 +2,8 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
+import { decide } from '../../blame/blame.ts'
+import { trialExitRows, trialStartRows } from '../../blame/other-rows.ts'
 import type { Event, SlotEvent } from '../events.ts'
 import { runsOutageFix } from '../guard/member-failure.ts'
 import { defaultBackoff, isCrashLoop } from '../restart-backoff.ts'
@@ -176,15 +178,21 @@ export function startOnTrial(step: StepBuilder): void {
   const slot = newSlot(step, op)
   const { [slot]: current, [otherSlot(slot)]: old } = step.state.slots
   const isDown = current?.status === 'down'
-  const isUncounted = isDown && (current.isExitPlanned === true || runsOutageFix(step.state))
-  if (!isUncounted && op.starts + 1 > startsMax)
+  const row = decide(trialStartRows, {
+    after: isDown ? (current.isExitPlanned === true ? 'planned-exit' : 'crash') : 'other',
+    isOutageFix: runsOutageFix(step.state),
+    hasUsedStarts: op.starts >= startsMax
+  })
+  if (row.action === 'roll-back') {
+    step.follow(row)
     return beginRollback(step, 'rollBackOnFailure', 'crash-loop')
+  }
   // At the exit, the launcher may have let the standby take its lock again.
   if (isDown && !op.warm && op.handover === 'exclusive' && old) {
     step.end(otherSlot(slot), true)
     if (step.state.slots[otherSlot(slot)] !== null) return
   }
-  if (isUncounted) step.start(slot, { release, gen })
+  if (row.action === 'start-uncounted') step.start(slot, { release, gen })
   else step.exec(slot, op, 'live')
 }
 
@@ -198,18 +206,23 @@ function onExit(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const { exits = [], isExitPlanned = false } = step.state.slots[newSlot(step, op)] ?? {}
-  if (isExitPlanned) return onPlannedExit(step, op)
-  const restartAt = step.nowMs + backoffMs(Math.max(1, exits.length), defaultBackoff)
-  if (runsOutageFix(step.state) && !op.warm) {
-    failTrial(step, fault ?? 'crash-loop')
-    return step.set({ restartAt })
+  const row = decide(trialExitRows, {
+    isPlanned: isExitPlanned,
+    isOutageFix: runsOutageFix(step.state),
+    hasStandby: op.warm,
+    prolongsPause: prolongsPause(step, op),
+    isCrashLoop: isCrashLoop(exits),
+    hasHostFault: fault !== undefined,
+    hasUsedStarts: op.starts >= startsMax
+  })
+  const { action } = step.follow(row)
+  if (action === 'roll-back') {
+    const reason = fault ?? (shouldFailFast(step, op) ? 'exit' : 'crash-loop')
+    return beginRollback(step, 'rollBackOnFailure', reason)
   }
-  // Retrying gains nothing while the old version is readily available.
-  if (shouldFailFast(step, op)) beginRollback(step, 'rollBackOnFailure', fault ?? 'exit')
-  else if (isCrashLoop(exits)) beginRollback(step, 'rollBackOnFailure', fault ?? 'crash-loop')
-  else if (fault !== undefined && op.starts >= startsMax)
-    beginRollback(step, 'rollBackOnFailure', fault)
-  else step.set({ restartAt })
+  if (isExitPlanned) return onPlannedExit(step, op)
+  if (action === 'hold') failTrial(step, fault ?? 'crash-loop')
+  step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length), defaultBackoff) })
 }
 
 /** The launcher switches to a standby at any exit, so the trial continues without one. */
@@ -221,9 +234,14 @@ function onPlannedExit(step: StepBuilder, op: Op): void {
   step.set({ restartAt: step.nowMs + backoffMs(1, defaultBackoff) })
 }
 
-/** True if a standby exists, or if retrying would prolong a service gap that a rollback can end. */
+/** Whether the old version is readily available, so that a restart gains nothing. */
 function shouldFailFast(step: StepBuilder, op: Op): boolean {
-  return op.warm || (step.state.gap !== null && rollbackTargetForOp(step, op, 'exit') !== null)
+  return op.warm || prolongsPause(step, op)
+}
+
+/** Whether a restart would prolong a service gap that a rollback can end. */
+function prolongsPause(step: StepBuilder, op: Op): boolean {
+  return step.state.gap !== null && rollbackTargetForOp(step, op, 'exit') !== null
 }
 
 /** The service gap exceeded the release's limit: aborts or rolls back if possible. */

@@ -1,7 +1,8 @@
 /** Judges a canary by the members of its group that were healthy before it. Times are steady. */
 import { SECOND } from '../../base/units.ts'
 import type { GroupView, MemberHealth } from './group-view.ts'
-import { blame } from '../../blame/blame.ts'
+import { decide } from '../../blame/blame.ts'
+import { memberDownRows } from '../../blame/other-rows.ts'
 
 /** A shorter failure is usual when a member restarts, as during an election. */
 const lastingMs = 10 * SECOND
@@ -56,9 +57,9 @@ export function affectedMembers(
 ): GroupView {
   const counts = ([key, health]: readonly [string, MemberHealth]): boolean => {
     // An operator may also shut a member down because the canary has made it fail.
-    const isByOperator = wasShutDown(key) && downtimes.get(key)?.wasHarmed !== true
-    const { action } = blame({ process: 'web', signal: 'member-down' }, 'trial', { isByOperator })
-    return health === 'healthy' || action !== 'continue'
+    const wasHarmed = downtimes.get(key)?.wasHarmed === true
+    const { action } = decide(memberDownRows, { wasShutDown: wasShutDown(key), wasHarmed })
+    return health === 'healthy' || action === 'count'
   }
   return new Map([...view].filter(counts))
 }

@@ -86,6 +86,8 @@ export interface Analysis extends Precedent {
   readonly question: Question | null
   /** Whether the node has rolled back because nobody answered, so that it need not ask again. */
   readonly wasUnanswered: boolean
+  /** The name of the last row of the table of blame that this attempt has carried out. */
+  readonly decidedBy?: string | undefined
   readonly coverage: Coverage
   /** Null if the release has no `verify` command, or this node runs none. */
   readonly verification: Verification | null

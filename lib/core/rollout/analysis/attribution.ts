@@ -2,10 +2,10 @@
  * Follows a regression until it is attributed. It tells the table of blame how the old version
  * fares, and carries out the answer.
  */
-import type { Circumstances } from '../../blame/situation.ts'
+import type { AnalysisFacts } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
-import { blameFor, blameSignalOf, type AnalysisContext } from './finding.ts'
+import { blameFor, blameSignalOf, defaultContext, type AnalysisContext } from './finding.ts'
 import { compareWithBaseline, isMeasurable } from './measuring.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
@@ -49,12 +49,14 @@ function confirm(analysis: Analysis): Analysis {
 
 /** Carries out the table's answer on a node that has rolled back. */
 export function applyBlame(
-  analysis: Analysis,
-  oldVersion: Circumstances['oldVersion'],
-  symptom: Circumstances['symptom'] = 'present'
+  before: Analysis,
+  oldVersion: AnalysisFacts['oldVersion'],
+  symptom: AnalysisFacts['symptom'] = 'present'
 ): Analysis {
-  const facts = { oldVersion, symptom, isLastAttempt: analysis.attempt >= attemptsMax }
-  const { action, fault } = blameFor(blameSignalOf(analysis), facts)
+  const isLastAttempt = before.attempt >= attemptsMax
+  const seen = { of: 'old-version', oldVersion, symptom, isLastAttempt } as const
+  const { name, action, fault } = blameFor(blameSignalOf(before), seen, defaultContext)
+  const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')
   if (action === 'roll-back') return enter(analysis, 'inconclusive')
   if (action !== 'wait') return enter(analysis, 'retrying')
@@ -66,19 +68,21 @@ export function applyBlame(
  * nodes and the duration then distinguish a regression from an outage.
  */
 export function attributeWithoutRollback(
-  analysis: Analysis,
+  before: Analysis,
   recovery: Recovery,
   settings: AnalysisSettings,
   { failsOnOldNodes }: AnalysisContext
 ): Analysis {
   const hasEnded = recovery === 'recovered'
-  const duration = analysis.elapsedMs < settings.periodMs ? 'present' : 'lasting'
-  const { action, fault } = blameFor(
-    blameSignalOf(analysis),
+  const duration = before.elapsedMs < settings.periodMs ? 'present' : 'lasting'
+  const { name, action, fault } = blameFor(
+    blameSignalOf(before),
     failsOnOldNodes && !hasEnded
-      ? { oldVersion: 'fails' }
-      : { oldVersion: 'untestable', symptom: hasEnded ? 'ended' : duration }
+      ? { of: 'old-nodes-too' }
+      : { of: 'new-version', symptom: hasEnded ? 'ended' : duration },
+    { ...defaultContext, canRollBack: false }
   )
+  const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')
   if (action === 'continue') return compareWithBaseline(analysis, settings)
   return fault === 'outage' ? { ...analysis, elapsedMs: 0 } : analysis

@@ -3,7 +3,7 @@
  * For a queue worker, output is the only sign that its jobs fail.
  */
 import { MINUTE } from '../../base/units.ts'
-import type { BlameSignal } from '../../blame/situation.ts'
+import type { BlameSignal } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { heldConnections, unusualDrops, type HeldConnections } from './dropped-connections.ts'
 import { describeErrorRise, errorLineLimit, loadOf, type Usage } from './resources.ts'

@@ -1,7 +1,12 @@
 /** States what the analysis has found in the terms of the table of blame. */
 import { memoize } from '../../base/memoize.ts'
-import { blame } from '../../blame/blame.ts'
-import type { Blame, BlameSignal, Circumstances } from '../../blame/situation.ts'
+import {
+  analysisRows,
+  type AnalysisFacts,
+  type AnalysisRow,
+  type BlameSignal
+} from '../../blame/analysis-rows.ts'
+import { decide } from '../../blame/blame.ts'
 import type { QuotedErrors } from '../../records/measurement.ts'
 import { holdOf, type Analysis } from './analysis.ts'
 import { peerSignal } from './declared/checks.ts'
@@ -10,7 +15,7 @@ import { activitySignal } from './idle-workers.ts'
 import { verifySignal } from './verification.ts'
 
 /** What the caller knows besides its measurements. */
-export interface AnalysisContext extends Pick<Circumstances, 'isHotfix' | 'isRollback'> {
+export interface AnalysisContext extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'> {
   readonly canRollBack: boolean
   /** Whether most other nodes that run the old version fail more requests than usual. */
   readonly failsOnOldNodes: boolean
@@ -50,28 +55,63 @@ export function quotedErrors(analysis: Analysis): QuotedErrors | undefined {
   return { kind: check.kind === 'words' ? 'errors' : 'definiteErrors', from }
 }
 
-/** The table's answer. Its rows for these signals are the same for every process and stage. */
+/** Where a check has made its finding. */
+export type Observation =
+  | ({ readonly of: 'new-version' } & Pick<AnalysisFacts, 'symptom'>)
+  /** On the new version, while a replaced worker still runs. */
+  | { readonly of: 'beside-old-worker' }
+  /** On the new version, and on other nodes that still run the old version. */
+  | { readonly of: 'old-nodes-too' }
+  /** The node has rolled back, and has checked the old version. */
+  | ({ readonly of: 'old-version' } & Pick<
+      AnalysisFacts,
+      'oldVersion' | 'symptom' | 'isLastAttempt'
+    >)
+  /** With new variables, which are judged only once the finding has lasted. */
+  | ({ readonly of: 'variables' } & Pick<AnalysisFacts, 'oldVersion'>)
+
+/** The row of the table of blame that decides about a finding. */
 export function blameFor(
   signal: BlameSignal,
-  facts: Partial<Circumstances>,
-  { canRollBack, accepted, isHotfix, isRollback }: AnalysisContext = defaultContext
-): Blame {
-  return blame({ process: signal === 'idle' ? 'worker' : 'web', signal }, 'rolling-out', {
-    oldVersion: canRollBack ? 'untested' : 'untestable',
-    isAccepted: accepted.includes(signal),
+  seen: Observation,
+  context: AnalysisContext
+): AnalysisRow {
+  return decide(analysisRows, analysisFacts(signal, seen, context))
+}
+
+function analysisFacts(
+  signal: BlameSignal,
+  seen: Observation,
+  { canRollBack, accepted, isHotfix, isRollback }: AnalysisContext
+): AnalysisFacts {
+  const untested = canRollBack ? 'untested' : 'untestable'
+  return {
+    signal,
+    change: seen.of === 'variables' ? 'variables' : 'release',
+    oldVersion:
+      'oldVersion' in seen ? seen.oldVersion : seen.of === 'old-nodes-too' ? 'fails' : untested,
+    symptom: 'symptom' in seen ? seen.symptom : seen.of === 'variables' ? 'lasting' : 'present',
+    isLastAttempt: seen.of === 'old-version' && seen.isLastAttempt,
     isHotfix,
     isRollback,
-    ...facts
-  })
+    hasOldWorker: seen.of === 'beside-old-worker',
+    isAccepted: accepted.includes(signal)
+  }
 }
 
 /** A simulation asks the same in every window. */
-const knownActions = memoize((_context: AnalysisContext) => new Map<BlameSignal, Blame['action']>())
+const knownActions = memoize(
+  (_context: AnalysisContext) => new Map<BlameSignal, AnalysisRow['action']>()
+)
 
 /** What the node would do about a lasting finding of this kind. */
-export function lastingAction(signal: BlameSignal, context: AnalysisContext): Blame['action'] {
+export function lastingAction(
+  signal: BlameSignal,
+  context: AnalysisContext
+): AnalysisRow['action'] {
   const known = knownActions(context)
-  const action = known.get(signal) ?? blameFor(signal, { symptom: 'lasting' }, context).action
+  const action =
+    known.get(signal) ?? blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context).action
   known.set(signal, action)
   return action
 }

@@ -195,6 +195,7 @@ const storedAnalysis = json.object<StoredAnalysis>({
   oldWorkers: ['oldWorkers', json.withDefault(json.nullable(activityCheck), null)],
   question: ['question', json.withDefault(json.nullable(question), null)],
   wasUnanswered: ['wasUnanswered', json.withDefault(json.boolean, false)],
+  decidedBy: ['decidedBy', json.optional(json.string)],
   activity: ['activity', json.withDefault(json.nullable(activityCheck), null)],
   coverage: ['coverage', json.withDefault(coverage, noCoverage)],
   declared: ['declared', json.withDefault(json.nullable(declaredFormat), null)],

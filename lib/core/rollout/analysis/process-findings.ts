@@ -2,7 +2,7 @@
  * Runs the checks of output, worker activity and resource use, and carries out what the table of
  * blame answers to their findings.
  */
-import { guessedSignals, type BlameSignal, type Circumstances } from '../../blame/situation.ts'
+import { guessedSignals, type BlameSignal, type AnalysisFacts } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, isAccepted, regress, type Analysis } from './analysis.ts'
 import { applyBlame, attemptsMax, attribute } from './attribution.ts'
@@ -20,6 +20,7 @@ import {
 import {
   blameFor,
   blameSignalOf,
+  defaultContext,
   isIgnored,
   lastingAction,
   type AnalysisContext
@@ -84,7 +85,9 @@ function withoutIgnoredChecks(analysis: Analysis, context: AnalysisContext): Ana
 }
 
 function waitsForOldWorker(signal: BlameSignal, { hasOldWorkers }: ProcessWindow): boolean {
-  return hasOldWorkers && blameFor(signal, { hasOldWorker: true }).action === 'wait'
+  return (
+    hasOldWorkers && blameFor(signal, { of: 'beside-old-worker' }, defaultContext).action === 'wait'
+  )
 }
 
 /** Resources are compared for the period, for the watch, and for as long as they block. */
@@ -168,17 +171,18 @@ function answerFindings(
   const ageMs = analysis.question === null ? 0 : analysis.question.ageMs + observedMs
   const isLasting = ageMs >= settings.periodMs
   const repeated = analysis.wasUnanswered ? 'returned' : 'present'
-  let question: Analysis['question'] = null
+  let asking: Analysis | null = null
   for (const { signal, text, hasEnded, regressed } of findingsOf(analysis, settings)) {
-    const symptom: Circumstances['symptom'] = hasEnded ? 'ended' : isLasting ? 'lasting' : repeated
-    const { action } = blameFor(signal, { symptom }, context)
+    const symptom: AnalysisFacts['symptom'] = hasEnded ? 'ended' : isLasting ? 'lasting' : repeated
+    const { name, action } = blameFor(signal, { of: 'new-version', symptom }, context)
     if (action === 'test-previous')
-      return { ...regressed, wasUnanswered: analysis.wasUnanswered || isLasting }
+      return { ...regressed, decidedBy: name, wasUnanswered: analysis.wasUnanswered || isLasting }
     if (action !== 'ask') continue
     const limitMs = lastingAction(signal, context) === 'ask' ? null : settings.periodMs
-    question ??= { text, isGuess: guessedSignals.some((one) => one === signal), ageMs, limitMs }
+    const isGuess = guessedSignals.some((one) => one === signal)
+    asking ??= { ...analysis, decidedBy: name, question: { text, isGuess, ageMs, limitMs } }
   }
-  return { ...analysis, question }
+  return asking ?? { ...analysis, question: null }
 }
 
 /** Call it for each window after a regression in output or in worker activity. */

@@ -1,7 +1,7 @@
 /** Collects what the signers and other nodes have said about a release that is being analysed. */
 import { equal } from '../../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../core/base/units.ts'
-import type { BlameSignal } from '../../../core/blame/situation.ts'
+import type { BlameSignal } from '../../../core/blame/analysis-rows.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import {
   acceptedFindingsOf,

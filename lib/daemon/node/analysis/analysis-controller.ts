@@ -25,8 +25,9 @@ import {
 } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import {
-  blameFor,
   blameSignalOf,
+  defaultContext,
+  lastingAction,
   quotedErrors,
   type AnalysisContext
 } from '../../../core/rollout/analysis/finding.ts'
@@ -235,8 +236,8 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
-    const oldVersion = (await this.#canRollBack()) ? 'untested' : 'untestable'
-    const { action } = blameFor(blameSignalOf(attempt.analysis), { oldVersion, symptom: 'lasting' })
+    const context = { ...defaultContext, canRollBack: await this.#canRollBack() }
+    const action = lastingAction(blameSignalOf(attempt.analysis), context)
     if (action === 'test-previous')
       await executor.step({ tag: 'analysis', release, action: 'roll-back' })
   }

@@ -166,9 +166,8 @@ export class OutageMonitor {
     if (heldReason(state) === null) return null
     const hasCrashed =
       versionHealth(state).status === 'crashing' && mainProcessState(state) !== 'unready'
-    // A first install has no version to go back to, and so would only be blamed.
-    const isInTrial = state.op?.from !== null
-    const { action } = blameFailure(state, hasCrashed ? 'crash-loop' : 'probe', { isInTrial })
+    const reason = hasCrashed ? 'crash-loop' : 'health'
+    const { action } = blameFailure(state, { tag: 'trial-failure', reason })
     return action === 'wait' ? null : { tag: 'roll-back-trial' }
   }
 

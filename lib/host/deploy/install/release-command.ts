@@ -3,6 +3,8 @@ import { noop } from '../../../core/base/noop.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { decide } from '../../../core/blame/blame.ts'
+import { releaseCommandRows, type ReleaseCommandFacts } from '../../../core/blame/other-rows.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -58,6 +60,11 @@ export interface OtherCommands {
 
 /** Null for a success. `abandoned`: the upgrade ended while the command awaited a retry. */
 type Outcome = Reason | 'abandoned' | null
+
+/** A run that has failed. */
+interface FailedRun extends Pick<ReleaseCommandFacts, 'hasRetriesLeft' | 'mayBeLocked'> {
+  readonly hasExited: boolean
+}
 
 const pidFile = 'pid'
 /** A command's age is reported in such steps, from the first. */
@@ -170,22 +177,36 @@ export class ReleaseCommand {
     const { op } = command
     const { signal } = this.#closing
     await this.#awaitEarlierCommand()
-    const isFirstInstall = this.#deps.state().pointer === null
-    if (isFirstInstall) await this.#awaitTurn(op)
+    if (this.#deps.state().pointer === null) await this.#awaitTurn(op)
     if (!this.#isAwaited(op)) return null
     this.#setPhase('running')
     let reason = op === this.#succeededOp ? null : await this.#attempt(command)
-    for (const delayMs of isFirstInstall ? firstInstallRetriesMs : []) {
-      if (reason !== 'release-command' || op === this.#stoppedOp) break
+    const judge = (hasRetriesLeft: boolean) =>
+      this.#judge(command, { hasExited: true, hasRetriesLeft, mayBeLocked: false }).action
+    for (const delayMs of firstInstallRetriesMs) {
+      if (reason !== 'release-command' || judge(true) !== 'retry-install') break
       await sleep(this.#deps.clock, delayMs, signal)
       if (this.#isAwaited(op)) reason = await this.#attempt(command)
     }
     if (signal.aborted || reason === 'abandoned') return null
-    if (reason === 'release-command' && isFirstInstall && this.#mayBeBehind(command.release)) {
+    if (reason === 'release-command' && judge(false) === 'skip') {
       this.#deps.log('release-command-skipped', { release: command.release })
     } else if (reason !== null) return { tag: 'failed', op, reason }
     this.#succeededOp = op
     return { tag: 'release-command-done', op }
+  }
+
+  /** Asks the table of blame. */
+  #judge(
+    { op, release }: Pick<RunReleaseCommand, 'op' | 'release'>,
+    { hasExited, ...facts }: FailedRun
+  ): (typeof releaseCommandRows)[number] {
+    return decide(releaseCommandRows, {
+      ...facts,
+      end: op === this.#stoppedOp ? 'stopped' : hasExited ? 'exit' : 'killed',
+      isFirstInstall: this.#deps.state().pointer === null,
+      mayBeBehind: this.#mayBeBehind(release)
+    })
   }
 
   /**
@@ -283,20 +304,23 @@ export class ReleaseCommand {
     { op, release }: Pick<RunReleaseCommand, 'op' | 'release'>,
     run: () => Promise<CommandResult>
   ): Promise<CommandResult & { readonly isAbandoned?: true }> {
-    const { clock, log, state } = this.#deps
+    const { clock, log } = this.#deps
     const { everyMs, baseMs, perNodeMs, maxMs } = lockRetry
     let rivals = this.#fleet.others(release).running
     for (let firstFailureMs: number | null = null; ;) {
       const result = await run()
       const { exit, timedOut } = result.end
-      if (exit === 0 || exit === null || timedOut || state().pointer === null) return result
-      if (op === this.#stoppedOp) return result
+      if (exit === 0) return result
       const { running, hasPredecessor } = this.#fleet.others(release)
       rivals = Math.max(rivals, running)
       firstFailureMs ??= clock.steadyMs()
-      const isOver =
-        clock.steadyMs() - firstFailureMs >= Math.min(baseMs + rivals * perNodeMs, maxMs)
-      if (isOver || (rivals === 0 && !hasPredecessor)) return result
+      const limitMs = Math.min(baseMs + rivals * perNodeMs, maxMs)
+      const failed = {
+        hasExited: exit !== null && !timedOut,
+        hasRetriesLeft: clock.steadyMs() - firstFailureMs < limitMs,
+        mayBeLocked: rivals > 0 || hasPredecessor
+      }
+      if (this.#judge({ op, release }, failed).action !== 'repeat') return result
       log('release-command-repeated', { release, exitCode: exit })
       await sleep(clock, everyMs, this.#closing.signal)
       if (!this.#isAwaited(op)) return { ...result, isAbandoned: true }

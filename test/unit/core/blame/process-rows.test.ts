@@ -1,10 +1,13 @@
 /** What the state machine does in each situation of the table, and that a wrong row would show. */
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { processRows } from '../../../../lib/core/blame/process-rows.ts'
-import type { Blame } from '../../../../lib/core/blame/situation.ts'
+import { processRows, type ProcessRow } from '../../../../lib/core/blame/process-rows.ts'
+import type { Decision } from '../../../../lib/core/blame/blame.ts'
+import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
 import { isTrafficExcused } from '../../../../lib/core/cutover/edges/late-failure.ts'
 import { affectedMembers, trackDowntimes } from '../../../../lib/core/cutover/guard/group-harm.ts'
+import { canRollBackRegression } from '../../../../lib/core/cutover/edges/analysis.ts'
+import { blameFailure, isFailureExcused } from '../../../../lib/core/cutover/failure-blame.ts'
 import type { GroupFacts, HandoverPlan } from '../../../../lib/core/cutover/state.ts'
 import { appHealth, unexplainedFault } from '../../../../lib/daemon/node/app-health.ts'
 import { rollBack } from '../../../../lib/daemon/node/operator/cutover-commands.ts'
@@ -17,7 +20,7 @@ import {
   releaseB,
   releaseC,
   upgrade,
-  type SimulatedHost
+  SimulatedHost
 } from '../../../support/core/cutover/simulated-host.ts'
 import { Server, type Worker } from '../../../support/core/judged-server.ts'
 
@@ -202,6 +205,67 @@ function failedDownMigration(): SimulatedHost {
 const serving = ({ state: { routed, slots } }: SimulatedHost): string | undefined =>
   routed === null ? undefined : slots[routed]?.release
 
+/** The releases that were started since `done` was last cleared, as letters. */
+const starts = ({ done }: SimulatedHost): string =>
+  done.flatMap((one) => (one.tag === 'start' ? [one.release[0]] : [])).join('')
+
+function cleared(sim: SimulatedHost): SimulatedHost {
+  sim.done.length = 0
+  return sim
+}
+
+function exited(sim: SimulatedHost, cause: object = {}): SimulatedHost {
+  sim.kill(sim.state.live)
+  sim.dispatch({ tag: 'exited', slot: sim.state.live, restarting: false, ...cause })
+  return after(5 * SECOND, sim)
+}
+
+/** Exits that are too far apart for a crash loop. */
+function exitedSlowly(times: number, sim: SimulatedHost, cause: object = {}): SimulatedHost {
+  for (let left = times; left > 0; left--) exited(after(MINUTE, sim), cause)
+  return sim
+}
+
+function inGroup(facts: Partial<GroupFacts>, sim: SimulatedHost): SimulatedHost {
+  sim.dispatch({ tag: 'group', group: member(facts).state.group })
+  return sim
+}
+
+const outageFix = (minutes: number): SimulatedHost =>
+  inGroup({ outageFixes: [releaseB] }, upgraded(minutes))
+const mayRollBack = ({ state, nowMs }: SimulatedHost): boolean =>
+  canRollBackRegression(state, nowMs)
+const lastReason = (sim: SimulatedHost): unknown =>
+  sim.done.findLast((one) => one.tag === 'report')?.reason
+
+function completedWith(plan: Partial<HandoverPlan>): SimulatedHost {
+  const sim = upgraded(12, plan)
+  sim.dispatch({ tag: 'completed', release: releaseB })
+  return cleared(sim)
+}
+
+/** The release passes its probe and exits at once, so that it never counts as having worked. */
+function failedTwice(): SimulatedHost {
+  const sim = exited(upgraded(0, {}))
+  sim.dispatch({ tag: 'retry', release: releaseB })
+  upgrade(sim, releaseB)
+  sim.exit(sim.state.live)
+  return sim
+}
+
+function workerFailsAtOnce(): SimulatedHost {
+  const sim = upgraded(0, {})
+  const finding = { status: 'crashing', process: 'jobs', reason: 'crash-loop' } as const
+  sim.dispatch({ tag: 'process-finding', live: 'b', release: releaseB, finding, facts: {} })
+  return sim
+}
+
+function firstInstallInOutage(): string {
+  const sim = inGroup({ verdict: 'lasting' }, new SimulatedHost())
+  upgrade(sim, releaseA)
+  return blameFailure(unhealthy(sim).state, { tag: 'trial-failure', reason: 'health' }).action
+}
+
 type Scenario = readonly [row: string, expected: unknown, play: () => unknown]
 
 const scenarios: readonly Scenario[] = [
@@ -279,6 +343,93 @@ const scenarios: readonly Scenario[] = [
   ],
   ['old-connection-error', 'old', () => outcome(oldVersionExits({ loggedConnectionError: true }))],
   ['old-cannot-start', 'new', () => outcome(oldVersionExits({}))],
+  ['group-down-at-first-install', 'wait', firstInstallInOutage],
+  ['planned-exit', 'new', () => outcome(exited(upgraded(0, {}), { isPlanned: true }))],
+  ['outage-fix-exit', 'new', () => outcome(crash(outageFix(2), releaseB))],
+  ['exit-beside-standby', 'old own', () => outcome(exited(upgraded(0, {})))],
+  ['exit-during-pause', 'ba', () => starts(retried(breakStarts(fresh(), releaseB)))],
+  [
+    'crash-loop-in-trial',
+    'a',
+    () => {
+      const twice = exited(exited(upgraded(2)))
+      cleared(twice).exit(twice.state.live)
+      return starts(twice)
+    }
+  ],
+  [
+    'host-fault-at-last-start',
+    'port',
+    () => lastReason(exitedSlowly(3, upgraded(2), { fault: 'port' }))
+  ],
+  ['single-exit', 'new', () => outcome(exited(upgraded(2)))],
+  [
+    'start-after-planned-exit',
+    'new',
+    () => outcome(exitedSlowly(4, upgraded(2), { isPlanned: true }))
+  ],
+  ['start-of-outage-fix', 'new', () => outcome(crash(outageFix(2), releaseB))],
+  ['starts-used-up', 'old', () => outcome(exitedSlowly(3, upgraded(2)))],
+  ['counted-start', 'new', () => outcome(exitedSlowly(2, upgraded(2)))],
+  ['outage-fix-stays', false, () => mayRollBack(outageFix(12))],
+  ['rollback-allowed', true, () => mayRollBack(upgraded(12))],
+  [
+    'old-version-tested',
+    false,
+    () =>
+      crash(completed(), releaseB).done.some(
+        (one) => one.tag === 'report' && one.result === 'dropped'
+      )
+  ],
+  ['observe-workers', 'suspected-failure', () => lastReason(workerFailsAtOnce())],
+  [
+    'observe-after-success',
+    'suspected-failure',
+    () => lastReason(unhealthy(retried(repaired(crash(upgraded(2), releaseB)))))
+  ],
+  ['observe-before-final-failure', 'suspected-failure', () => lastReason(failedTwice())],
+  [
+    'probe-is-enough',
+    'exit',
+    () => {
+      const sim = upgraded(0, {})
+      sim.exit('b')
+      return lastReason(sim)
+    }
+  ],
+  [
+    'test-beside',
+    0,
+    () => crash(cleared(upgraded(12, {})), releaseA, releaseB).commands('flip').length
+  ],
+  ['test-by-rollback', 'old', () => outcome(crash(upgraded(12), releaseB))],
+  [
+    'test-needs-migration',
+    'new',
+    () => outcome(failProbe(completedWith({ ...oneWay, back: 'snapshot' })))
+  ],
+  ['test-instead', 'old own', () => outcome(failProbe(completed()))],
+  [
+    'repeat-test',
+    'aa',
+    () => starts(after(4 * MINUTE, unhealthy(breakStarts(completedWith({}), releaseA))))
+  ],
+  [
+    'test-only-once',
+    1,
+    () =>
+      starts(after(HOUR, crash(completedWith(exclusive), releaseA, releaseB))).split('a').length - 1
+  ],
+  ['restart-completed', 'new', () => outcome(after(5 * MINUTE, unhealthy(completed())))],
+  [
+    'restart-after-crashes',
+    'old own',
+    () => outcome(after(5 * MINUTE, crash(upgraded(12, {}), releaseB)))
+  ],
+  ['new-trial-after-hang', 'old', () => outcome(after(5 * MINUTE, unhealthy(upgraded(12, {}))))],
+  ['probe-needs-group', true, () => isFailureExcused(unhealthy(member({})).state)],
+  ['probe-counts', false, () => isFailureExcused(unhealthy(upgraded(12)).state)],
+  ['traffic-while-excused', true, () => ignoresTraffic(unhealthy(completed(), { fault: 'mount' }))],
   ['member-shut-down', false, () => countsMember(true)],
   ['member-harmed', true, () => countsMember(false)],
   ['member-harmed', true, () => countsMember(true, MINUTE)],
@@ -291,26 +442,37 @@ test('the node carries out each row of the table', (t) => {
   for (const [row, expected, play] of scenarios) t.is(play(), expected, row)
 })
 
-const wrongAnswers: Readonly<Record<Blame['action'], Blame>> = {
+const wrongAnswers: Readonly<Record<ProcessRow['action'], object>> = {
   'roll-back': { action: 'retry', fault: 'outage' },
   'test-previous': { action: 'wait', fault: 'release' },
   retry: { action: 'roll-back', fault: 'release' },
-  ask: { action: 'continue', fault: 'outage' },
-  wait: { action: 'retry', fault: 'release' },
-  continue: { action: 'wait', fault: 'release' }
+  wait: { action: 'retry', fault: 'release' }
+}
+
+function isCaught(row: Decision, wrong: object): boolean {
+  const right = { ...row }
+  Object.assign(row, wrong)
+  try {
+    return scenarios.some(([name, expected, play]) => name === row.name && play() !== expected)
+  } catch {
+    // The simulated host has found one of its invariants broken.
+    return true
+  } finally {
+    Object.assign(row, right)
+  }
 }
 
 test('a fault planted in any row changes what the node does', (t) => {
-  for (const row of processRows) {
-    const right = { ...row }
-    Object.assign(row, wrongAnswers[row.action])
-    try {
+  for (const row of processRows) t.ok(isCaught(row, wrongAnswers[row.action]), row.name)
+  // The release command runs on the host, whose tests cover its rows.
+  const { releaseCommandRows: _, ...questions } = otherRows
+  for (const rows of Object.values<readonly Decision[]>(questions)) {
+    for (const row of rows) {
+      const others = rows.filter(({ action }) => action !== row.action)
       t.ok(
-        scenarios.some(([name, expected, play]) => name === row.name && play() !== expected),
+        others.some(({ action }) => isCaught(row, { action })),
         row.name
       )
-    } finally {
-      Object.assign(row, right)
     }
   }
 })

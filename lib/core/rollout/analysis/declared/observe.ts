@@ -2,7 +2,13 @@
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { isAccepted, regress, type Analysis } from '../analysis.ts'
 import { applyBlame, attribute, attributeWithoutRollback, type Recovery } from '../attribution.ts'
-import { blameFor, isIgnored, type AnalysisContext } from '../finding.ts'
+import {
+  type Observation,
+  blameFor,
+  defaultContext,
+  isIgnored,
+  type AnalysisContext
+} from '../finding.ts'
 import { peerSignal, type DeclaredChecks } from './checks.ts'
 import { beginPeerCheck, isRoundDue, observeRound, type PeerRound } from './peer-test.ts'
 import {
@@ -96,7 +102,10 @@ function hasRegressed(
     )
   if (state !== 'shared') return state === 'failed'
   const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)
-  return blameFor('metric', isBelieved ? { oldVersion: 'fails' } : {}).action === 'test-previous'
+  const seen: Observation = isBelieved
+    ? { of: 'old-nodes-too' }
+    : { of: 'new-version', symptom: 'present' }
+  return blameFor('metric', seen, defaultContext).action === 'test-previous'
 }
 
 /** Takes a window after one of these checks has found a regression. */

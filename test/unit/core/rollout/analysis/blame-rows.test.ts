@@ -82,7 +82,11 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
     'failed',
     () => stateAfter([site(0), site(100), site(100)], noRollback)
   ],
-  regression: ['regressed', () => stateAfter([busy, failing])]
+  regression: ['regressed', () => stateAfter([busy, failing])],
+  undecided: [
+    'regressed',
+    () => after([site(0), site(100)], noRollback).serve(site(100), MINUTE, false).analysis.state
+  ]
 }
 
 test('each row decides its situation, and a fault planted in it changes the result', (t) => {

@@ -1,0 +1,520 @@
+/**
+ * The part of the table of blame for the other questions. Each has its own facts, which one function
+ * computes, and its own actions.
+ */
+import type { Row } from './blame.ts'
+import type { ProcessFacts } from './process-rows.ts'
+
+type Rows<Facts, Action extends string> = readonly Row<Facts, Action>[]
+
+export interface TrialExitFacts {
+  /** A healthy process has exited with 0. */
+  readonly isPlanned: boolean
+  /** The release was installed while its group was down. */
+  readonly isOutageFix: boolean
+  /** The old version still runs and can take over at once. */
+  readonly hasStandby: boolean
+  /** The app has been down since an exclusive handover, and a rollback would end that. */
+  readonly prolongsPause: boolean
+  /** It is the third exit within a minute. */
+  readonly isCrashLoop: boolean
+  /** A fault of the machine explains the exit. */
+  readonly hasHostFault: boolean
+  /** The release has been started three times in this trial. */
+  readonly hasUsedStarts: boolean
+}
+
+/** What follows when the web process exits during its trial? */
+export const trialExitRows: Rows<TrialExitFacts, 'restart' | 'hold' | 'roll-back'> = [
+  {
+    name: 'planned-exit',
+    when: { isPlanned: true },
+    action: 'restart',
+    explanation: 'The process exited as planned, so the node starts it again.'
+  },
+  {
+    name: 'outage-fix-exit',
+    when: { isPlanned: false, isOutageFix: true, hasStandby: false },
+    action: 'hold',
+    explanation:
+      'The release was installed while the cluster was down, so the node keeps restarting it.'
+  },
+  {
+    name: 'exit-beside-standby',
+    when: { isPlanned: false, hasStandby: true },
+    action: 'roll-back',
+    explanation:
+      'The release exited while the previous version was on standby, so that version takes over.'
+  },
+  {
+    name: 'exit-during-pause',
+    when: { isPlanned: false, hasStandby: false, prolongsPause: true },
+    action: 'roll-back',
+    explanation:
+      'The release exited before it served, so the node ends the pause with the previous version.'
+  },
+  {
+    name: 'crash-loop-in-trial',
+    when: { isPlanned: false, hasStandby: false, prolongsPause: false, isCrashLoop: true },
+    action: 'roll-back',
+    explanation: 'The release exited three times in a minute, so the node ends its trial.'
+  },
+  {
+    name: 'host-fault-at-last-start',
+    when: {
+      isPlanned: false,
+      hasStandby: false,
+      prolongsPause: false,
+      isCrashLoop: false,
+      hasHostFault: true,
+      hasUsedStarts: true
+    },
+    action: 'roll-back',
+    explanation:
+      "A fault of this machine ended the release's last start, so the node ends its trial."
+  },
+  {
+    name: 'single-exit',
+    when: {},
+    action: 'restart',
+    explanation: 'A single exit may have a temporary cause, so the node starts the release again.'
+  }
+]
+
+export interface TrialStartFacts {
+  /** What ended the last run. `other`: nothing has run yet, or the machine went down. */
+  readonly after: 'planned-exit' | 'crash' | 'other'
+  /** The release was installed while its group was down. */
+  readonly isOutageFix: boolean
+  /** The release has been started three times in this trial. */
+  readonly hasUsedStarts: boolean
+}
+
+/** May the release start once more during its trial? */
+export const trialStartRows: Rows<TrialStartFacts, 'start-uncounted' | 'roll-back' | 'start'> = [
+  {
+    name: 'start-after-planned-exit',
+    when: { after: 'planned-exit' },
+    action: 'start-uncounted',
+    explanation: 'The process exited as planned, so its next start does not count.'
+  },
+  {
+    name: 'start-of-outage-fix',
+    when: { after: 'crash', isOutageFix: true },
+    action: 'start-uncounted',
+    explanation: 'The release was installed while the cluster was down, so its starts do not count.'
+  },
+  {
+    name: 'starts-used-up',
+    when: { hasUsedStarts: true },
+    action: 'roll-back',
+    explanation:
+      'The release has been started three times without passing its trial, so the node ends the trial.'
+  },
+  {
+    name: 'counted-start',
+    when: {},
+    action: 'start',
+    explanation: 'The release has starts left in its trial, so the node starts it.'
+  }
+]
+
+export interface OwnRollbackFacts {
+  /** The release was installed while its group was down. */
+  readonly isOutageFix: boolean
+}
+
+/** May the node roll back by its own judgement? */
+export const ownRollbackRows: Rows<OwnRollbackFacts, 'keep' | 'roll-back'> = [
+  {
+    name: 'outage-fix-stays',
+    when: { isOutageFix: true },
+    action: 'keep',
+    explanation:
+      'The release was installed while the cluster was down, so only a person rolls it back.'
+  },
+  {
+    name: 'rollback-allowed',
+    when: {},
+    action: 'roll-back',
+    explanation: 'Nothing protects the release from a rollback.'
+  }
+]
+
+export interface OldVersionBackFacts {
+  /** The old version has just worked beside or instead of the release, which then failed again. */
+  readonly wasTested: boolean
+  /** The process of the release that failed. */
+  readonly process: 'web' | 'worker'
+  /** The release has worked, on this node or on another. */
+  readonly hasWorked: boolean
+  /** The release passed its probe during this attempt. */
+  readonly hasServed: boolean
+  /** An earlier attempt has failed without a sign of an outage. */
+  readonly hasFailedBefore: boolean
+}
+
+/** Is one passed probe of the old version enough after a rollback? */
+export const oldVersionBackRows: Rows<OldVersionBackFacts, 'judge' | 'observe'> = [
+  {
+    name: 'old-version-tested',
+    when: { wasTested: true },
+    action: 'judge',
+    explanation:
+      'The previous version has just been tested, so the node judges the release at once.'
+  },
+  {
+    name: 'observe-workers',
+    when: { wasTested: false, process: 'worker' },
+    action: 'observe',
+    explanation:
+      "A worker failed, so the node observes the previous version's workers before it judges the release."
+  },
+  {
+    name: 'observe-after-success',
+    when: { wasTested: false, process: 'web', hasWorked: true },
+    action: 'observe',
+    explanation:
+      'The release has worked before, so the node observes the previous version to rule out an outage.'
+  },
+  {
+    name: 'observe-before-final-failure',
+    when: {
+      wasTested: false,
+      process: 'web',
+      hasWorked: false,
+      hasServed: true,
+      hasFailedBefore: true
+    },
+    action: 'observe',
+    explanation:
+      'A second failure is final, so the node observes the previous version to rule out an outage.'
+  },
+  {
+    name: 'probe-is-enough',
+    when: {},
+    action: 'judge',
+    explanation:
+      'The release has worked nowhere and the previous version passes its probe, so the node judges the release at once.'
+  }
+]
+
+export interface LateTestFacts {
+  /** Both versions can run at once and be probed separately. */
+  readonly canOverlap: boolean
+  /** The old version can run on the present state, without a down migration. */
+  readonly sharesState: boolean
+  /** The rollout is complete. */
+  readonly isCompleted: boolean
+}
+
+/** How is the old version tested after a late failure? */
+export const lateTestRows: Rows<
+  LateTestFacts,
+  'test-beside' | 'roll-back' | 'keep' | 'test-instead'
+> = [
+  {
+    name: 'test-beside',
+    when: { canOverlap: true, sharesState: true },
+    action: 'test-beside',
+    explanation: 'The release fails, so the node starts the previous version beside it as a test.'
+  },
+  {
+    name: 'test-by-rollback',
+    when: { isCompleted: false },
+    action: 'roll-back',
+    explanation:
+      'The release fails, and the previous version cannot run beside it, so the node rolls back to test that version.'
+  },
+  {
+    name: 'test-needs-migration',
+    when: { isCompleted: true, sharesState: false },
+    action: 'keep',
+    explanation:
+      'A test of the previous version would need a down migration, so the node only restarts the completed release.'
+  },
+  {
+    name: 'test-instead',
+    when: {},
+    action: 'test-instead',
+    explanation:
+      'The completed release fails, so the node stops it and tests the previous version without traffic.'
+  }
+]
+
+export interface LateTestFailedFacts {
+  /** Both versions can run at once and be probed separately. */
+  readonly canOverlap: boolean
+}
+
+/** What follows when the old version fails that test too? */
+export const lateTestFailedRows: Rows<LateTestFailedFacts, 'test-again' | 'keep'> = [
+  {
+    name: 'repeat-test',
+    when: { canOverlap: true },
+    action: 'test-again',
+    explanation:
+      'The previous version fails too, so the node assumes an outage, keeps the release and repeats the test later.'
+  },
+  {
+    name: 'test-only-once',
+    when: {},
+    action: 'keep',
+    explanation:
+      'The previous version fails too, and each test stops the app, so the node only restarts the release.'
+  }
+]
+
+export interface LateRetryFacts {
+  /** The rollout is complete. */
+  readonly isCompleted: boolean
+  /** The release keeps exiting, and no fault of the machine explains that. */
+  readonly isCrashLoop: boolean
+}
+
+/** How does a release get its second attempt after the old version has passed that test? */
+export const lateRetryRows: Rows<LateRetryFacts, 'restart' | 'roll-back'> = [
+  {
+    name: 'restart-completed',
+    when: { isCompleted: true },
+    action: 'restart',
+    explanation:
+      'The previous version works, but an outage may just have ended, so the node starts the completed release once more.'
+  },
+  {
+    name: 'restart-after-crashes',
+    when: { isCompleted: false, isCrashLoop: true },
+    action: 'restart',
+    explanation:
+      'The previous version works, but an outage may just have ended, so the node starts the release once more.'
+  },
+  {
+    name: 'new-trial-after-hang',
+    when: {},
+    action: 'roll-back',
+    explanation:
+      'The previous version works, and a restart could hide a hang, so the node rolls back and gives the release a new trial.'
+  }
+]
+
+export interface LateReportFacts {
+  /** A fault of the machine explains the failure. */
+  readonly hasHostFault: boolean
+  /** The rollout is complete. */
+  readonly isCompleted: boolean
+  /** The node has not found a rollback to be impossible. */
+  readonly canRollBack: boolean
+}
+
+/** Does a late failure enter the node's reports? */
+export const lateReportRows: Rows<LateReportFacts, 'ignore' | 'count'> = [
+  {
+    name: 'late-host-fault',
+    when: { hasHostFault: true },
+    action: 'ignore',
+    explanation: 'A fault of this machine explains the failure, so no rollout counts it.'
+  },
+  {
+    name: 'late-after-completion',
+    when: { hasHostFault: false, isCompleted: true, canRollBack: true },
+    action: 'ignore',
+    explanation: 'Only its rollback blames a completed release, so no rollout counts the failure.'
+  },
+  {
+    name: 'late-failure-counts',
+    when: {},
+    action: 'count',
+    explanation: 'The node reports the failure.'
+  }
+]
+
+export interface FailedRollbackFacts {
+  /** An operator has rolled the release back. */
+  readonly isByOperator: boolean
+  /** The old version has just exited, and its last output says that it cannot reach another service. */
+  readonly loggedConnectionError: boolean
+  /** The release still serves, or was serving when the rollback began. */
+  readonly wasServing: boolean
+}
+
+/** May the node return to the release when the old version does not start after a rollback? */
+export const failedRollbackRows: Rows<FailedRollbackFacts, 'keep' | 'switch'> = [
+  {
+    name: 'rejected-by-operator',
+    when: { isByOperator: true },
+    action: 'keep',
+    explanation:
+      'The operator has rejected the release, which could damage data that is being restored, so the node does not return to it.'
+  },
+  {
+    name: 'old-connection-error',
+    when: { isByOperator: false, loggedConnectionError: true, wasServing: false },
+    action: 'keep',
+    explanation:
+      'The previous version cannot reach another service, so the node assumes an outage and keeps restarting it.'
+  },
+  {
+    name: 'old-cannot-start',
+    when: {},
+    action: 'switch',
+    explanation: 'The previous version cannot start, so the node returns to the release.'
+  }
+]
+
+export interface ReleaseCommandFacts {
+  /** `exit`: with a code other than 0. `killed`: by its timeout or a signal. `stopped`: by a person. */
+  readonly end: 'exit' | 'killed' | 'stopped'
+  /** The node has no release yet. */
+  readonly isFirstInstall: boolean
+  /** The retries of a first install, or the time for waiting for a lock, are not used up. */
+  readonly hasRetriesLeft: boolean
+  /** Another member runs its own command, or has gone first with this release. */
+  readonly mayBeLocked: boolean
+  /** A later release may have migrated a shared database. */
+  readonly mayBeBehind: boolean
+}
+
+/** What follows when the release command fails? */
+export const releaseCommandRows: Rows<
+  ReleaseCommandFacts,
+  'retry-install' | 'skip' | 'repeat' | 'fail'
+> = [
+  {
+    name: 'first-install-collision',
+    when: { end: ['exit', 'killed'], isFirstInstall: true, hasRetriesLeft: true },
+    action: 'retry-install',
+    explanation:
+      'New nodes may have run the release command at the same time, so the node runs it again.'
+  },
+  {
+    name: 'database-is-ahead',
+    when: { isFirstInstall: true, mayBeBehind: true },
+    action: 'skip',
+    explanation:
+      'A later release may have migrated the database, so the health check decides instead of the release command.'
+  },
+  {
+    name: 'migration-lock',
+    when: { end: 'exit', isFirstInstall: false, mayBeLocked: true, hasRetriesLeft: true },
+    action: 'repeat',
+    explanation:
+      "Another node may hold the migration's lock, so the node repeats the release command."
+  },
+  {
+    name: 'release-command-failed',
+    when: {},
+    action: 'fail',
+    explanation:
+      'The release command failed, and may be unsafe to repeat, so the release is blamed.'
+  }
+]
+
+export interface MemberProbeFacts {
+  /** The other members under `maxUnavailable`, as for processes. */
+  readonly group: ProcessFacts['group']
+}
+
+/** Does a member's failed probe say anything about its release? */
+export const memberProbeRows: Rows<MemberProbeFacts, 'ignore' | 'count'> = [
+  {
+    name: 'probe-needs-group',
+    when: { group: ['unknown', 'down'] },
+    action: 'ignore',
+    explanation: 'The probe also fails while the cluster is down, so it does not count yet.'
+  },
+  {
+    name: 'probe-counts',
+    when: {},
+    action: 'count',
+    explanation: 'No outage of a cluster explains the failed probe, so it counts.'
+  }
+]
+
+export interface MemberDownFacts {
+  /** An operator has shut the member down in good order. */
+  readonly wasShutDown: boolean
+  /** Before that, the member said that its app fails, for long enough to block the rollout. */
+  readonly wasHarmed: boolean
+}
+
+/** Does it block the rollout that another member of the canary's cluster is down? */
+export const memberDownRows: Rows<MemberDownFacts, 'ignore' | 'count'> = [
+  {
+    name: 'member-shut-down',
+    when: { wasShutDown: true, wasHarmed: false },
+    action: 'ignore',
+    explanation: 'An operator has shut the member down, so its absence does not count.'
+  },
+  {
+    name: 'member-harmed',
+    when: {},
+    action: 'count',
+    explanation:
+      'Another member went down beside the canary, so the node blocks the rollout and asks the signers.'
+  }
+]
+
+export interface TrafficFacts {
+  /** The rollout is complete. */
+  readonly isCompleted: boolean
+  /** The release has a late failure for which it is only restarted. */
+  readonly isExcused: boolean
+  /** The app fails together with other members of its cluster. */
+  readonly sharesOutage: boolean
+  /** The machine or its launcher started within the last ten minutes. */
+  readonly followsBoot: boolean
+}
+
+/** Does a window of measurements enter the analysis? */
+export const trafficRows: Rows<TrafficFacts, 'ignore' | 'count'> = [
+  {
+    name: 'traffic-while-excused',
+    when: { isCompleted: true, isExcused: true },
+    action: 'ignore',
+    explanation:
+      'The completed release is not blamed for its failure, so its failed requests do not count either.'
+  },
+  {
+    name: 'traffic-in-outage',
+    when: { sharesOutage: true },
+    action: 'ignore',
+    explanation: 'The cluster is down, so failed requests do not count.'
+  },
+  {
+    name: 'traffic-after-boot',
+    when: { isCompleted: true, followsBoot: true },
+    action: 'ignore',
+    explanation: 'A service may be late after a reboot, so failed requests do not count.'
+  },
+  { name: 'traffic-counts', when: {}, action: 'count', explanation: 'The measurements count.' }
+]
+
+export interface VariablesFacts {
+  /** Only a worker fails, which kept crashing with the previous values too. */
+  readonly wasBroken: boolean
+  /** The app has not run with other values on this node. */
+  readonly isFirstInstall: boolean
+}
+
+/** What follows when a process fails with new variables? */
+export const variablesRows: Rows<VariablesFacts, 'ignore' | 'test-previous' | 'roll-back'> = [
+  {
+    name: 'broken-before-variables',
+    when: { wasBroken: true },
+    action: 'ignore',
+    explanation: 'The worker was broken before the variables changed, so its crashes do not count.'
+  },
+  {
+    name: 'variables-of-first-install',
+    when: { wasBroken: false, isFirstInstall: true },
+    action: 'test-previous',
+    explanation: 'The release may be at fault, so the node tests it with the previous values.'
+  },
+  {
+    name: 'variables-failed',
+    when: {},
+    action: 'roll-back',
+    explanation:
+      'The app failed with the new variables, and setting them again is cheap, so the node refuses them.'
+  }
+]
