@@ -10,6 +10,8 @@ import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { viewInput } from '../../core/artifact/input-view.ts'
 import { artifactIndex } from '../../core/records/authority/platforms.ts'
+import { describeBuildDifference } from '../pack/build-difference.ts'
+import { cachedManifest } from '../pack/pack.ts'
 
 export interface BuildComparison {
   /** Index into the release's `artifacts`. */
@@ -18,6 +20,8 @@ export interface BuildComparison {
   /** Digest of the local build. */
   readonly treeDigest: Bytes
   readonly isEqual: boolean
+  /** Names the files that differ, if the build was a folder that does not match. */
+  readonly difference?: string
   /** Recipe hash, if built from the released source. */
   readonly recipe?: Bytes
 }
@@ -48,9 +52,13 @@ export async function compareBuild(
     })
   }
   const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
-  const treeDigest = digestOf(encodeManifest(await scanTree(disk, build.folder), artifact.platform))
+  const manifest = await scanTree(disk, build.folder)
+  const treeDigest = digestOf(encodeManifest(manifest, artifact.platform))
   const isEqual = equal(treeDigest, artifact.treeDigest)
-  return { index, artifact, treeDigest, isEqual }
+  if (isEqual) return { index, artifact, treeDigest, isEqual }
+  const released = await cachedManifest(publisher, artifact.treeDigest)
+  const difference = describeBuildDifference(released, manifest)
+  return { index, artifact, treeDigest, isEqual, difference }
 }
 
 /**
@@ -58,7 +66,7 @@ export async function compareBuild(
  * a dispute of a matching build.
  */
 export function checkAttestIntent(
-  { artifact, treeDigest, isEqual }: BuildComparison,
+  { artifact, treeDigest, isEqual, difference }: BuildComparison,
   { folder, dispute }: { readonly folder: string; readonly dispute: boolean }
 ): void {
   if (isEqual && dispute) {
@@ -69,7 +77,7 @@ export function checkAttestIntent(
   if (isEqual || dispute) return
   const [have, need] = [toZ32(treeDigest), toZ32(artifact.treeDigest)]
   throw new OtaError('BUILD_MISMATCH', `digest of ${folder} is ${have}, the release has ${need}`, {
-    hint: 'rebuild the same source, or use --dispute to block the release on all nodes',
+    hint: `${difference === undefined ? '' : `${difference}; `}rebuild the same source, or use --dispute to block the release on all nodes`,
     facts: { have, need, platform: artifact.platform }
   })
 }
