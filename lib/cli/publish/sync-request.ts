@@ -2,7 +2,12 @@
 import { attempt, isOtaError } from '../../core/base/errors.ts'
 import { hasMetPeers, readLastNetwork } from '../../publisher/home/last-network.ts'
 import { isUnsynced, recoverRestoredHome } from '../../publisher/home/restored-home.ts'
-import { describeMissed, isOnlySource, type SyncNeed } from '../../publisher/network/sync-need.ts'
+import {
+  describeMissed,
+  isOnlySource,
+  notAskedText,
+  type SyncNeed
+} from '../../publisher/network/sync-need.ts'
 import type { PublisherHome } from '../../publisher/trust-store.ts'
 import type { CommandContext } from '../shared/program.ts'
 
@@ -61,5 +66,5 @@ export async function warnOffline(
 ): Promise<void> {
   if (await isOnlySource(home)) return
   const hint = flags.isGiven('alone') || ignoresFlags ? '' : '; to sync, add --peers or --bootstrap'
-  out.warnOnStderr(describeMissed('offline', need) + hint)
+  out.warnOnStderr(describeMissed(notAskedText, need) + hint)
 }

@@ -29,6 +29,7 @@ import {
   originOf,
   pickPendingToDrop
 } from './admission/inbound-limits.ts'
+import { explainRefusal, type NoPeersCause } from './discovery/no-peers.ts'
 import { RedialDelays } from './admission/redial-delays.ts'
 import type { GossipContext } from './context.ts'
 import {
@@ -40,6 +41,8 @@ import {
   type Credential
 } from './membership-proof.ts'
 
+/** Longer than the longest wait before a peer that has refused is dialled again. */
+const refusalLastsMs = HOUR / 4
 /** Seconds that a refused peer should wait. A member may return sooner, to say that it needs us. */
 const retryAfterS = { member: 5, nonMember: 60 }
 /** With fewer peers, this node asks one that refused it to make room. */
@@ -92,6 +95,7 @@ export class ConnectionManager {
   readonly #waiting = new Map<Peer, string>()
   readonly #bans: BanList
   readonly #redialDelays: RedialDelays
+  #refusal: { readonly cause: NoPeersCause; readonly atMs: number } | null = null
   readonly #timers: TimerGroup
   #closed = false
   #membershipRules: string
@@ -125,6 +129,12 @@ export class ConnectionManager {
   /** The time until a peer that refused this node may be dialled again, or 0. */
   redialDelayMs(key: Bytes): number {
     return this.#redialDelays.remainingMs(key)
+  }
+
+  /** The last refusal by a peer, unless a peer has accepted this node since. */
+  get refusal(): NoPeersCause | null {
+    const { cause = null, atMs = -Infinity } = this.#refusal ?? {}
+    return this.#context.clock.steadyMs() - atMs < refusalLastsMs ? cause : null
   }
 
   close(): void {
@@ -390,6 +400,7 @@ export class ConnectionManager {
   #markReady(stream: Connection, peer: Peer): void {
     const proven = peer.phase === 'proving'
     peer.phase = 'ready'
+    this.#refusal = null
     if (proven || this.#options.guest) this.#replicate(stream, peer)
     this.#events.ready(peer)
   }
@@ -436,6 +447,8 @@ export class ConnectionManager {
     const bye = decodeBye(bytes)
     const { reason, low, high } = bye
     this.#context.log('gossip-bye', { peer: peer.label, reason, low, high })
+    const cause = explainRefusal(reason)
+    if (cause !== null) this.#refusal = { cause, atMs: this.#context.clock.steadyMs() }
     if (reason === BYE.version) return this.#onChannelEnd(peer)
     this.#redialDelays.add(peer.key, bye)
     peer.destroy()

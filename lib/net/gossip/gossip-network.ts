@@ -282,6 +282,8 @@ export class GossipNetwork extends Resource {
   /** Null if a peer is connected, or the attempts so far show no cause. */
   whyNoPeers(): NoPeersCause | null {
     if (this.peers().some(({ ready }) => ready)) return null
+    const { refusal } = this.#connections
+    if (refusal !== null) return refusal
     const [failure] = this.tcpFailures()
     return failure ? explainTcpFailure(failure) : (this.#swarm.whyNoPeers?.() ?? null)
   }

@@ -110,6 +110,7 @@ export class NodePoller {
     return {
       atMs: nowMs,
       peers,
+      ...(peers === 0 && gossip?.whyNoPeers()?.cause === 'refused' && { isRefused: true }),
       ageMs: nodes.length === 0 ? null : Math.min(...nodes.map(({ ageMs }) => ageMs)),
       sample: sample || (total > nodes.length && total > statusRecordsMax),
       total: total > statusRecordsMax ? total : nodes.length,

@@ -244,6 +244,7 @@ export class RolloutObserver {
       label: label || toShortZ32(id),
       isFirst: facts.first,
       peers: list.peers,
+      isRefused: list.isRefused,
       rivals: conflictingReleases(trustState, release).map(
         (other) => other.body.label || toShortZ32(other.id)
       ),

@@ -1,5 +1,6 @@
 /** Decides what an observer can truthfully say about a rollout. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
+import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -31,6 +32,7 @@ export interface ObservedRollout {
   readonly label: string
   readonly isFirst: boolean
   readonly peers: number
+  readonly isRefused?: true | undefined
   /** The labels of other releases with its number. */
   readonly rivals?: readonly string[]
   /** The result according to statements and evidence. */
@@ -291,7 +293,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const failure = describeFailures(rollout)
   const caveats = describeCaveats(rollout)
   if (state === 'unknown') {
-    return `The state of ${label} is unknown: no ${rollout.peers === 0 ? 'peer' : 'node'} answered.`
+    return `The state of ${label} is unknown: ${rollout.peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}.`
   }
   if (state === 'aborted') return `${label} was aborted by its signers${remaining}.`
   if (state === 'halted') {

@@ -74,6 +74,8 @@ export type NodeRow = {
 export type Coverage = {
   readonly atMs: number
   readonly peers: number
+  /** Set if there is no peer because those that answered refused the connection. */
+  readonly isRefused?: true
   /** Age of the newest report of any node; null without one. */
   readonly ageMs: number | null
   /** Whether the nodes are a random sample. `total` is then an estimate. */

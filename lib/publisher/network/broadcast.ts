@@ -2,6 +2,7 @@
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/offer-results.ts'
+import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import type { PublisherContext, OperationOptions } from '../context.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'
 import { pluralize } from '../../core/base/format-text.ts'
@@ -53,8 +54,8 @@ export async function waitForPeers(
   }
   const late = (): OtaError => {
     const have = ready()
-    const status =
-      have === 0 ? 'no peer responded' : `${pluralize(have, 'peer')} of ${reach} may have it`
+    const none = gossip.whyNoPeers()?.cause === 'refused' ? noPeerText(true) : 'no peer responded'
+    const status = have === 0 ? none : `${pluralize(have, 'peer')} of ${reach} may have it`
     return new OtaError('NO_PEERS', `${what} is signed and stored locally, but ${status}`, {
       hint: 'keep "ota-publish seed" running to relay it; check --bootstrap and --peers',
       facts: { have, need: reach }

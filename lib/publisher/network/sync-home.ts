@@ -4,12 +4,14 @@
  */
 import { OtaError } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
+import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import type { OperationOptions } from '../context.ts'
 import { isUnsynced } from '../home/restored-home.ts'
 import {
   describeMissed,
   hasOtherSigners,
   isOnlySource,
+  notAskedText,
   type SyncNeed,
   type SyncResult
 } from './sync-need.ts'
@@ -30,7 +32,7 @@ export async function syncHome(
 ): Promise<SyncResult> {
   const { publisher, peer } = home
   if (peer.gossip === null) {
-    if (!(await isOnlySource(home))) warn(operation, describeMissed('offline', need))
+    if (!(await isOnlySource(home))) warn(operation, describeMissed(notAskedText, need))
     return 'offline'
   }
   const isNew = await isUnsynced(publisher, 'statements')
@@ -45,13 +47,20 @@ export async function syncHome(
       : Math.min(operation.timeoutMs ?? syncMs, isUnused ? unusedMs : syncMs)
   if (await syncStatements({ ...operation, timeoutMs }, publisher, home)) return 'synced'
   if (isRequired) {
-    throw new OtaError('NO_PEERS', describeMissed('unanswered', need), {
+    throw new OtaError('NO_PEERS', describeMissed(whyUnsynced(home), need), {
       hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
     })
   }
   const isReported = need.reportsNoPeers === true && (peer.gossip?.peers().length ?? 0) === 0
-  if (!isUnused && !isReported) warn(operation, describeMissed('unanswered', need))
+  if (!isUnused && !isReported) warn(operation, describeMissed(whyUnsynced(home), need))
   return 'unanswered'
+}
+
+/** Why a home that went online has not synced. */
+export function whyUnsynced({ peer: { gossip } }: Pick<OpenHome, 'peer'>): string {
+  if (gossip?.peers().some(({ ready }) => ready) === true)
+    return 'the peers that answered did not send their statements in time'
+  return noPeerText(gossip?.whyNoPeers()?.cause === 'refused')
 }
 
 function warn({ out }: OperationOptions, text: string): void {

@@ -31,9 +31,10 @@ export interface SyncNeed {
 /** `offline`: no peer was asked. */
 export type SyncResult = 'synced' | 'unanswered' | 'offline'
 
+export const notAskedText = 'no peer was asked'
+
 /** Returns a sentence such as "no peer answered, so this home may lack newer releases". */
-export function describeMissed(result: Exclude<SyncResult, 'synced'>, need: SyncNeed): string {
-  const cause = result === 'offline' ? 'no peer was asked' : 'no peer answered'
+export function describeMissed(cause: string, need: SyncNeed): string {
   return `${cause}, so this home may lack ${missed[need.subject]}`
 }
 

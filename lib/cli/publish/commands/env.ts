@@ -16,6 +16,7 @@ import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
 import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
 import { checkChannel } from '../../../publisher/operations/channel-defaults.ts'
 import { isUnsynced } from '../../../publisher/home/restored-home.ts'
+import { whyUnsynced } from '../../../publisher/network/sync-home.ts'
 import {
   describeMissed,
   hasOtherSigners,
@@ -126,9 +127,9 @@ async function change(
   if (flags.has('wait') && flags.has('alone'))
     throw new OtaError('USAGE', '--wait and --alone are mutually exclusive')
   const channel = channelOf(context)
-  const { fleet, servers, sync, hasSeeder } = await consultFleet(context, home, channel)
+  const { fleet, servers, sync, hasSeeder, silence } = await consultFleet(context, home, channel)
   const hasReleases = authority.trustState.releases.some(({ body }) => body.channel === channel)
-  if (flags.has('wait') && !hasReleases && servers === null) await refuseUnknownFleet(home)
+  if (flags.has('wait') && !hasReleases && servers === null) await refuseUnknownFleet(home, silence)
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', 'only a private network can keep variables secret', {
       hint: 'make it private with: ota-publish trust propose --private'
@@ -229,10 +230,10 @@ function deliveryNotes(
 }
 
 /** No release in this home is not the same as no release, if there are servers or other signers. */
-async function refuseUnknownFleet(home: PublisherHome): Promise<void> {
+async function refuseUnknownFleet(home: PublisherHome, cause: string): Promise<void> {
   const hasServers = (await readKnownNodes(home.publisher)).length > 0
   if (!hasServers && !(await hasOtherSigners(home))) return
-  throw new OtaError('NO_PEERS', describeMissed('unanswered', { subject: 'variables' }), {
+  throw new OtaError('NO_PEERS', describeMissed(cause, { subject: 'variables' }), {
     hint: 'nothing was published; name a node with --peers, or leave out --wait'
   })
 }
@@ -242,6 +243,8 @@ interface ConsultedFleet {
   /** Null if no other machine was asked, or none answered. */
   readonly servers: ChannelServers | null
   readonly sync: SyncResult
+  /** Why `servers` is null, if it is. */
+  readonly silence: string
   /** Whether another command of this home is seeding. */
   readonly hasSeeder: boolean
 }
@@ -264,7 +267,8 @@ async function consultFleet(
     // The home's own seeder answers whether or not it has a peer.
     const isHeard = sync === 'synced' && (!hasSeeder || observer.nodes.read().nodes.length > 0)
     const servers = isHeard ? channelServers(home, view, channel) : null
-    return { fleet: fleetView(home, view), servers, sync, hasSeeder }
+    const silence = sync === 'synced' ? 'no node answered' : whyUnsynced(view)
+    return { fleet: fleetView(home, view), servers, sync, hasSeeder, silence }
   })
 }
 

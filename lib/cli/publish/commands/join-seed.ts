@@ -75,9 +75,11 @@ async function fetchTrust(context: CommandContext, home: PublisherHome): Promise
   const options = { ...context, timeoutMs: context.timeoutMs ?? (hasOnlyLan ? LAN_MS : JOIN_MS) }
   await markUnsynced(publisher, 'statements')
   // The open store speeds up a long history.
-  const isSynced = await withPeer(options, { ...home, network }, (peer) =>
-    syncStatements(options, publisher, { peer, authority })
-  )
+  const isSynced = await withPeer(options, { ...home, network }, async (peer, session) => {
+    const hasSynced = await syncStatements(options, publisher, { peer, authority })
+    if (peer.gossip?.whyNoPeers()?.cause === 'refused') context.out.warn(session.whyNoPeers ?? '')
+    return hasSynced
+  })
   if (!isSynced && authority.trustState.trust !== null) {
     context.out.warn('the sync did not finish, so releases may be missing: run join again')
   }

@@ -3,6 +3,7 @@ import { escapeText, formatTable, pluralize } from '../../../core/base/format-te
 import { formatAge } from '../../../core/base/quantities.ts'
 import { countServers, isOtherChannel, serviceName } from '../../../core/problems/name-nodes.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
+import { noPeerText } from '../../../net/gossip/discovery/no-peers.ts'
 import {
   inviteNote,
   shownDetail,
@@ -11,22 +12,26 @@ import {
 import type { Coverage, NodeList, NodeRow, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 
-export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
-  const source = peers === 0 ? 'no peer answered' : pluralize(peers, 'peer')
+export function coverageLine({ atMs, peers, ageMs, isRefused }: Coverage): string {
+  const source = peers === 0 ? noPeerText(isRefused) : pluralize(peers, 'peer')
   const age = ageMs === null ? 'no node report' : `newest node report ${formatAge(ageMs)}`
   return `as of ${formatTime(atMs)}: ${source}, ${age}`
 }
 
 /** Throws `NO_PEERS` if there was nobody to ask about `subject`. */
 export function requirePeers(
-  { peers }: Coverage,
+  { peers, isRefused }: Coverage,
   subject: 'nodes' | 'fleet',
   why: string | null = null
 ): void {
   if (peers > 0) return
-  throw new OtaError('NO_PEERS', `the state of the ${subject} is unknown: no peer answered`, {
-    hint: why ?? 'check --peers and --bootstrap, or wait longer with --timeout'
-  })
+  throw new OtaError(
+    'NO_PEERS',
+    `the state of the ${subject} is unknown: ${noPeerText(isRefused)}`,
+    {
+      hint: why ?? 'check --peers and --bootstrap, or wait longer with --timeout'
+    }
+  )
 }
 
 export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly string[] {

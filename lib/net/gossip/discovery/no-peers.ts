@@ -1,5 +1,6 @@
 /** Explains why a machine has no peer, from what its attempts to connect have shown. */
 import { pluralize } from '../../../core/base/format-text.ts'
+import { BYE } from '../../../core/records/frames/connection.ts'
 
 /**
  * - `symmetric`: both sides change their port for every destination.
@@ -20,7 +21,7 @@ export interface ConnectionFacts {
 }
 
 export interface NoPeersCause {
-  readonly cause: 'tcp' | 'ipv6' | 'udp' | 'symmetric' | 'blocked' | 'silent' | 'alone'
+  readonly cause: 'tcp' | 'ipv6' | 'udp' | 'symmetric' | 'blocked' | 'silent' | 'alone' | 'refused'
   readonly text: string
   readonly remedy: string
 }
@@ -45,6 +46,37 @@ export function explainTcpFailure({
 }): NoPeersCause {
   const text = `cannot reach ${address.split('#')[0]}: ${error}`
   return { cause: 'tcp', text, remedy: 'check that it runs with --tcp, and that its port is open' }
+}
+
+const refusals: Readonly<Partial<Record<number, readonly [text: string, remedy: string]>>> = {
+  [BYE.full]: [
+    'it is full, and has no room for this machine or its subnet',
+    'try again in a few minutes, or name another peer with --peers; machines with an invite have places of their own'
+  ],
+  [BYE.members]: [
+    'it accepts only members',
+    'this machine needs a valid invite: pass it with --invite FILE'
+  ],
+  [BYE.banned]: [
+    'it has banned this machine for sending invalid records',
+    "check this machine's clock, and try again in an hour"
+  ],
+  [BYE.version]: [
+    'the two have no protocol version in common',
+    'upgrade Upswell on the older of the two machines'
+  ]
+}
+
+/** Explains the reason in a peer's BYE. Null if the peer only left. */
+export function explainRefusal(reason: number): NoPeersCause | null {
+  const [why, remedy = ''] = refusals[reason] ?? []
+  if (why === undefined) return null
+  return { cause: 'refused', text: `a peer refused the connection: ${why}`, remedy }
+}
+
+/** Says why a command has heard nothing. "No peer answered" is true only if none did. */
+export function noPeerText(isRefused: boolean | undefined): string {
+  return isRefused === true ? 'the peers that answered refused the connection' : 'no peer answered'
 }
 
 /** Null if the attempts have shown nothing yet. */

@@ -97,3 +97,21 @@ test('peers that promise a certificate and send none do not keep a member out', 
   await waitFor('synced', () => sameTrustState(member, node))
   await waitFor('refused', () => rogues.slice(2).every((rogue) => byes(rogue)[0] === BYE.full))
 })
+
+for (const [access, reason] of [
+  ['any', 'it is full'],
+  ['members', 'it accepts only members']
+] as const) {
+  test(`a peer that is refused because ${reason} can say so`, async (t) => {
+    const network = makeNetwork(access)
+    const options = { knows: [network.first], inboundMax: 1, timers: new DrivenClock() }
+    const node = await makeNode(t, network, { ...options, ...certified(network, 0) })
+    const address = node.gossip.address()!
+    await greeted(await dialAsRogue(t, network, { address }))
+    const late = await makeNode(t, network, { peers: [address] })
+    await waitFor('refused', () => refusals(late) > 0 && late.gossip.peers().length === 0)
+    const why = late.gossip.whyNoPeers()
+    t.is(why?.cause, 'refused')
+    t.ok(why?.text.includes(reason), why?.text)
+  })
+}
