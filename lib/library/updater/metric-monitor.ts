@@ -32,6 +32,7 @@ import type { VersionStore } from './version-store.ts'
 import { DAY } from '../../core/base/units.ts'
 import { compareRuns, type Comparison } from '../../core/rollout/analysis/compare-runs.ts'
 import { trialResult } from './trial-result.ts'
+import { isRollbackRelease } from '../../core/rollout/plan/rollback-release.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 
 /** A later rise is more likely to have another cause. */
@@ -178,7 +179,9 @@ function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
   return known !== null && planRules(known.body.policy).comparesAcrossRuns
 }
 
+/** Null for a rollback, which no measurement may undo. */
 function settingsOf(trustState: TrustState, release: string): AnalysisSettings | null {
   const known = findHeldRelease(trustState, fromZ32(release))
-  return known && analysisSettings(known.body.policy)
+  if (known === null || isRollbackRelease(trustState, known)) return null
+  return analysisSettings(known.body.policy)
 }

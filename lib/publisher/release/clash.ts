@@ -28,7 +28,7 @@ import { nextNumbers, type SignedNumbers } from '../drafts/release.ts'
 import type { ObservedRollout } from '../fleet/rollout-state.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import { countFollowers } from './queue.ts'
-import { rolledBackBy } from './select.ts'
+import { rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 
 /** Time to hear of further releases with the number, and of the one that nodes have begun. */

@@ -1,12 +1,11 @@
 /** Chooses the published release that `promote` or `rollback` issues again. */
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { equal } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { resolveReleaseArgument } from '../home/release-argument.ts'
 import { narrowToCurrent } from '../../core/rollout/outcome/shared-label.ts'
 import type { NarrowReleases } from '../../core/trust/queries/resolve-release.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import {
   admittedReleases,
@@ -22,6 +21,7 @@ import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outco
 import { networkRules } from '../../core/evidence/modes.ts'
 import { DAY } from '../../core/base/units.ts'
 import { treesKey } from '../../core/records/authority/release.ts'
+import { rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
 import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
 
 export interface ReleaseHistory {
@@ -218,26 +218,6 @@ export function whyRollbackIsStaged(
       wasServed(release) !== false
   )
   return isOld ? `it left service over ${recentDays} days ago` : null
-}
-
-/** A rollback ends a release and returns to older files. Returns the id of the ended release. */
-export function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | null {
-  const ended = body.fixes ?? body.supersedes
-  if (ended === null) return null
-  const copies = admittedReleases(trustState, body.channel).filter(
-    (other) =>
-      compareOrder(other.body, body) < 0 &&
-      treesKey(other.body.artifacts) === treesKey(body.artifacts)
-  )
-  const endedRelease = findHeldRelease(trustState, ended)
-  const endedBody = endedRelease?.body ?? body
-  // A release that was published again after a clash of numbers means what it meant at first.
-  const isClash = endedRelease !== null && conflictingReleases(trustState, endedRelease).length > 0
-  const original = copies.find((copy) => isClash && compareOrder(copy.body, endedBody) >= 0)
-  if (original !== undefined) return rolledBackBy(trustState, original)
-  // A copy that is newer than the ended release was only queued behind it.
-  const isReturn = copies.some((copy) => compareOrder(copy.body, endedBody) < 0)
-  return isReturn && !copies.some(({ id }) => equal(id, ended)) ? ended : null
 }
 
 /** A label may name several of the `preferred` releases if they have the same files. */

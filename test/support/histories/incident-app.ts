@@ -55,6 +55,10 @@ export class IncidentApp extends OutageApp {
     return { apps: apps.map((app) => ({ ...app, routes: this.#routesOf(app) })), split }
   }
 
+  protected override get logsConnectionError(): boolean {
+    return this.#world.isDown && super.logsConnectionError
+  }
+
   #endCommand(op: number): void {
     if (this.#world.isDown) return this.tell({ tag: 'failed', op, reason: 'release-command' })
     this.#migratedOp = op

@@ -16,6 +16,8 @@ const commandMs = 30 * SECOND
 const recoveryMs = 3 * MINUTE
 /** A resumed plan first agrees on its next canary, which takes a settle period or two. */
 const resumeMs = 150 * SECOND
+/** The nodes of a rollback first download it, and then take turns of 20 seconds. */
+const turnsMs = 40 * SECOND
 /** The default plan spreads its rollbacks over this time for each node. */
 const spreadMs = 10 * SECOND
 /** No release passes on its first node in less time. */
@@ -84,7 +86,9 @@ export class IncidentChecker {
     if (action === 'resume' && changes.rollout !== 'staged')
       expect('no node tries it', commandMs + resumeMs, () => nodes.some((one) => hasBegun(one)))
     if (action === 'rollback' && rollback !== undefined)
-      expect('no node begins', commandMs, () => nodes.some((one) => hasBegun(one, rollback.name)))
+      expect('no node begins', commandMs + turnsMs, () =>
+        nodes.some((one) => hasBegun(one, rollback.name))
+      )
     for (const one of action === 'abort' ? nodes : [])
       expect(`${one.name} stays`, commandMs + spreadMs * nodes.length, () =>
         hasBegun(one, first!.name)

@@ -132,6 +132,11 @@ export class OutageApp extends App {
     return ['requests', 'probe'].includes(this.#world.symptoms.web) && this.fails(release)
   }
 
+  /** Whether the app's last output names a failed connection in words that Upswell knows. */
+  protected get logsConnectionError(): boolean {
+    return this.#world.symptoms.isWordingKnown
+  }
+
   get #nowMs(): number {
     return this.#world.network.nowMs
   }
@@ -144,10 +149,10 @@ export class OutageApp extends App {
 
   /** Returns whether time alone can change the process. */
   #observeWeb(slot: SlotName, process: Running): boolean {
-    const { web, connectMs, isWordingKnown } = this.#world.symptoms
+    const { web, connectMs } = this.#world.symptoms
     const current = this.slots[slot]!
     const forMs = this.#failingForMs(process)
-    const cause = isWordingKnown && ({ loggedConnectionError: true } as const)
+    const cause = this.logsConnectionError && ({ loggedConnectionError: true } as const)
     if ((web === 'exit' && forMs >= 0) || (web === 'late-exit' && forMs > connectMs)) {
       if (current.status === 'healthy' && slot === this.#state.live)
         this.#judge.countMainCrash(
@@ -212,7 +217,7 @@ export class OutageApp extends App {
   }
 
   #runWorker(worker: Worker) {
-    const { worker: symptom, connectMs, isWordingKnown } = this.#world.symptoms
+    const { worker: symptom, connectMs } = this.#world.symptoms
     const ranMs = this.#nowMs - worker.startMs
     const forMs = ranMs < 0 ? -1 : this.#failingForMs(worker)
     const crashes = symptom === 'exit' && forMs >= connectMs
@@ -231,7 +236,7 @@ export class OutageApp extends App {
       newCrashes: Number(crashes),
       exit: '1',
       isUncaughtError: true,
-      loggedConnectionError: isWordingKnown,
+      loggedConnectionError: this.logsConnectionError,
       isFailing: worker.crashesInRow >= 3,
       hasPredecessor: false,
       probe: hasFailed ? 'failed' : worker.hasPassed ? 'passed' : 'pending'

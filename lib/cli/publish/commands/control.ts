@@ -28,7 +28,12 @@ import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView } from '../synced-view.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
 import { releaseObjections } from '../../../publisher/network/evidence-sync.ts'
-import { whyWidenMovesNothing } from '../../../publisher/release/idle-widen.ts'
+import {
+  type ControlledFleet,
+  whyAbortMovesNothing,
+  whyResumeMovesNothing,
+  whyWidenMovesNothing
+} from '../../../publisher/release/idle-controls.ts'
 import { hasOpenQuestion, isStoppedByOutput } from '../../../publisher/release/stopped-by-output.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
@@ -173,8 +178,11 @@ async function control(
     const stages = release.body.policy.plan.stages.length
     out.warn(`this plan has ${stages} stages, so --to ${request.stage} widens to stage ${stage}`)
   }
-  if (action === 'widen' && !acceptsGuesses)
-    warnOfIdleWiden(context, { ...home, pool }, release, isForAll ? 'all' : stage)
+  const fleet = { ...found, trustState, nowMs: publisher.clock.wallMs() }
+  const idle =
+    acceptsGuesses || request.floor ? null : whyNoNodeMoves(fleet, action, isForAll ? 'all' : stage)
+  // The statement is signed all the same: this home's evidence may be old, and scripts expect it.
+  if (idle !== null) out.warn(`this ${wanted} moves no node: ${idle}`)
   return await decideAndWait(context, publisher, release, {
     draft,
     sync,
@@ -200,17 +208,14 @@ async function decideAndWait(
   return await (await import('../release/follow-resume.ts')).followResume(context, release, data)
 }
 
-/** The widen is signed all the same: this home's evidence may be old, and scripts expect it. */
-function warnOfIdleWiden(
-  context: CommandContext,
-  { pool, ...home }: PublisherHome & { readonly pool: Pool },
-  release: KnownRelease,
+function whyNoNodeMoves(
+  { release, ...fleet }: ControlledFleet & { readonly release: KnownRelease },
+  action: ControlOptions['action'],
   target: WidenTarget
-): void {
-  const { trustState } = home.authority
-  const fleet = { trustState, pool, nowMs: home.publisher.clock.wallMs() }
-  const reason = whyWidenMovesNothing(fleet, release, target)
-  if (reason !== null) context.out.warn(`this widen moves no node: ${reason}`)
+): string | null {
+  if (action === 'widen') return whyWidenMovesNothing(fleet, release, target)
+  if (action === 'resume') return whyResumeMovesNothing(fleet, release)
+  return action === 'abort' ? whyAbortMovesNothing(fleet, release) : null
 }
 
 function normaliseReason(text: string | null): string {

@@ -9,6 +9,7 @@ import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../progress/own-analysis.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
+import { isRollbackRelease } from '../plan/rollback-release.ts'
 import { restartsBaseline } from './baseline-restart.ts'
 import {
   checkpointMs,
@@ -80,10 +81,13 @@ export function enrol(
   return { run: { ...run, enrolments: [...run.enrolments, enrolled] }, evidence }
 }
 
-/** Bit mask of the policy's metrics for which this node has a baseline. */
+/**
+ * Bit mask of the policy's metrics for which this node has a baseline. A rollback reports none,
+ * because the gate would halt it for being slower than the rejected version.
+ */
 function baselineMask({ input, facts }: RolloutContext): number {
   const metrics = input.node.metrics ?? null
-  if (metrics === null) return 0
+  if (metrics === null || isRollbackRelease(input.trustState, facts.known)) return 0
   const count = metricsOf(facts.rollout.policy)?.length ?? 0
   return metrics.before & ((1 << count) - 1)
 }

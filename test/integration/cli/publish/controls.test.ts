@@ -132,6 +132,16 @@ test('widen --all is signed for any plan, and a widen that moves nothing says so
   t.is((await widen('3.0.0', '--all', '--to', '2')).exit, EXIT.USAGE)
   await signers.must('a', 'abort', '3.0.0', ...signing)
   t.ok((await widen('3.0.0', '--all')).stderr.includes('moves no node: the release was aborted'))
+  const warning = async (...args: string[]) =>
+    /this \w+ moves no node: .*/.exec(
+      (await signers.run('a', ...args, '-y', ...signing)).stderr
+    )?.[0]
+  t.is(await warning('abort', '3.0.0'), 'this abort moves no node: the release is already aborted')
+  t.is(await warning('resume', '2.0.0'), undefined)
+  t.is(await warning('abort', '2.0.0'), undefined)
+  signers.writeBuild('build', '4.0.0')
+  await signers.must('a', 'release', 'build', '--supersedes', '2.0.0', ...signing)
+  t.ok((await warning('resume', '2.0.0'))?.endsWith('a newer release has replaced it'))
 })
 
 test('a rollback takes no stages, unless asked to or its files never served', async (t) => {

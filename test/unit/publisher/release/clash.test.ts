@@ -8,7 +8,7 @@ import { compilePlan, withFixes } from '../../../../lib/core/rollout/plan/preset
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { clashStep, findClash, renumber } from '../../../../lib/publisher/release/clash.ts'
-import { rolledBackBy } from '../../../../lib/publisher/release/select.ts'
+import { rolledBackBy } from '../../../../lib/core/rollout/plan/rollback-release.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 import { makeArtifact, makeRelease } from '../../../support/core/statements.ts'

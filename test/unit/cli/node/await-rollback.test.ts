@@ -1,0 +1,56 @@
+import test from 'brittle'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
+import { SECOND } from '../../../../lib/core/base/units.ts'
+import { watchRollback } from '../../../../lib/cli/node/commands/await-rollback.ts'
+
+type Status = Awaited<ReturnType<Parameters<typeof watchRollback>[1]['read']>>
+type App = NonNullable<NonNullable<Status>['app']>
+
+function status(
+  state: 'idle' | 'back' | 'stuck',
+  health: NonNullable<App['health']>,
+  release = 'old'
+): Status {
+  const app = { pid: 1, restarts: 0, lost: 0, health, says: null }
+  return { state, app, running: { release, label: '', epoch: 0, seq: 1 } }
+}
+
+/** The command's error and hint, and the second at which it ends. */
+async function resultOf(statusAt: (second: number) => Status): Promise<readonly [string, number]> {
+  let second = 0
+  const watch = {
+    read: async () => statusAt(second),
+    nowMs: () => second * SECOND,
+    pause: async () => second++,
+    limitMs: 100 * SECOND
+  }
+  const result = await watchRollback('rejected', watch).then(
+    () => 'ok',
+    (error: unknown) => (isOtaError(error) ? `${error.code} ${error.hint}` : String(error))
+  )
+  return [result, second]
+}
+
+test('a rollback succeeds once the previous version serves, also at a further start', async (t) => {
+  const after = (end: number, before: Status) => (second: number) =>
+    second < end ? before : status('idle', 'well')
+  t.alike(await resultOf(after(40, status('back', 'starting'))), ['ok', 40])
+  t.alike(await resultOf(after(5, status('stuck', 'down'))), ['ok', 5])
+  t.alike(await resultOf(() => null), ['ok', 0], 'a self-update has replaced the daemon')
+})
+
+test('a rollback that leaves no app fails, and names the command that starts one', async (t) => {
+  const [result, second] = await resultOf(() => status('stuck', 'failing'))
+  t.ok(/^TAKE_BACK_FAILED .*ota-node apply rejected --now$/.test(result), result)
+  t.is(second, 10)
+})
+
+test('a rollback that leaves the rejected version serving fails', async (t) => {
+  const [result] = await resultOf(() => status('stuck', 'well', 'rejected'))
+  t.ok(/^TAKE_BACK_FAILED .*ota-node why$/.test(result), result)
+})
+
+test('at the time limit, a rollback that goes on fails only if no app serves', async (t) => {
+  t.alike(await resultOf(() => status('back', 'well')), ['ok', 100])
+  t.ok((await resultOf(() => status('back', 'down')))[0].startsWith('APP_DOWN'))
+})
