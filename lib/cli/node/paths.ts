@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { OtaError } from '../../core/base/errors.ts'
+import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
 import type { CommandContext } from '../shared/program.ts'
 import type { DaemonRequest } from '../../net/control/client.ts'
@@ -53,5 +53,24 @@ export async function askDaemon<T = OutputValue>(
   const { socketPath } = await import('../../host/launcher/socket-path.ts')
   const { callDaemon } = await import('../../net/control/client.ts')
   const call = typeof request === 'string' ? { method: 'GET' as const, path: request } : request
-  return (await callDaemon(socketPath(folder, 'ctl.sock'), call)) as T
+  try {
+    return (await callDaemon(socketPath(folder, 'ctl.sock'), call)) as T
+  } catch (error) {
+    const isUnreachable = isOtaError(error, 'NO_PEERS') && error.cause !== undefined
+    throw (isUnreachable ? await blockedDaemonError(context, folder) : null) ?? error
+  }
+}
+
+/** A daemon has no settings to fall back to if its predecessor was older than 0.31.0. */
+async function blockedDaemonError(context: CommandContext, run: string): Promise<OtaError | null> {
+  const { runningPid } = await import('../../host/launcher/pid-files.ts')
+  if (runningPid(run, 'launcher.pid') === null) return null
+  const { readConfig } = await import('../../host/config/read-config.ts')
+  const found = await attempt(() =>
+    readConfig({ ...resolveConfigFile(context), env: {}, flags: {} })
+  )
+  if (!isOtaError(found)) return null
+  return new OtaError('NO_PEERS', `the node runs, but its daemon cannot start: ${found.message}`, {
+    hint: 'correct that, and the daemon starts within a minute; see: ota-node config check'
+  })
 }

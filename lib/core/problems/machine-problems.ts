@@ -1,7 +1,7 @@
 /** The faults of a machine that leave its app running: a wrong clock, and optional parts. */
 import { formatDuration } from '../base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
-import type { PartFault } from '../records/node-faults.ts'
+import { probeFault, type PartFault } from '../records/node-faults.ts'
 import { onNode, type Subject } from './remedies.ts'
 import type { Problem } from './types.ts'
 
@@ -27,6 +27,8 @@ export function clockFault(subject: Subject): Finding | null {
 
 export function partsFault(subject: Subject): Finding | null {
   const { parts: all = [], disk } = subject.node.faults ?? {}
+  const probe = probeFault(all)
+  if (probe !== undefined) return otherInstance(subject, probe)
   // A fault of the disk explains that of the cache, and is listed itself.
   const parts = all.filter(({ part }) => part !== 'cache' || disk === undefined)
   if (parts.length === 0) return null
@@ -44,7 +46,26 @@ export function partsFault(subject: Subject): Finding | null {
   }
 }
 
+function otherInstance(subject: Subject, fault: PartFault): Finding {
+  // The release chooses the name, so only a plain word may become part of a command.
+  const name = /^[a-z0-9][a-z0-9.-]*$/.test(fault.listener ?? '') ? fault.listener : 'NAME'
+  const purpose = "to name the app's own port, repeat setup or run with --listen"
+  return {
+    kind: 'parts',
+    severity: 'warning',
+    release: null,
+    text: `${describePart(fault)}; it keeps the app running, and vouches for no release`,
+    figure: null,
+    remedies: [
+      onNode(subject, purpose, `ota-node setup --listen ${name}=tcp:HOST:PORT`),
+      onNode(subject, 'to see which program has the port', 'ss -tulpn')
+    ]
+  }
+}
+
 export function describePart({ part, number, code }: PartFault): string {
+  if (part === 'probe')
+    return `cannot probe its app, because another instance of the program answers on port ${number}`
   if (part === 'tcp' || part === 'udp')
     return `cannot accept peers on ${part.toUpperCase()} port ${number} (${code})`
   if (part === 'cache') return `cannot open its cache, so it downloads no release (${code})`

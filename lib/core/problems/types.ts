@@ -14,6 +14,7 @@ export const problemKinds = [
   'waiting',
   'disk',
   'variables',
+  'settings',
   'clock',
   'parts',
   'resources',

@@ -1,11 +1,18 @@
 /** An optional part that does not work. The node runs without it, and keeps trying it. */
 export type PartFault = {
-  /** `tcp`, `udp`, `cache` or `mirror`. */
+  /** `tcp`, `udp`, `cache` or `mirror`, or `probe` if another instance answers the app's probe. */
   readonly part: string
   /** The port, or the mirror's position in the configuration from 1; else 0. */
   readonly number: number
   /** An error code or errno name. */
   readonly code: string
+  /** For `probe`, the name of the `listen` entry. Not sent. */
+  readonly listener?: string
+}
+
+/** The fault of a node that cannot probe its app, because another instance answers instead. */
+export function probeFault(parts: readonly PartFault[] = []): PartFault | undefined {
+  return parts.find(({ part }) => part === 'probe')
 }
 
 /**

@@ -99,13 +99,15 @@ const rates = struct({
   p95Us: opt(uint)
 })
 
+export const reasonBytesMax = 200
+
 /** Why a node waits or failed. */
 export type StatusReason = Infer<typeof reason>
 const reason = struct({
   /** An error code, or the id of an unmet condition. */
   code: clipped(32),
   /** Written by Upswell, never by the app or the operator. */
-  text: clipped(200),
+  text: clipped(reasonBytesMax),
   exitCode: opt(u8),
   signal: opt(clipped(16))
 })

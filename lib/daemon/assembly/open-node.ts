@@ -42,6 +42,8 @@ import { createControlHandlers } from '../control/handlers.ts'
 import { createGroupPort } from './group-port.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView } from '../status/deployment.ts'
+import { readReleaseDetails } from '../status/release-details.ts'
+import { readKills } from '../../host/launcher/kill-log.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from '../context/context.ts'
 import type { SelfUpdateView } from '../status/self-update-view.ts'
 import { findInviteCopies } from '../membership/invite-copies.ts'
@@ -69,6 +71,7 @@ export interface OpenNodeOptions {
   readonly onFatal: (error: unknown) => void
   /** The app's user, an extra check for trees, and capability overrides. */
   readonly deployer: Pick<DeployerOptions, 'user' | 'check' | 'capabilities'>
+  readonly configMistake?: ControlDeps['configMistake']
   /** Returns the self-update status. */
   readonly self: () => Promise<SelfUpdateView | null>
   /** Awaited once the app has been started, if there is one, and before the network opens. */
@@ -126,7 +129,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
           return trust !== null && sharesFailures(context.config.policy, trust.body)
         }
       }),
-      partFaults: () => partFaults(context, store, gossip),
+      partFaults: () => [...deployer.probeFaults, ...partFaults(context, store, gossip)],
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,
@@ -185,7 +188,7 @@ async function joinNetwork(
 
 function createControlServer(
   context: DaemonContext,
-  { self, deployer: { user = null } }: OpenNodeOptions,
+  { self, local, configMistake, deployer: { user = null } }: OpenNodeOptions,
   parts: NodeParts
 ): ControlServer {
   const { disk, home, config } = context
@@ -202,6 +205,15 @@ function createControlServer(
     store,
     gossip,
     self,
+    configMistake,
+    kills: () => readKills(home),
+    stopTimeoutMs: local.stopTimeoutMs,
+    details: async (release, since) => {
+      const { trustState } = context.authority
+      const treeOf = (name: string): string => deployer.home.tree(name)
+      const { manifestOf } = deployer
+      return await readReleaseDetails({ disk, trustState, treeOf, manifestOf }, release, since)
+    },
     traffic: deployer.traffic,
     inviteFiles: () => findInviteCopies(context),
     machine: async (names) => ({

@@ -8,6 +8,9 @@ import type { TrafficPort } from '../../core/records/measurement.ts'
 import type { Identity } from '../../net/replica/identity.ts'
 import type { DeploymentReleases, DeploymentView } from '../status/deployment.ts'
 import type { ParamsChange } from '../status/app-params.ts'
+import type { ConfigMistake } from '../status/local-notices.ts'
+import type { ReleaseDetails } from '../status/release-details.ts'
+import type { Kill } from '../../host/launcher/kill-log.ts'
 import type { SelfUpdateView } from '../status/self-update-view.ts'
 
 /** The dependencies of the control socket handlers, apart from the `Node`. */
@@ -42,6 +45,13 @@ export interface ControlDeps {
   readonly quit: (options: { readonly keep: boolean }) => Promise<number | null>
   /** Compares a release's parameters with those of the running release. */
   readonly params: (release: string | null, running: string | null) => Promise<ParamsChange | null>
+  /** Describes a release, and what has changed `since` another. */
+  readonly details?: (release: string, since: string | null) => Promise<ReleaseDetails | null>
+  readonly configMistake?: (() => Promise<ConfigMistake | null>) | undefined
+  /** The processes that the launcher had to kill, oldest first. */
+  readonly kills?: () => readonly Kill[]
+  /** The operator's `stopTimeout`. */
+  readonly stopTimeoutMs?: number | undefined
   /** The self-update status, or null if self-update is not configured. */
   readonly self: () => Promise<SelfUpdateView | null>
 }

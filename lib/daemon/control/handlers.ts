@@ -14,6 +14,10 @@ import { pluralize } from '../../core/base/format-text.ts'
 import type { StatusView, WhyView } from '../node/views/views.ts'
 import type { Node } from '../node/node.ts'
 import { findNewerFleetRelease } from '../status/newer-release.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { DeploymentView } from '../status/deployment.ts'
+import { killWarnings, mistakeProblem } from '../status/local-notices.ts'
+import type { ReleaseDetails } from '../status/release-details.ts'
 import { ownProblems } from '../status/own-problems.ts'
 import { buildFleetReport } from '../status/publish-status.ts'
 import type { BundleService } from '../bundles/bundle-service.ts'
@@ -130,12 +134,18 @@ export function createControlHandlers(
       const measurements = await deps.traffic?.read()
       const isServiceFailing = machine.service?.health === 'bad'
       const why = await node.why(null)
-      const report = buildFleetReport({ status, why, failures: all, isServiceFailing, name: null })
+      const hasOwnArguments = machine.ownArguments !== undefined
+      const facts = { failures: all, isServiceFailing, hasOwnArguments, name: null }
+      const report = buildFleetReport({ status, why, ...facts })
       const { authority, pool, clock } = deps
       const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }
+      const mistake = (await deps.configMistake?.()) ?? null
+      const problems = ownProblems(status, report, { ...fleet, names: namesOf(deps) })
       return {
         ...status,
-        problems: ownProblems(status, report, { ...fleet, names: namesOf(deps) }),
+        ...audienceOf(deps),
+        problems: mistake === null ? problems : [...problems, mistakeProblem(mistake)],
+        ...(mistake && { configMistake: mistake }),
         slot: await ownSlot(deps),
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
@@ -146,7 +156,7 @@ export function createControlHandlers(
         reachesDht: deps.gossip.reachesDht?.(),
         whyNoPeers: deps.gossip.whyNoPeers?.() ?? null,
         behind,
-        machine,
+        machine: withKills(machine, deps),
         self,
         failures,
         measurements: measurements && withoutRoutes(measurements)
@@ -172,6 +182,30 @@ export function createControlHandlers(
   }
 }
 
+function audienceOf({ authority }: ControlDeps): { readonly isPublic?: true } {
+  const trust = authority.trustState.trust?.body
+  return trust === undefined || isPrivate(trust) ? {} : { isPublic: true }
+}
+
+function withKills(machine: DeploymentView, deps: ControlDeps): DeploymentView {
+  const kills = deps.kills?.() ?? []
+  if (kills.length === 0) return machine
+  const now = { nowMs: deps.clock.wallMs(), stopTimeoutMs: deps.stopTimeoutMs }
+  const warnings = [...killWarnings(kills, now), ...(machine.warnings ?? [])]
+  return { ...machine, kills, ...(warnings.length > 0 && { warnings }) }
+}
+
+/** The running release is compared with its predecessor, and any other with the running one. */
+async function detailsOf(
+  node: Node,
+  deps: ControlDeps,
+  release: string
+): Promise<ReleaseDetails | null> {
+  const { running, previous } = await node.status()
+  const since = running?.release === release ? previous : running
+  return (await deps.details?.(release, since?.release ?? null)) ?? null
+}
+
 /** The answer to `why`, with the failures that belong to it. */
 async function explain(
   node: Node,
@@ -185,8 +219,11 @@ async function explain(
   const current = release ? [] : currentFailures(all, await node.status())
   const failures = all.filter((entry) => entry.release === view.release || current.includes(entry))
   const params = await deps.params(view.release, running)
+  const details = release && view.release ? await detailsOf(node, deps, view.release) : null
   return {
     ...view,
+    ...audienceOf(deps),
+    ...(details && { details }),
     params,
     shadow,
     failures,

@@ -25,6 +25,7 @@ import {
   type IneligibleRelease,
   type OperatorOverrides
 } from './operator/overrides.ts'
+import { withProbeDoubt } from './probe-doubt.ts'
 import { appHealth, unexplainedFailure } from './app-health.ts'
 import { hasStatementsOf } from '../../net/replica/network.ts'
 import { tierThresholds } from '../../core/rollout/progress/responsibility.ts'
@@ -46,7 +47,7 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
 
 /** Builds the input for a rollout decision. */
 export function buildDecisionInput(
-  services: Pick<NodeDeps, 'pool' | 'gossip' | 'readings' | 'responsibility'>,
+  services: Pick<NodeDeps, 'pool' | 'gossip' | 'readings' | 'responsibility' | 'partFaults'>,
   options: NodeOptions,
   current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
@@ -103,7 +104,7 @@ export function buildDecisionInput(
       highest: current.highest,
       ...current.analysis,
       ...current.stops,
-      health: appHealth(state, daemonStartMs),
+      health: withProbeDoubt(appHealth(state, daemonStartMs), services.partFaults?.()),
       ...unexplainedFailure(state),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {

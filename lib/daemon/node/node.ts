@@ -46,7 +46,7 @@ import { StopController } from './stop-guard/stop-controller.ts'
 import { NodeTime } from './node-time.ts'
 import { FaultMonitor, findingFault, regressionFault } from './views/fault-monitor.ts'
 import type { NodeSnapshot } from './views/snapshot.ts'
-import { buildStatus } from './views/status.ts'
+import { buildStatus, withProbeFault } from './views/status.ts'
 import { EventPublisher, type Listener } from './event-publisher.ts'
 import type { StatusView, WhyView } from './views/views.ts'
 import { explainRelease } from './views/why.ts'
@@ -260,7 +260,8 @@ export class Node extends Resource {
       ...this.#controller.analysis.fault
     }
     const outage = await this.#faults.readOutage(faults, this.#services.findServiceError)
-    return { ...status, faults: { ...faults, ...outage }, ...(variables && { variables }) }
+    const shown = withProbeFault(status, parts)
+    return { ...shown, faults: { ...faults, ...outage }, ...(variables && { variables }) }
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */

@@ -14,10 +14,23 @@ import { withResources } from '../context/context.ts'
 import { SelfUpdater } from '../self-update/self-updater.ts'
 import { statementBackupPath } from '../context/open-authority.ts'
 import { openNode } from '../assembly/open-node.ts'
+import type { LocalApp } from '../../host/deploy/spec/runspec.ts'
+import type { WorkingSettings } from './working-settings.ts'
 import { waitForAddress } from './late-address.ts'
 import { renewMembership } from '../membership/membership-monitor.ts'
 
 const checkIntervalMs = 10 * SECOND
+
+interface DaemonOptions {
+  readonly log: Log
+  readonly signal: AbortSignal
+  readonly rest: readonly string[] | null
+  /** The keys that the operator set. */
+  readonly origins: ReadonlyMap<string, string>
+  /** Reads the configuration again; null while it is invalid. */
+  readonly readConfig: () => Promise<LoadedConfig | null>
+  readonly settings: Pick<WorkingSettings, 'mistake' | 'isCorrected'>
+}
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -26,15 +39,7 @@ const checkIntervalMs = 10 * SECOND
 export async function runDaemon(
   home: string,
   config: NodeConfig,
-  options: {
-    readonly log: Log
-    readonly signal: AbortSignal
-    readonly rest: readonly string[] | null
-    /** The keys that the operator set. */
-    readonly origins: ReadonlyMap<string, string>
-    /** Reads the configuration again; null while it is invalid. */
-    readonly readConfig: () => Promise<LoadedConfig | null>
-  }
+  options: DaemonOptions
 ): Promise<void> {
   const { log, signal, rest } = options
   const context = await openOrWaitForDisk(home, config, log, signal)
@@ -55,6 +60,7 @@ export async function runDaemon(
       onFatal,
       isShutdown,
       deployer: { user },
+      configMistake: async () => await options.settings.mistake(),
       // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
       beforeNetwork: async (hasApp) => {
         if (hasApp) await waitForAddress(context, config.swarm.host, signal)
@@ -71,12 +77,10 @@ export async function runDaemon(
       if (await renewMembership(context, isClockConfirmed)) restart.abort()
     }
     own(repeat(context.clock, checkIntervalMs, checkMembership))
-    // Changed settings apply at once only while the app cannot run. One that works is not disturbed.
     const checkSettings = async (): Promise<void> => {
-      const loaded = node.awaitsNewSettings() ? await options.readConfig() : null
-      const current = loaded && localApp(loaded.config, rest, loaded.origins)
-      if (current === null || JSON.stringify(current) === JSON.stringify(local)) return
-      log('settings-changed', { text: 'the app is tried again with its new settings' })
+      const text = await reasonToReload(options, local, node.awaitsNewSettings())
+      if (text === null) return
+      log('settings-changed', { text })
       restart.abort()
     }
     own(repeat(context.clock, checkIntervalMs, checkSettings))
@@ -92,6 +96,22 @@ export async function runDaemon(
     throw error
   })
   if (hasFailed) fatal.signal.throwIfAborted()
+}
+
+/**
+ * Without a reload, changed settings apply only while the app cannot run, or if they correct a mistake
+ * that a reload has met. An app that works is not disturbed otherwise.
+ */
+async function reasonToReload(
+  { settings, readConfig, rest }: DaemonOptions,
+  local: LocalApp,
+  isAppFailing: boolean
+): Promise<string | null> {
+  if (await settings.isCorrected()) return 'the configuration has been corrected, and is applied'
+  const loaded = isAppFailing && (await settings.mistake()) === null ? await readConfig() : null
+  const current = loaded && localApp(loaded.config, rest, loaded.origins)
+  const isChanged = current !== null && JSON.stringify(current) !== JSON.stringify(local)
+  return isChanged ? 'the app is tried again with its new settings' : null
 }
 
 /** Resolves when `signal` aborts. */

@@ -22,6 +22,8 @@ import type { RunSpec } from '../../host/deploy/spec/runspec-format.ts'
 import type { ProcessRow } from '../processes/process-status.ts'
 import { isSelected } from '../../host/deploy/spec/processes.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
+import { ignoresArguments } from '../../host/deploy/spec/local-arguments.ts'
+import type { Kill } from '../../host/launcher/kill-log.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { ReportedFailure } from '../../core/records/failure-report.ts'
 
@@ -33,6 +35,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly isolation?: string
   /** Whether the operator's command overrides the release's. */
   readonly overridden: boolean
+  /** How many of the running app's arguments are from `[app] args`. Absent if none. */
+  readonly ownArguments?: number
   /** The reason the configuration could not be applied, if any. */
   readonly configFault?: string | null
   /** Older daemons omit it. */
@@ -59,6 +63,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly finding?: ShownFailure
   /** Set if this server leaves out the main process. */
   readonly isMainOff?: true
+  /** The last processes that had to be killed, oldest first. Absent if none. */
+  readonly kills?: readonly Kill[]
   /** About the running app, such as a private port that other machines can reach. Absent if none. */
   readonly warnings?: readonly string[]
 }
@@ -67,6 +73,9 @@ export interface DeploymentReleases {
   readonly running: string | null
   readonly next: string | null
 }
+
+const ignoredArgumentsText =
+  '[app] args has no effect, because the start script of the release does not pass on "$@"; ask its signers for that, or set [app] command'
 
 /** Probed once, because capabilities do not change while the daemon runs. */
 let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
@@ -91,8 +100,11 @@ export async function readDeploymentView(
   const unenforced = isIsolated && spec !== null ? limitsWarning(spec.limits) : null
   const warnings = [...(running === null ? [] : deployer.warningsOf(running)), ...folders.warnings]
   if (unenforced !== null) warnings.push(`${unenforced.text}; ${unenforced.remedy}`)
+  if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
+    warnings.push(ignoredArgumentsText)
   return {
     ...added,
+    ...(spec?.args && hasProgram(spec) && { ownArguments: spec.args.length }),
     ...(isIsolated && { isolation }),
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),

@@ -7,6 +7,7 @@ import type { Measurements } from '../../core/records/measurement.ts'
 import type { BehindView } from './newer-release.ts'
 import type { DeploymentView } from './deployment.ts'
 import type { SelfUpdateView } from './self-update-view.ts'
+import type { ConfigMistake } from './local-notices.ts'
 import type { SlotView } from './invite-slot.ts'
 import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 
@@ -14,6 +15,10 @@ import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 export interface NodeStatus extends StatusView {
   /** This node's current problems, worst first. Older daemons omit it. */
   readonly problems?: readonly Problem[]
+  /** Set in a public or open network, whose operators have no keys. */
+  readonly isPublic?: true
+  /** Set while the configuration has a mistake, and the node keeps its previous settings. */
+  readonly configMistake?: ConfigMistake
   /** Null in an open network or without an invite. */
   readonly slot: SlotView | null
   /** The address for `--relay-through`, if this node is a relay. */

@@ -12,6 +12,7 @@ import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import {
+  reasonBytesMax,
   reportedChangesMax,
   analysisCodes,
   hostFaultPrefix,
@@ -37,7 +38,7 @@ import { readLastRegressions } from '../node/analysis/last-regression.ts'
 import { hasOnlyOneRelease } from '../../core/cutover/only-release.ts'
 import { returnedText } from '../../core/cutover/edges/failed-rollback.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
-import { fromHex, toHex } from '../../core/base/bytes.ts'
+import { fromHex, fromText, toHex } from '../../core/base/bytes.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import { ReportedResponsibility } from './reported-responsibility.ts'
 import { ReportedStall } from './reported-stall.ts'
@@ -74,7 +75,8 @@ export function publishStatus(
     const trust = authority.trustState.trust?.body
     const { service }: RunnerStatus = services.status()
     const isServiceFailing = service?.health === 'bad'
-    const report = buildFleetReport({ status, why, name, failures: failures.all, isServiceFailing })
+    const facts = { isServiceFailing, hasOwnArguments: config.app.args.length > 0 }
+    const report = buildFleetReport({ status, why, name, failures: failures.all, ...facts })
     const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
@@ -155,6 +157,8 @@ interface FleetReportInput {
   readonly failures: readonly Pick<Failure, 'release' | 'exitCode' | 'signal'>[]
   /** A service that has its own manager, and so is not `status.app`, fails its probe. */
   readonly isServiceFailing?: boolean
+  /** The operator has set `[app] args`. */
+  readonly hasOwnArguments?: boolean
   /** Null withholds the labels too. */
   readonly name: string | null
 }
@@ -172,6 +176,8 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     activeState(status) ??
     faultState(input, target) ??
     idleState(input, target)
+  const shown = retryNote(status, reason) ?? reason ?? analysisNote(status, state)
+  const isAppFailure = shown !== null && ['failed', 'down', 'unhealthy'].includes(state)
   return {
     name: input.name ?? '',
     labels: labels.map(([name, value]) => ({ name, value })),
@@ -181,7 +187,7 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),
     state,
-    reason: retryNote(status, reason) ?? reason ?? analysisNote(status, state),
+    reason: isAppFailure && input.hasOwnArguments === true ? withArgumentsNote(shown) : shown,
     rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
     // A queued release is the target, while the rollout before it is still being measured.
     rates:
@@ -197,6 +203,19 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     }),
     ...(Object.keys(status.faults ?? {}).length > 0 && { faults: status.faults })
   }
+}
+
+/** The arguments may be the cause. Their values can be secrets, so they stay on the node. */
+const argumentsNote = "; it runs with its operator's own arguments"
+
+/** Shortens the text if necessary, so that a report has room for the note. */
+function withArgumentsNote(reason: StatusReason): StatusReason {
+  // Publishers recognise this text, which says that the cause is elsewhere.
+  if (reason.text === excusedText) return reason
+  const characters = Array.from(reason.text)
+  const noted = (): string => characters.join('') + argumentsNote
+  while (fromText(noted()).byteLength > reasonBytesMax) characters.pop()
+  return { ...reason, text: noted() }
 }
 
 function busyState({ faults, undo }: StatusView): ReportedState | null {
@@ -323,7 +342,12 @@ function shareFailures(
         ...reportedFailures(store.all.map((failure) => mask.hideInFailure(failure))),
         ...regressions.map((regression) => mask.hideInReport(regression))
       ]
-      const newestFirst = failures.toSorted((a, b) => b.atMs - a.atMs)
+      const note = config.app.args.length > 0 ? argumentsNote : ''
+      const newestFirst = failures
+        .map((one) =>
+          ['install', 'hook'].includes(one.source) ? one : { ...one, message: one.message + note }
+        )
+        .toSorted((a, b) => b.atMs - a.atMs)
       const report = encodeFailureReport({ node: pair.key, failures: newestFirst })
       return sealToSigners(trust, report, random)
     }

@@ -19,6 +19,7 @@ export function localApp(
   })
   return {
     command: rest ?? app.command,
+    ...(app.args.length > 0 && { args: app.args }),
     env: app.env,
     ...(app.literalEnv && { literalEnv: app.literalEnv }),
     ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
@@ -28,6 +29,7 @@ export function localApp(
     listen: Object.fromEntries(listen),
     handover: app.handover,
     startTimeoutMs: app.startTimeout,
+    ...(app.stopTimeout !== null && { stopTimeoutMs: app.stopTimeout }),
     drainMaxMs: app.drain,
     lingerMs: app.linger,
     probes: app.health,

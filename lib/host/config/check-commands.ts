@@ -25,8 +25,10 @@ function withLongPaths(text: string): string {
 /** Takes the configuration with the variables of its environment file. */
 export function commandProblems({ app, hooks }: NodeConfig): readonly Problem[] {
   const probes = app.health.flatMap((probe) => ('run' in probe ? [probe.run] : []))
+  const withArgs = [...(app.command ?? ['program']), ...app.args]
   const commands = [
     ['app.command', app.command?.map(withLongPaths)],
+    ['app.args', app.args.length === 0 ? null : withArgs.map(withLongPaths)],
     ...probes.map((argv) => ['app.health', argv.map(withLongPaths)] as const),
     ['hooks.available', hooks.available],
     ['hooks.idle', hooks.idle],
@@ -36,7 +38,7 @@ export function commandProblems({ app, hooks }: NodeConfig): readonly Problem[] 
   return [
     ...variableProblems(app).map((text) => ({ key: 'app.env', text })),
     ...commands.flatMap(([key, argv]) => {
-      const text = argv && commandProblem(argv, key === 'app.command')
+      const text = argv && commandProblem(argv, key === 'app.command' || key === 'app.args')
       return text ? [{ key, text }] : []
     })
   ]

@@ -142,6 +142,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['app', 'healthInterval', asText],
   ['app', 'handover', asText],
   ['app', 'startTimeout', asText],
+  ['app', 'stopTimeout', asText],
   ['app', 'drain', asText],
   ['app', 'linger', asText],
   ['policy', 'tier', asNumber],

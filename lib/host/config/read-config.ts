@@ -23,6 +23,8 @@ import { knownKeys, schema, type NodeConfig } from './schema.ts'
 export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
+  /** The merged files, variables and flags, from which `config` was parsed. */
+  readonly layer?: unknown
   readonly warnings?: readonly ConfigError[]
   /** The environment file, and the variables that it sets. */
   readonly envFile?: { readonly path: string; readonly names: readonly string[] }
@@ -100,7 +102,10 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
       ? []
       : [{ ...locateKey(`app.env.${name}`, { origins, sources: all }), text }]
   })
-  const complete = await withEnvFile({ config: result.output, origins, warnings }, inputs)
+  const complete = await withEnvFile(
+    { config: result.output, origins, warnings, layer: merged },
+    inputs
+  )
   const { loaded } = complete
   if (loaded === null) return complete
   const strict = inputs.strict === true ? hostProblems(loaded.config) : []
@@ -109,6 +114,12 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
     text
   }))
   return problems.length === 0 ? complete : { loaded: null, errors: problems }
+}
+
+/** Parses the `layer` of a configuration again. Null if this version does not accept it. */
+export function parseLayer(layer: unknown): NodeConfig | null {
+  const result = v.safeParse(schema, layer)
+  return result.success ? result.output : null
 }
 
 /** Commands that do not listen work with any host. */
@@ -154,6 +165,7 @@ async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<
   const empty = Object.keys(env).length === 0 && { emptyEnvFile: origin }
   return {
     loaded: {
+      ...loaded,
       config,
       origins,
       warnings,

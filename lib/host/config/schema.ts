@@ -1,7 +1,7 @@
 /** The schema and defaults of `ota-node.toml`. */
 import * as v from 'valibot'
 import { processNamePattern } from '../../core/records/ota-json/process-names.ts'
-import { MIB } from '../../core/base/units.ts'
+import { HOUR, MIB } from '../../core/base/units.ts'
 import { isDestination } from '../../core/records/ota-json/destination.ts'
 import {
   duration,
@@ -67,10 +67,18 @@ const processName = v.pipe(
 const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
 const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
 
+/** The generated systemd unit waits this long, as for the longest `stop.timeout`. */
+const stopTimeout = v.pipe(
+  duration,
+  v.check((ms) => ms <= HOUR, 'the value must be at most "1h"')
+)
+
 // Overrides or tightens the release's settings in docs/ota-json.md.
 const app = v.strictObject({
   // Replaces `start`, as does `run -- COMMAND`. A release that lacks the command is not installed.
   command: orNull(argv),
+  // Arguments that follow those of `start` or `command`. Placeholders are filled in.
+  args: v.optional(v.array(v.string()), []),
   // The app's user, as NAME or UID:GID, instead of the daemon's. Needs a launcher that runs as
   // root.
   user: orNull(trimmedString),
@@ -92,7 +100,9 @@ const app = v.strictObject({
   healthInterval: orNull(duration), // Used if shorter than the release's.
   // Overrides the release's handover, but cannot make an exclusive one overlap.
   handover: v.optional(v.picklist(['auto', 'overlap', 'exclusive', 'proxy']), 'auto'),
-  startTimeout: orNull(duration), // Used if shorter than the release's.
+  startTimeout: orNull(duration), // Replaces the release's time to become healthy.
+  // Time from the stop signal to SIGKILL, up to an hour. Used if longer than the release's.
+  stopTimeout: orNull(stopTimeout),
   drain: orNull(duration), // Replaces `handover.drainMax`.
   linger: orNull(duration) // Replaces `handover.linger`.
 })

@@ -6,6 +6,7 @@
  * rollouts.
  */
 import { join } from 'node:path'
+import type { Manifest } from '../../core/artifact/manifest.ts'
 import { unreachable } from '../../core/base/assert.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Clock, Disk, Log } from '../../core/base/ports.ts'
@@ -17,6 +18,7 @@ import type { Event } from '../../core/cutover/events.ts'
 import type { Reason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
+import type { PartFault } from '../../core/records/node-faults.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import type { VerifiedTree } from '../workers/tree-messages.ts'
@@ -175,6 +177,11 @@ export class Deployer extends Resource {
     return this.#requireJournal().notes
   }
 
+  /** The probed ports on which another instance of the program answers. */
+  get probeFaults(): readonly PartFault[] {
+    return this.#processes?.otherInstances.faults ?? []
+  }
+
   warningsOf(release: string): readonly string[] {
     return this.#processes?.listeners.warningsOf(release) ?? []
   }
@@ -257,6 +264,11 @@ export class Deployer extends Resource {
   noteVerified(tree: VerifiedTree): void {
     this.#files.trees.noteVerified(tree)
   }
+
+  /** The signed list of an unpacked release's files, or null. */
+  readonly manifestOf = async (release: string): Promise<Manifest | null> =>
+    (await this.#files.trees.manifests.load(release, this.#options.release(release)))?.manifest ??
+    null
 
   /** Hashes an installed tree again. Returns the failure reason, or null. */
   async verify(release: string): Promise<Reason | null> {

@@ -221,10 +221,10 @@ export class SettingsHandover {
    * out, because another version of the daemon may derive it differently.
    */
   #settingsOf(spec: RunSpec): string {
-    const { env, literalEnv, overridden, argv, umask, limits, probes, selected } = spec
+    const { env, literalEnv, overridden, argv, args, umask, limits, probes, selected } = spec
     const own = this.#deps.runners.find(spec)?.localSettings?.(spec)
     return JSON.stringify(
-      [env, literalEnv, overridden && argv, own, umask, limits, probes.slice(1), selected],
+      [env, literalEnv, overridden && argv, args, own, umask, limits, probes.slice(1), selected],
       sortKeys
     )
   }

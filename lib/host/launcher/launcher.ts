@@ -24,6 +24,7 @@ import { isSendable } from './app-channel.ts'
 import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
 import { Frontend } from './frontend.ts'
+import { describeKill, recordKill, type KillListener } from './kill-log.ts'
 import { Incarnation } from './incarnation.ts'
 import {
   backlogOf,
@@ -84,6 +85,11 @@ export class Launcher {
   /** Resolves with the exit code of the launcher. */
   readonly ended: Promise<number>
 
+  readonly #onKilled: KillListener = (kill) => {
+    recordKill(this.#config.home, { atMs: Date.now(), ...kill })
+    this.#log('app-killed', { ...kill, text: describeKill(kill) })
+  }
+
   constructor(config: LaunchConfig, log: Log, onOutput: OutputListener = noop) {
     this.#config = config
     this.#log = log
@@ -99,6 +105,7 @@ export class Launcher {
       pids: this.#pids,
       confinement: this.#confinement,
       incarnation: () => this.#counter().last,
+      onKilled: this.#onKilled,
       output: (bytes, release) => {
         this.#output?.writeLines(bytes, release)
         this.#onOutput('further', bytes)
@@ -145,7 +152,7 @@ export class Launcher {
   /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
   async start(): Promise<void> {
     this.#run.take()
-    const strays = await endStrays(this.#pids, strayGraceMs)
+    const strays = await endStrays(this.#pids, strayGraceMs, this.#onKilled)
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
@@ -238,6 +245,7 @@ export class Launcher {
       block: (ports) => this.#front.block(name, ports),
       sweep: async () => await this.#confinement.sweep(name),
       oom: async (signal) => await this.#confinement.oom(name, signal),
+      onKilled: this.#onKilled,
       onExit: () => {
         this.#front.setSplit(null)
         return this.#rollBack(name)
@@ -327,10 +335,10 @@ export class Launcher {
         this.#armed = null
         return {}
       case 'end':
-        this.#endSlot(parseSlot(slot), parseShutdownOptions(request))
+        this.#endSlot(parseSlot(slot), parseShutdownOptions(request), request['isUnused'] === true)
         return {}
       case 'manners':
-        this.#ending = parseShutdownOptions(request)
+        this.#setEnding(parseShutdownOptions(request), slot)
         return {}
       case 'processes':
         return this.#processes.perform(request)
@@ -379,14 +387,22 @@ export class Launcher {
     if (restartOrder !== null) this.#saved.save(restartOrder, ending)
   }
 
-  #endSlot(name: 'a' | 'b', how: ShutdownOptions): void {
+  /** Applies to the processes that start from now on, and to the one in `slot`, if that is given. */
+  #setEnding(how: ShutdownOptions, slot: unknown): void {
+    this.#ending = how
+    if (slot === undefined) return
+    this.#slots[parseSlot(slot)].ending = how
+    this.#saveApp(parseSlot(slot))
+  }
+
+  #endSlot(name: 'a' | 'b', how: ShutdownOptions, isUnused: boolean): void {
     const slot = this.#slots[name]
     const release = slot.view()?.release
     if (release !== undefined) this.#saved.ended(release)
     this.#saveApp(name === 'a' ? 'b' : 'a')
     this.#front.setSplit(null)
     this.#processes.onEnd(name)
-    void slot.end(how)
+    void slot.end(how, isUnused)
   }
 
   #send(name: 'a' | 'b', line: string): boolean {

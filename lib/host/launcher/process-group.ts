@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { findTagged, isRunningWithTag, signalEach } from '../system/process-tag.ts'
 import { listPids, readStat } from '../system/proc.ts'
 import { removePidFile, listPidFiles, type StopOptions } from './pid-files.ts'
+import type { KillListener } from './kill-log.ts'
 import { ProcessTree } from './process-tree.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
@@ -15,22 +16,32 @@ const childrenGraceMs = 10_000
  * Stops the processes that an earlier launcher left running. `graceMs` applies to a process for
  * which that launcher recorded no grace period.
  */
-export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
+export async function endStrays(
+  folder: string,
+  graceMs: number,
+  onKilled?: KillListener
+): Promise<readonly number[]> {
   const pidFiles = listPidFiles(folder)
   await Promise.all(
     pidFiles.map(async ({ name, pid, stop }) => {
-      if (pid !== null) await stopCommand(pid, stop ?? { signal: 'SIGTERM', graceMs })
-      else await stopDescendants(stop?.tag, stop?.graceMs ?? 0)
+      const wasKilled = await (pid === null
+        ? stopDescendants(stop?.tag, stop?.graceMs ?? 0)
+        : stopCommand(pid, stop ?? { signal: 'SIGTERM', graceMs }))
+      if (wasKilled && stop !== null && (name === 'a' || name === 'b'))
+        onKilled?.({ release: null, process: null, graceMs: stop.graceMs })
       removePidFile(folder, name)
     })
   )
   return pidFiles.flatMap(({ pid }) => pid ?? [])
 }
 
-/** Stops a command that leads a process group, and all that it has started. */
-export async function stopCommand(pid: number, options: StopOptions): Promise<void> {
-  if (options.target === 'process') await stopTree(new ProcessTree(pid, options.tag), options)
-  else await stopGroup(pid, options)
+/**
+ * Stops a command that leads a process group, and all that it has started. Like the other functions
+ * that stop processes, it returns true if one of them had to be killed.
+ */
+export async function stopCommand(pid: number, options: StopOptions): Promise<boolean> {
+  if (options.target !== 'process') return await stopGroup(pid, options)
+  return await stopTree(new ProcessTree(pid, options.tag), options)
 }
 
 /**
@@ -40,14 +51,15 @@ export async function stopCommand(pid: number, options: StopOptions): Promise<vo
 export async function stopTree(
   tree: ProcessTree,
   { signal, graceMs, tag }: StopOptions
-): Promise<void> {
+): Promise<boolean> {
   if (graceMs > 0) {
     await withDeadline(graceMs, async (until) => await tree.stop(signal, until))
     const extraMs = Math.min(graceMs, childrenGraceMs)
     await withDeadline(extraMs, async (until) => await tree.stopChildren(signal, until))
   }
+  const remains = graceMs > 0 && tree.roots().length > 0
   if (tree.hasGroup) await stopGroup(tree.pid, { signal: 'SIGKILL', graceMs: 0 })
-  await stopDescendants(tag, 0)
+  return (await stopDescendants(tag, 0)) || remains
 }
 
 /** Waits for `work`, but at most for `timeMs`. Its signal is then aborted. */
@@ -71,44 +83,50 @@ export async function withDeadline(
 export async function stopGroup(
   group: number,
   { signal, graceMs, tag }: StopOptions
-): Promise<void> {
+): Promise<boolean> {
   const deadline = performance.now() + graceMs
+  let remains = false
   if (signalGroup(group, signal)) {
     // A stopped process cannot handle the signal.
     signalGroup(group, 'SIGCONT')
-    await waitUntilEmpty(group, graceMs)
+    remains = !(await waitUntilEmpty(group, graceMs))
     if (signalGroup(group, 'SIGKILL')) await waitUntilEmpty(group, killWaitMs)
   }
-  await stopDescendants(tag, deadline - performance.now())
+  return (await stopDescendants(tag, deadline - performance.now())) || remains
 }
 
 /** Stops every process that has an app's tag: with SIGTERM if there is time, then with SIGKILL. */
-export async function stopDescendants(tag: number | undefined, graceMs: number): Promise<void> {
-  if (tag === undefined) return
+export async function stopDescendants(tag: number | undefined, graceMs: number): Promise<boolean> {
+  if (tag === undefined) return false
+  let wasKilled = false
   const termDeadline = performance.now() + Math.max(0, graceMs)
   let pids = findTagged(tag)
   if (graceMs > 0) signalEach(pids, 'SIGTERM')
   while (pids.length > 0 && performance.now() < termDeadline + killWaitMs) {
     const isLate = performance.now() >= termDeadline
-    if (isLate) signalEach(pids, 'SIGKILL')
+    if (isLate && signalEach(pids, 'SIGKILL')) wasKilled = true
     await sleep(pollMs)
     // They may have forked, but a scan reads every process of the host.
     if (isLate || !pids.some((pid) => isRunningWithTag(pid, tag))) pids = findTagged(tag)
   }
+  return wasKilled
 }
 
-async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
+/** False if the time ran out. */
+async function waitUntilEmpty(group: number, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs
   let member: number | undefined = group
-  while (performance.now() < deadline && signalGroup(group, 0)) {
+  while (signalGroup(group, 0)) {
     // Zombies accept signals too, and a container without an init never reaps them.
     if (process.platform === 'linux' && !isRunningIn(group, member)) {
       // A scan misses a member that forks and exits during it, so an empty one is repeated.
       member = findMember(group) ?? findMember(group)
-      if (member === undefined) return
+      if (member === undefined) return true
     }
+    if (performance.now() >= deadline) return false
     await sleep(pollMs)
   }
+  return true
 }
 
 function findMember(group: number): number | undefined {

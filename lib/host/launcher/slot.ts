@@ -26,6 +26,7 @@ import { SlotMeter } from './measure/slot-meter.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts, type EarlyStop } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
+import type { KillListener } from './kill-log.ts'
 import { PortGuard } from './port-guard.ts'
 import { stopCommand, stopDescendants, stopGroup } from './process-group.ts'
 import {
@@ -71,6 +72,7 @@ export interface SlotOptions {
   readonly oom: (signal: string | null) => Promise<'own' | 'machine' | null>
   /** Called right after an unexpected exit; true if another slot took over. */
   readonly onExit: () => boolean
+  readonly onKilled?: KillListener
 }
 
 /** Part of `allMs` reserved for the app to close its files. */
@@ -101,6 +103,8 @@ export class AppSlot {
   #startedMs = 0
   #timer: NodeJS.Timeout | null = null
   #exitWaiters: (() => void)[] = []
+  /** The process whose kill needs no further report. Several requests can be stopping it at once. */
+  #skipsKillReport: Started | null = null
   /** Clean-up after the previous process. */
   #cleanup: Promise<unknown> = Promise.resolve()
 
@@ -220,13 +224,20 @@ export class AppSlot {
     return name === 'SIGKILL' ? signalGroup(child.pid, name) : child.kill(name)
   }
 
-  /** Drains if asked, signals, kills the group if needed, and emits `ended`. */
-  async end({ drain, graceMs, allMs = Infinity }: ShutdownOptions): Promise<void> {
+  /**
+   * Drains if asked, signals, kills the group if needed, and emits `ended`. A process that
+   * `isUnused` has no data to lose, so its kill is not reported.
+   */
+  async end(
+    { drain, graceMs, allMs = Infinity }: ShutdownOptions,
+    isUnused = false
+  ): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#restart = false
     const leader = this.#leader
     const order = this.#order
     const target = this.#target
+    if (isUnused) this.#skipsKillReport = leader
     this.#status = 'ending'
     this.meter.setStopping(true)
     let stopped: Promise<void> | undefined
@@ -262,7 +273,10 @@ export class AppSlot {
     if (this.#leader !== leader || leader?.child.pid === undefined) return
     const { child, tag } = leader
     const how = { signal: order?.signal ?? 'SIGTERM', target: order?.stopTarget, graceMs, tag }
-    await stopCommand(leader.child.pid, how)
+    if ((await stopCommand(leader.child.pid, how)) && this.#skipsKillReport !== leader) {
+      this.#skipsKillReport = leader
+      this.#options.onKilled?.({ release: order?.release ?? null, process: null, graceMs })
+    }
     if (this.#child === child) await this.#waitForExit()
     void closeOutput(leader)
   }

@@ -42,6 +42,8 @@ export interface TcpListener {
   readonly port: number
   /** As `readDescriptorTargets` names it. */
   readonly socket: string
+  /** The user who created it. */
+  readonly uid: number
 }
 
 /** `USER_HZ` is 100 on every architecture that Node supports. */
@@ -240,11 +242,16 @@ function readUntilConnection(table: string): string {
 }
 
 function parseListeners(tables: string): readonly TcpListener[] {
-  const lines = tables.matchAll(/^ *\d+: (\w+):(\w+) \S+ 0A(?: +\S+){5} +(\d+)/gm)
-  return [...lines].map(([, words = '', port = '', inode]) => {
+  const lines = tables.matchAll(/^ *\d+: (\w+):(\w+) \S+ 0A(?: +\S+){3} +(\d+) +\S+ +(\d+)/gm)
+  return [...lines].map(([, words = '', port = '', uid, inode]) => {
     const bytes = Buffer.from(words, 'hex')
     const address = (endianness() === 'LE' ? bytes.swap32() : bytes).toString('hex')
-    return { address, port: Number.parseInt(port, 16), socket: `socket:[${inode}]` }
+    return {
+      address,
+      port: Number.parseInt(port, 16),
+      socket: `socket:[${inode}]`,
+      uid: Number(uid)
+    }
   })
 }
 

@@ -24,6 +24,7 @@ import { realDisk } from '../../../host/system/disk.ts'
 
 const durations = new Set([
   'app.startTimeout',
+  'app.stopTimeout',
   'app.drain',
   'app.linger',
   'app.healthInterval',

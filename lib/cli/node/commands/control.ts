@@ -4,6 +4,8 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { describeAlarm } from '../views/alarms.ts'
 import { formatPlainStatus } from '../views/plain-status.ts'
+import { forOperator, withoutSignersAdvice } from '../views/operator-hints.ts'
+import { formatReleaseDetails } from '../views/release-details.ts'
 import { formatStatus } from '../views/status.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { NodeWhy } from '../views/why.ts'
@@ -14,11 +16,12 @@ import { MINUTE } from '../../../core/base/units.ts'
 export async function status(context: CommandContext): Promise<CommandResult> {
   const view = await askDaemon<NodeStatus & OutputValue>(context, '/status')
   const format = context.out.options.long ? formatStatus : formatPlainStatus
-  const lines = format(view, Date.now())
+  const advise = view.isPublic === true ? withoutSignersAdvice : String
+  const lines = format(forOperator(view), Date.now()).map((line) => advise(line))
   context.out.result('status', view, context.out.completeHints(lines.join('\n')))
   const { worst } = view
   if (worst === null) return { data: view }
-  return { data: view, code: worst, message: describeAlarm(worst, view) }
+  return { data: view, code: worst, message: advise(describeAlarm(worst, view)) }
 }
 
 /** `ota-node why`. */
@@ -27,10 +30,12 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   const { formatWhy } = await import('../views/why.ts')
   const path = `/why/${encodeURIComponent(context.args[0] ?? '')}`
   const view = await askDaemon<NodeWhy & OutputValue>(context, path)
-  const { hint } = view
+  const { hint, details } = view
   const lines = formatWhy(view, context.out.options)
   const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')
-  return context.out.conclude('why', view, context.out.completeHints(text))
+  // The release's notes and paths are not hints, and must not be completed.
+  const about = details ? ['', ...formatReleaseDetails(details, context.out.options.long)] : []
+  return context.out.conclude('why', view, [context.out.completeHints(text), ...about].join('\n'))
 }
 
 /** `ota-node restart`. An upgrade that is under way finishes first. */

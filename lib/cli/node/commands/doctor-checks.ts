@@ -13,6 +13,8 @@ import { emptiedEnvFileWarnings } from '../emptied-env-file.ts'
 import { resolveConfigFile, resolveHome, askDaemon } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
+import { isPrivate } from '../../../core/records/authority/privacy.ts'
+import { remedyForOperator } from '../views/operator-hints.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
 import { withInviteSettings } from '../../../daemon/identity/invite-settings.ts'
@@ -58,7 +60,19 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
     ...(loaded.warnings ?? []).map(formatConfigError)
   ].map((text) => finding('config', 'warn', text))
   const dht = [status && checkDht(status)].filter((found) => found !== null)
-  return [configOk, ...ignored, ...envFile, ...machine, ...jailed, ...builds, ...network, ...dht]
+  const all = [
+    configOk,
+    ...ignored,
+    ...envFile,
+    ...machine,
+    ...jailed,
+    ...builds,
+    ...network,
+    ...dht
+  ]
+  const trust = trustState?.trust?.body
+  if (trust === undefined || isPrivate(trust)) return all
+  return all.map((found) => ({ ...found, next: found.next && remedyForOperator(found.next) }))
 }
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */

@@ -3,16 +3,20 @@ import { statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import { OtaError } from '../../../core/base/errors.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import { readConfig } from '../../../host/config/read-config.ts'
 import { launchedUser } from '../../../daemon/run/launched-user.ts'
 import { Home } from '../../../host/deploy/home/home.ts'
 import { markInUse } from '../../../host/deploy/home/running-commands.ts'
 import { runners } from '../../../host/deploy/runners/registry.ts'
-import { spawnOrder } from '../../../host/deploy/spec/environment.ts'
+import { pathExpander, spawnOrder } from '../../../host/deploy/spec/environment.ts'
 import { readInstallation, type Installation } from '../../../host/deploy/spec/installation.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
+
+/** Braces have other meanings too, as in a program for jq or awk. This is clearly meant as a path. */
+const pathArgument = /^-[\w-]+=\{(?:state|config|tree)\}|^\{(?:state|config|tree)\}\//
 
 export async function exec(context: CommandContext): Promise<CommandResult> {
   const argv = [...context.args, ...(context.rest ?? [])]
@@ -22,6 +26,12 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   const installed = await findInstallation(context)
   const { home, spec, gen, paths } = installed
   if (context.dryRun) return { message: `would run ${argv.join(' ')} in ${paths.tree}` }
+  const isLiteral = !context.flags.has('expand')
+  const unfilled = isLiteral ? argv.find((word) => pathArgument.test(word)) : undefined
+  if (unfilled !== undefined)
+    context.out.warn(
+      `${escapeText(unfilled)} is passed as it is; to fill it in, use: ota-node exec --expand`
+    )
   const unmark = markInUse(home, spec.release)
   const terminals = [0, 1, 2].filter((fd) => isatty(fd))
   const { TERM } = context.terminal.env
@@ -32,8 +42,12 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   const bounds = { timeMs: context.timeoutMs ?? Infinity, isAttached: true }
   const order = spawnOrder(app.spec, gen, paths)
   const { end, output } = await (
-    runners.of(spec).program?.run(app, argv, { ...bounds, isLiteral: true }) ??
-    home.commands.run(argv, { ...bounds, cwd: order.cwd, env: order.env })
+    runners.of(spec).program?.run(app, argv, { ...bounds, isLiteral }) ??
+    home.commands.run(isLiteral ? argv : argv.map(pathExpander(paths)), {
+      ...bounds,
+      cwd: order.cwd,
+      env: order.env
+    })
   ).finally(unmark)
   // An ordinary exit fails to restore the settings of a terminal that has hung up.
   if (!terminals.every((fd) => isatty(fd)))

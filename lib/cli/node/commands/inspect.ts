@@ -9,7 +9,8 @@ import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatFleet } from '../views/fleet-versions.ts'
 import type { FleetView } from '../../../daemon/status/fleet-versions.ts'
-import { parseHistory } from '../views/history.ts'
+import { readKills } from '../../../host/launcher/kill-log.ts'
+import { parseHistory, withKills } from '../views/history.ts'
 import { resolveHome, askDaemon } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
@@ -44,7 +45,8 @@ export async function history(context: CommandContext): Promise<CommandResult> {
       hint: 'specify the home of a node that has run: --home DIR'
     })
   }
-  const { rows, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
+  const { rows: steps, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
+  const rows = withKills(steps, readKills(home))
   const labelOf = await loadLabels(home)
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
   const width = Math.max(0, ...labelled.map(({ label }) => escapeText(label).length))

@@ -10,11 +10,13 @@ import type { Log } from '../../../core/base/ports.ts'
 import { hasSelfUpdate } from '../../../host/config/self-update.ts'
 import {
   formatConfigError,
+  readConfig,
   requireValid,
   validateConfig,
   type ConfigInputs,
   type LoadedConfig
 } from '../../../host/config/read-config.ts'
+import type { WorkingSettings } from '../../../daemon/run/working-settings.ts'
 import { VERSION } from '../../../core/base/package-version.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
@@ -165,7 +167,47 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   if (context.terminal.env[noticeVariable] === '1') return await announceShutdown(context)
   const log = await createLog(context)
   await saveInviteFlags(context, log)
-  const loaded = await loadOnlineConfig(context)
+  const settings = await openWorkingSettings(context)
+  const previous = await settings.previous()
+  const attempt: Attempt = { log, settings, loaded: null, hasStarted: false }
+  try {
+    // With settings to fall back to, a missing env file is not waited for.
+    attempt.loaded = await (previous ? readConfig(configInputs(context)) : loadConfig(context))
+    await runWith(context, attempt.loaded, attempt)
+  } catch (error) {
+    const { loaded, hasStarted } = attempt
+    if (previous === null || hasStarted || !isOtaError(error, 'CONFIG_INVALID')) throw error
+    // Then the cause is not a setting.
+    if (loaded !== null && JSON.stringify(loaded.layer) === JSON.stringify(previous.layer))
+      throw error
+    log('config-not-in-force', { message: `${error.message}; the previous settings are kept` })
+    settings.fallBack(error.message, loaded)
+    await runWith(context, previous, attempt)
+  }
+  return {}
+}
+
+/** A start of the daemon, and how far it has come. */
+interface Attempt {
+  readonly log: Log
+  readonly settings: WorkingSettings
+  loaded: LoadedConfig | null
+  hasStarted: boolean
+}
+
+async function openWorkingSettings(context: CommandContext): Promise<WorkingSettings> {
+  const module = await import('../../../daemon/run/working-settings.ts')
+  const { realDisk } = await import('../../../host/system/disk.ts')
+  return new module.WorkingSettings(realDisk(), resolveHome(context), configInputs(context))
+}
+
+async function runWith(
+  context: CommandContext,
+  own: LoadedConfig,
+  attempt: Attempt
+): Promise<void> {
+  const { log, settings } = attempt
+  const loaded = await withInviteAddresses(context, own)
   const { config, origins, warnings = [] } = loaded
   for (const warning of warnings) log('env-file-ambiguous', { text: formatConfigError(warning) })
   const { runDaemon } = await import('../../../daemon/run/run-daemon.ts')
@@ -177,25 +219,29 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
     const { orderOwnService } = await import('../../../daemon/systemd/stop-order.ts')
     void orderOwnService(config.app.allowActivate, log)
   }
-  let hasStarted = false
+  let saved: Promise<void> | null = null
   await runDaemon(home, config, {
     log: (event, facts) => {
-      hasStarted ||= event === 'ready'
+      attempt.hasStarted ||= event === 'ready'
+      if (event === 'ready') saved ??= settings.save(own)
       log(event, facts)
     },
     signal,
     rest,
     origins,
+    settings,
     readConfig: async () => (await validateConfig(configInputs(context))).loaded
-  }).catch((error: unknown) => {
-    throw hasStarted ? error : toFinalError(error, home)
   })
-  return {}
+    .finally(async () => await saved)
+    .catch((error: unknown) => {
+      throw attempt.hasStarted ? error : toFinalError(error, home)
+    })
 }
 
 async function announceShutdown(context: CommandContext): Promise<CommandResult> {
+  const working = await (await openWorkingSettings(context)).previous()
   // An env file that is missing is not waited for.
-  const loaded = requireValid(await validateConfig(configInputs(context)))
+  const loaded = working ?? (await readConfig(configInputs(context)))
   const { config } = await withInviteAddresses(context, loaded)
   const { giveShutdownNotice } = await import('../../../daemon/run/shutdown-notice.ts')
   await giveShutdownNotice(resolveHome(context), config, noop)

@@ -41,7 +41,10 @@ a failed shadow run or hook, see ota-node why.`,
     description: `Runs a command with the installed release's user, folder and environment, or in
 a new container of its image, and exits with the command's code. The command can use your
 terminal, and an upgrade does not interrupt the command.`,
-    examples: ['sh', 'bin/rails console'],
+    flags: {
+      expand: toggle('fill in placeholders such as {state} in the arguments, as in "start"')
+    },
+    examples: ['sh', 'bin/rails console', '--expand du -sh {state}'],
     args: { min: 0, max: Infinity, what: 'a command' },
     rest: true,
     run: async (context) => (await import('../commands/exec.ts')).exec(context)
@@ -79,7 +82,8 @@ disk (30), on hold or halted (17). On a server with several nodes, it shows all 
     name: 'why',
     synopsis: ['[RELEASE]'],
     description: `Explains why a release is or is not installed, listing the unmet conditions.
---long lists every condition. It also shows this node's position in the rollout order, and the
+With RELEASE, it also shows that release's signers and notes, its folder, and which files and settings
+differ from the running release. --long lists every condition. It also shows this node's position in the rollout order, and the
 signers' random values from which that position is computed.`,
     examples: ['r8qqpy5c'],
     args: { min: 0, max: 1, what: 'one release' },

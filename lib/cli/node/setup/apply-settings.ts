@@ -91,7 +91,8 @@ export async function replaceDaemon(
     process.kill(launcher, 'SIGUSR2')
     while (daemon() === old) await sleep(pollMs, undefined, { signal: context.signal })
   }
-  await waitForDaemon(context, change)
+  const { configMistake } = await waitForDaemon(context, change)
+  if (configMistake?.isReloaded === true) throw new OtaError('CONFIG_INVALID', configMistake.text)
 }
 
 async function waitForOutcome(context: CommandContext, unit: StartedUnit): Promise<SettingsView> {

@@ -9,6 +9,7 @@ import { queryStatus } from '../../../daemon/systemd/readiness.ts'
 import { isActive, journalTail } from '../../../daemon/systemd/service-manager.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
+import { probeFault } from '../../../core/records/node-faults.ts'
 import { isServing } from '../../../daemon/status/app-state.ts'
 import type { WhyView } from '../../../daemon/node/views/views.ts'
 import type { CommandContext } from '../../shared/program.ts'
@@ -139,6 +140,12 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
     const hint = 'run setup again with other --processes'
     return { ...failure('starting the app', 0, 'CONFIG_INVALID', message), hint }
   }
+  const probe = probeFault(status.faults?.parts)
+  if (running !== null && probe !== undefined) {
+    // The app runs, so `setup` succeeds, with a warning.
+    const message = `${escapeText(running.label) || 'the app'} is running, but cannot be probed`
+    return { phase: 'starting the app', finalAfterMs: settleMs, code: null, message }
+  }
   if (running !== null && isServing(status)) {
     const message = `${escapeText(running.label) || 'the app'} is serving`
     return slot?.state === 'doubled'
@@ -151,7 +158,8 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
   if (running !== null)
     return failure('starting the app', null, 'TIMEOUT', 'the app is not healthy')
   if (status.quarantine.some(({ release }) => release === why.release) && status.state === 'idle') {
-    const hint = 'release a fix, or correct the machine or settings and run setup again'
+    const hint =
+      'the signers must release a fix, or correct the machine or settings and run setup again'
     return { ...failure('the app failed', settleMs, 'APP_DOWN', 'the app did not start'), hint }
   }
   if (status.state === 'waiting' && operatorConditions.includes(why.first ?? '')) {

@@ -1,12 +1,14 @@
 import type { Code } from '../../../core/base/error-codes.ts'
 import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
+import { probeFault, type NodeFaults } from '../../../core/records/node-faults.ts'
 
 /** The meaning and remedy of each alarm code, as shown by `status`. */
 const descriptions: Partial<Readonly<Record<Code, string>>> = {
   TRUST_FORK: 'two valid trusts conflict: installs are blocked until both sides sign a new trust',
   TRUST_EXPIRED: 'the trust has expired: installs are blocked until the signers renew it',
   TRUST_UNSETTLED: 'no trust received yet, or too few sources agree on the latest one',
-  EQUIVOCATION: 'two releases have the same number: both are blocked, publish a higher number',
+  EQUIVOCATION:
+    'two releases have the same number: both are blocked until the signers publish a higher one',
   FEED_FORK: 'a feed has two conflicting histories and was dropped; other feeds still work',
   FEED_JUNK: 'a feed contains invalid data and was dropped; other feeds still work',
   FEED_DEAD: 'a feed has been unavailable for days: a new trust should replace it',
@@ -28,7 +30,7 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
     'the installed release does not support an active era: the app waits for one that does',
   HASH_MISMATCH: 'files of the running release were modified: investigate; a restart restores them',
   NOT_PERSISTED:
-    'the app wrote into its release folder, and the next release will not see those files: list them under "persist" in ota.json, or delete them',
+    'the app wrote into its release folder, and the next release will not see those files; delete them if they are not needed; otherwise list them under "persist" in ota.json',
   HEALTH_FAILED: 'the app is failing its health probes: see log/app.log in the home',
   CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
   APP_DOWN: 'the app is not running: see ota-node why',
@@ -44,9 +46,14 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
 export const noPreviousText = 'the release failed, and there is no previous version'
 
 /** Returns the description of an alarm, or a pointer to the documentation. */
-export function describeAlarm(code: string, node?: OtherReleases): string {
+export function describeAlarm(
+  code: string,
+  node?: OtherReleases & { readonly faults?: NodeFaults }
+): string {
+  if (code === 'HEALTH_FAILED' && probeFault(node?.faults?.parts) !== undefined)
+    return "the app's health is unknown: another instance answers its probes; see --listen"
   if (code === 'TAKE_BACK_FAILED' && node !== undefined && hasOnlyOneRelease(node))
-    return `${noPreviousText}: release a fix, or correct the machine or its settings`
+    return `${noPreviousText}: wait for the signers to release a fix, or correct the machine or its settings`
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
 }
 

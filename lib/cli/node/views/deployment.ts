@@ -43,6 +43,8 @@ export function deploymentRows(view: DeploymentView): Row[] {
   }
   for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
+  if (view.ownArguments !== undefined)
+    rows.push(['arguments', `${view.ownArguments} added by the operator`])
   const byUser = user === null ? 'none: app and daemon share a user' : `user ${user}`
   rows.push(['isolation', escapeText(view.isolation ?? byUser)])
   if (limits !== null) rows.push(['limits', limitsText(limits)])

@@ -22,7 +22,7 @@ export function formatFleet(view: FleetView, nowMs = Date.now()): readonly strin
   return [
     `${size}, ${method}${earlier}`,
     ...formatTable([head, ...rows]),
-    `as of ${age}: nodes report hourly; publishers see the current state with: ota-publish nodes`
+    `as of ${age}: nodes report hourly`
   ]
 }
 

@@ -4,6 +4,7 @@ import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { EDGES } from '../../../core/cutover/edges/edge-numbers.ts'
 import { shadowOutcome, type ShadowReport } from '../../../host/deploy/shadow/report.ts'
+import { describeKill, type Kill } from '../../../host/launcher/kill-log.ts'
 import type { JournalLine } from '../../../core/records/journal-line.ts'
 import { decodeJournal } from '../../../core/records/journal.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
@@ -75,6 +76,20 @@ export function parseHistory(
   // A later base line only restates the state, as after a clock jump.
   const shown = lines.filter(({ tag }, index) => tag !== 'base' || index === 0)
   return { rows: shown.flatMap((line) => toEntry(line, reports) ?? []), fault }
+}
+
+/** Inserts the kills by their time. The journal keeps its order, even where the clock was set back. */
+export function withKills(
+  rows: readonly HistoryEntry[],
+  kills: readonly Kill[]
+): readonly HistoryEntry[] {
+  const merged = [...rows]
+  for (const kill of kills) {
+    const { atMs, release } = kill
+    const index = merged.findLastIndex((row) => row.atMs <= atMs) + 1
+    merged.splice(index, 0, { atMs, release, what: 'killed', text: describeKill(kill) })
+  }
+  return merged
 }
 
 /** The journal has one value for skipped and inconclusive; the report tells them apart. */

@@ -17,6 +17,7 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
+import { probeFault } from '../../../core/records/node-faults.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
@@ -57,7 +58,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     rows.push(['rehearsal', `shadow ${outcome}, egress ${phoneHome}`])
   }
   if (view.app !== null) {
-    rows.push(['app', appText(view.app)])
+    rows.push(['app', appText(view.app, probeFault(view.faults?.parts) === undefined)])
     if (view.app.says) rows.push(['', `says: ${escapeText(view.app.says)}`])
   }
   if (view.variables) rows.push(['variables', escapeText(describeVariables(view.variables.state))])
@@ -132,9 +133,13 @@ const healthSuffixes = {
   down: ''
 } as const
 
-function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>): string {
+function appText(
+  { pid, restarts, lost, health }: NonNullable<StatusView['app']>,
+  isProbed: boolean
+): string {
   const process = pid === null ? 'not running' : `pid ${pid}`
   const counts = `${pluralize(restarts, 'restart')}, ${pluralize(lost, 'request')} cut`
+  if (!isProbed && health === 'starting') return `${process}, ${counts}, health unknown`
   return `${process}, ${counts}${health === undefined ? '' : healthSuffixes[health]}`
 }
 

@@ -95,8 +95,10 @@ const warnings: typeof formatters = {
   'stop-order-failed': ownText,
   'notify-failed': ownText,
   'hook-timing': ownText,
+  'app-killed': ownText,
+  'other-instance': ownText,
   'files-not-persisted': ({ path }) =>
-    `the app wrote ${path}, which the next release will not see: list it under "persist" in ota.json`
+    `the app wrote ${path}, which the next release will not see unless its signers list it under "persist"`
 }
 
 /** Events that `journalctl -p warning` shows. */

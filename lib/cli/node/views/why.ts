@@ -19,6 +19,8 @@ import { checkProof, deriveSeed } from '../../../core/trust/draw.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import { formatShare } from '../../../core/base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
+import type { ReleaseDetails } from '../../../daemon/status/release-details.ts'
+import { withoutSignersAdvice } from './operator-hints.ts'
 import { formatParamChanges } from './deployment.ts'
 
 /** The response to `GET /why` on the control socket. */
@@ -30,13 +32,23 @@ export interface NodeWhy extends WhyView {
   readonly failures?: readonly Failure[]
   readonly finding?: ShownFailure
   readonly refusedVariables?: ShownFailure
+  /** Present if the request names a release. */
+  readonly details?: ReleaseDetails
+  /** Set in a public or open network, whose operators have no keys. */
+  readonly isPublic?: true
+}
+
+/** Formats the answer of `ota-node why` for those who operate this node. */
+export function formatWhy(view: NodeWhy, options: { readonly long: boolean }): readonly string[] {
+  const lines = whyLines(view, options)
+  return view.isPublic === true ? lines.map(withoutSignersAdvice) : lines
 }
 
 /**
- * Formats `ota-node why`: a summary, then the unmet and unchecked conditions. With `long`, lists
+ * A summary, then the unmet and unchecked conditions. With `long`, lists
  * every condition in evaluation order, then the node's rollout position and its proof.
  */
-export function formatWhy(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
+function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
   const { conditions, params, queued } = view
   const next = queued === undefined ? [] : [`next: ${formatQueuedRelease(queued)}`]
   const head = [

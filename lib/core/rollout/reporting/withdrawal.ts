@@ -13,6 +13,7 @@ const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
 /** A withdrawn node takes part again as soon as this is no longer true. */
 export function mustWithdraw(context: RolloutContext): boolean {
   if (hasHostFault(context) || hasFailedFirstShadow(context)) return true
+  if (context.input.node.health?.isUnprobed === true) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
   return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
 }

@@ -204,6 +204,8 @@ export interface Health {
   readonly isUndecided?: boolean
   /** The app is failing because of the host, which says nothing about the release. */
   readonly isHostFault?: boolean
+  /** Another instance answers the app's probes, so the node cannot vouch for any release. */
+  readonly isUnprobed?: boolean
 
   /** The main process serves, but not every process is known to work. */
   readonly isUnproven?: boolean

@@ -4,6 +4,7 @@ import { MINUTE } from '../../../core/base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../../core/evidence/offer-results.ts'
 import { isRetrying } from '../../../core/evidence/reports/reporter.ts'
 import { wireVersions } from '../../../core/records/frames/version-exchange.ts'
+import { probeFault, type PartFault } from '../../../core/records/node-faults.ts'
 import { isCrashLoop } from '../../../core/cutover/restart-backoff.ts'
 import { reasonCode } from '../../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
@@ -93,6 +94,14 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     pids: options.pids,
     alarms
   }
+}
+
+/** While another instance answers the probes, the app has not been seen to be healthy. */
+export function withProbeFault(status: StatusView, parts: readonly PartFault[]): StatusView {
+  const { app, worst } = status
+  if (probeFault(parts) === undefined || app?.health !== 'well') return status
+  const codes = worst === null ? ['HEALTH_FAILED'] : [worst, 'HEALTH_FAILED']
+  return { ...status, app: { ...app, health: 'starting' }, worst: mostSevere(codes) }
 }
 
 function releaseView(trustState: TrustState, name: string | null): ReleaseView | null {

@@ -44,7 +44,7 @@ export function listenNote(
     const shown = [...new Set(found.map(addressOf))].slice(0, shownMax).join(' and ')
     const remedy = isAssigned
       ? `it must listen on ${host} and the port in $${portVariable(name, index)}`
-      : `it must listen on ${host === '127.0.0.1' ? address : `0.0.0.0:${port}`}, or the port under "listen" in ota.json must change`
+      : `it must listen on ${host === '127.0.0.1' ? address : `0.0.0.0:${port}`}; if that is this machine's own choice, pass --listen ${name}=tcp:HOST:PORT; otherwise the port under "listen" in ota.json must change`
     return `it listens on ${shown}, but ${remedy}`
   }
   return null
@@ -65,7 +65,7 @@ function addressOf(listener: TcpListener): string {
   return `${host.includes(':') ? `[${host}]` : host}:${listener.port}`
 }
 
-function hostOf({ address }: TcpListener): string {
+export function hostOf({ address }: TcpListener): string {
   const ipv4 = /^(?:0{20}ffff)?(.{8})$/.exec(address)?.[1]
   if (ipv4 !== undefined) return Buffer.from(ipv4, 'hex').join('.')
   return new SocketAddress({ address: address.replaceAll(/.{4}(?!$)/g, '$&:'), family: 'ipv6' })

@@ -29,6 +29,15 @@ interface HealthSettings extends Pick<
   readonly startPollMs?: number
 }
 
+interface MonitoredTarget extends ProbeTarget {
+  readonly gate?: () => HealthGate
+  /** Whether a probe has reached another instance of the program. Its failure then does not count. */
+  readonly isOtherInstance?: (
+    probe: HealthSettings['probes'][number],
+    hasPassed: boolean
+  ) => boolean
+}
+
 const openGate: HealthGate = { isReady: true, isBad: false, isOpen: true, requiredPasses: 1 }
 
 /**
@@ -38,7 +47,7 @@ const openGate: HealthGate = { isReady: true, isBad: false, isOpen: true, requir
 export class HealthMonitor {
   readonly #clock: Clock
   readonly #spec: HealthSettings
-  readonly #target: ProbeTarget
+  readonly #target: MonitoredTarget
   readonly #onChange: (change: HealthChange) => void
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
@@ -53,7 +62,7 @@ export class HealthMonitor {
   constructor(
     clock: Clock,
     spec: HealthSettings,
-    target: ProbeTarget & { readonly gate?: () => HealthGate },
+    target: MonitoredTarget,
     change: (change: HealthChange) => void
   ) {
     this.#clock = clock
@@ -100,9 +109,12 @@ export class HealthMonitor {
     const { isReady, isOpen } = this.#gate()
     const activeProbes = probes.filter((probe) => isOpen || !('listen' in probe))
     const failures = await Promise.all(
-      activeProbes.map(async (probe) =>
-        isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady
-      )
+      activeProbes.map(async (probe) => {
+        if (!isReady) return notReady
+        const failure = await probeFailure(this.#clock, probe, this.#target, timeoutMs)
+        if (this.#stopped) return failure
+        return this.#target.isOtherInstance?.(probe, failure === null) === true ? null : failure
+      })
     )
     const isFirstPass = this.#isStarting && !failures.some(Boolean)
     if (isFirstPass && (await this.#target.isOwn?.()) === false) failures.push(notOwn)

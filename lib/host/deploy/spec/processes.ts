@@ -45,7 +45,7 @@ export function withSelection(spec: RunSpec, selected: readonly string[] | undef
   if (selected === undefined || selected.length === 0) return spec
   if (selected.includes(mainProcess)) return { ...spec, selected }
   // The server need not have the program of a command that may be skipped here.
-  const { verify: _, ...rest } = spec
+  const { verify: _, args: _args, ...rest } = spec
   return {
     ...rest,
     selected,

@@ -95,6 +95,8 @@ const stored = json.struct({
   literalEnv: json.optional(strings),
   /** Whether the operator's command replaces the release's. */
   overridden: json.boolean,
+  /** The operator's own arguments, with which the command ends. Absent if there are none. */
+  args: json.optional(strings),
   startTimeoutMs: json.number,
   /** Set if the operator chose one. */
   umask: json.optional(json.number),

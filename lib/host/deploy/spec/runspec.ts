@@ -4,6 +4,7 @@ import { fromText, toText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { isAtLeast } from '../../../core/base/parse.ts'
 import type { Disk } from '../../../core/base/ports.ts'
+import { DAY } from '../../../core/base/units.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
@@ -11,6 +12,7 @@ import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
+import { withArguments } from './local-arguments.ts'
 import { processSpecs, withSelection } from './processes.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
 import { type Probe, withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
@@ -33,6 +35,8 @@ export interface LocalHooks {
 export interface LocalApp {
   /** Replaces the entire `start` command. */
   readonly command: readonly string[] | null
+  /** Added to the end of the command. */
+  readonly args?: readonly string[]
   readonly env: Readonly<Record<string, string>>
   /** The variables in which no placeholder is filled in. */
   readonly literalEnv?: readonly string[]
@@ -46,7 +50,10 @@ export interface LocalApp {
   /** `host:port` by listen name. */
   readonly listen: Readonly<Record<string, string>>
   readonly handover: 'auto' | 'overlap' | 'exclusive' | 'proxy'
+  /** Replaces the release's. */
   readonly startTimeoutMs: number | null
+  /** Used if longer than the release's. */
+  readonly stopTimeoutMs?: number
   readonly drainMaxMs: number | null
   readonly lingerMs: number | null
   /** In addition to the release's probe; all must pass. */
@@ -64,6 +71,9 @@ export interface LocalApp {
   readonly migrations: 'run' | 'refuse'
   readonly hooks: LocalHooks
 }
+
+/** Timers overflow at 25 days, and a shadow run adds to this time. */
+const longestStartMs = 7 * DAY
 
 const noLimits: Limits = { memory: null, pids: null, nofile: null, disk: null }
 
@@ -145,7 +155,8 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     name: ota.name,
     version: ota.version,
     level: ota.level,
-    argv: local.command ?? ota.start,
+    argv: withArguments(local.command ?? ota.start, local.args ?? []),
+    ...(local.args && { args: local.args }),
     ...(ota.processes && { processes: processSpecs(ota, local.limits) }),
     ...(ota.validate && { validate: ota.validate.run }),
     ...(ota.verify && { verify: ota.verify.run }),
@@ -178,7 +189,21 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     params: ota.params.size > 0,
     responsibility: responsibilityOf(ota)
   }
-  return isDataRelease(ota) ? spec : withSelection(spec, local.processes)
+  const timed = withLocalTimeouts(spec, local)
+  return isDataRelease(ota) ? timed : withSelection(timed, local.processes)
+}
+
+/** The operator knows how long this machine needs. A stop is never shortened, as that can lose data. */
+export function withLocalTimeouts(spec: RunSpec, local: LocalApp): RunSpec {
+  const longer = <T extends { readonly stopTimeoutMs: number }>(one: T): T => ({
+    ...one,
+    stopTimeoutMs: Math.max(one.stopTimeoutMs, local.stopTimeoutMs ?? 0)
+  })
+  return {
+    ...longer(spec),
+    ...(spec.processes && { processes: spec.processes.map(longer) }),
+    startTimeoutMs: Math.min(local.startTimeoutMs ?? spec.startTimeoutMs, longestStartMs)
+  }
 }
 
 /** A port that expects a PROXY protocol header also expects it from probes. */
@@ -234,7 +259,7 @@ function handoverSettings(
   const trialMs = deadlines?.trialMs ?? 0
   const startMs = deadlines?.startMs ?? Infinity
   return {
-    startTimeoutMs: Math.min(ota.startTimeoutMs, local.startTimeoutMs ?? Infinity, startMs),
+    startTimeoutMs: Math.min(ota.startTimeoutMs, startMs),
     handover: exclusive ? 'exclusive' : 'overlap',
     split: handover.split,
     warmMs: handover.warmMs,

@@ -85,12 +85,13 @@ export function shutdownGraceOf(spec: RunSpec): number {
  * state: it may be converting its data.
  */
 export function rollbackGraceOf(running: AppProcess | null): number {
-  if (running === null) return unusedGraceMs
-  const hasServed = running.wasHealthy === true && running.isPrimary
-  return Math.max(
-    hasServed || running.spec.stateClass !== 'none' ? running.spec.stopTimeoutMs : 0,
-    unusedGraceMs
-  )
+  if (running === null || !mayHoldData(running)) return unusedGraceMs
+  return Math.max(running.spec.stopTimeoutMs, unusedGraceMs)
+}
+
+/** False for a process that has never served and has no state. */
+export function mayHoldData({ wasHealthy, isPrimary: isActive, spec }: AppProcess): boolean {
+  return (wasHealthy === true && isActive) || spec.stateClass !== 'none'
 }
 
 /** A process that is about to start, or that the launcher runs already. */

@@ -1,9 +1,9 @@
 import { unreachable } from '../../../core/base/assert.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
-import type { SlotName } from '../../../core/cutover/state.ts'
+import type { CutoverState, SlotName } from '../../../core/cutover/state.ts'
 import { otherSlot } from '../../../core/cutover/step-builder.ts'
 import { namedPortVariable } from '../../../core/records/ota-json/commands.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
@@ -17,7 +17,7 @@ import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../la
 import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import { readRunSpec } from '../spec/runspec.ts'
+import { noLocalApp, readRunSpec, withLocalTimeouts, type LocalApp } from '../spec/runspec.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../runner/runner.ts'
@@ -34,6 +34,7 @@ import {
   graceOf,
   isPlannedExit,
   isPrimary,
+  mayHoldData,
   probedSpec,
   createAppProcess,
   rollbackGraceOf,
@@ -42,6 +43,7 @@ import {
   gateOf,
   type AppProcess
 } from './app-process.ts'
+import { OtherInstances } from './other-instances.ts'
 import { ParamsUpdater } from './params-updater.ts'
 import { MemoryMonitor } from './memory-monitor.ts'
 import { ResponsibilityProbe } from './responsibility-probe.ts'
@@ -56,6 +58,8 @@ export interface ProcessExecutorDeps extends HomeContext {
   readonly runners: RunnerSet
   readonly client: LauncherClient
   readonly failures?: FailureRecorder
+  readonly local?: () => LocalApp
+  readonly state?: () => CutoverState
   readonly emit: (event: Event) => void
   readonly verify: (release: string) => Promise<Reason | null>
   /** Applies the current configuration before a committed release restarts. */
@@ -83,6 +87,7 @@ export class ProcessExecutor {
   readonly #traffic: TrafficWatch
   readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
   readonly listeners: Listeners
+  readonly otherInstances: OtherInstances
   /** Talks with apps of level 2. */
   readonly control: AppControl
 
@@ -92,6 +97,7 @@ export class ProcessExecutor {
     this.#traffic = new TrafficWatch(deps)
     this.control = new AppControl(deps.clock, deps.client)
     this.listeners = new Listeners(deps.client, deps.log)
+    this.otherInstances = new OtherInstances(deps)
     this.#activator = new Activator(deps.clock, deps.log, this.control, deps.emit)
     this.#paramsUpdater = new ParamsUpdater({
       ...deps,
@@ -103,14 +109,29 @@ export class ProcessExecutor {
 
   /** Adopts the processes that the launcher already runs. */
   async adopt(view: LauncherView): Promise<void> {
-    const { disk, home } = this.#deps
     this.listeners.adopt(view.listens)
     for (const name of ['a', 'b'] as const) {
       const slot = view.slots[name]
       if (slot === null || slot.status === 'down') continue
-      this.#track(name, slot, await readRunSpec(disk, home.runSpec(slot.release)))
+      const spec = await this.#readSpec(slot.release)
+      this.#track(name, slot, spec)
+      this.#setShutdown(spec, name)
     }
     if (view.routed !== null) this.#watchTraffic(view.routed)
+  }
+
+  /** The operator's timeouts apply at once, even to a process that started before they were set. */
+  async #readSpec(release: string): Promise<RunSpec> {
+    const { disk, home, local } = this.#deps
+    const spec = await readRunSpec(disk, home.runSpec(release))
+    return withLocalTimeouts(spec, local?.() ?? noLocalApp)
+  }
+
+  /** Tells the launcher how to stop the next process at a shutdown, or the one in `slot`. */
+  #setShutdown(spec: RunSpec, slot?: SlotName): void {
+    const { lingerMs, drainMaxMs } = spec
+    const graceMs = shutdownGraceOf(spec)
+    this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs, slot })
   }
 
   /** Only the proxy `bytes` can leave clients on a replaced version. */
@@ -156,7 +177,7 @@ export class ProcessExecutor {
         client.notify('disarm')
         break
       case 'end':
-        this.#end(command.slot, command.drain)
+        await this.#end(command.slot, command.drain)
         break
       case 'takeover':
       case 'resume':
@@ -334,16 +355,14 @@ export class ProcessExecutor {
     try {
       if (restart) await this.#deps.reapplyConfig?.(release)
       else this.#deps.failures?.beginAttempt(release)
-      const spec = await readRunSpec(this.#deps.disk, this.#deps.home.runSpec(release))
+      const spec = await this.#readSpec(release)
       const before = this.#running[slot]
       const running = createAppProcess(spec, gen, { waits: mode === 'wait' })
       running.followsPlannedExit = before?.spec.release === release && before.followsPlannedExit
       this.#running[slot] = running
       const run = await this.#spawnOrder(spec, command)
       await this.listeners.open(spec)
-      const { lingerMs, drainMaxMs } = spec
-      const graceMs = shutdownGraceOf(spec)
-      this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
+      this.#setShutdown(spec)
       await this.#deps.client.request('spawn', { slot, run, restart })
       if (this.#running[slot]?.prober !== null) return
       // No `started` event: the process already ran, and an earlier daemon got the event.
@@ -395,19 +414,28 @@ export class ProcessExecutor {
     return { ...installationOf(this.#deps, spec, gen), slot, pid, ports }
   }
 
-  #end(slot: SlotName, drain: boolean): void {
-    const spec = this.#running[slot]?.spec
-    stopMonitors(this.#running[slot])
+  async #end(slot: SlotName, drain: boolean): Promise<void> {
+    const running = this.#running[slot]
+    const spec = running?.spec
+    stopMonitors(running)
     const { lingerMs, drainMaxMs } = spec ?? defaultStopSettings
     const graceMs = drain
-      ? graceOf(spec ?? defaultStopSettings)
-      : rollbackGraceOf(this.#running[slot])
+      ? Math.max(graceOf(spec ?? defaultStopSettings), await this.#successorStopMs(spec))
+      : rollbackGraceOf(running)
+    const isUnused = !drain && (running === null || !mayHoldData(running))
     const limits = {
       lingerMs,
       drainMaxMs: drainMaxMs + Math.ceil(this.#traffic.unusedWarmMs(slot)),
       stallMaxMs: spec?.stallMaxMs
     }
-    this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
+    this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs, isUnused })
+  }
+
+  /** Signers who raise `stop.timeout` have found the old value too short, also for this upgrade. */
+  async #successorStopMs(replaced: RunSpec | undefined): Promise<number> {
+    const { op = null } = this.#deps.state?.() ?? {}
+    if (op === null || replaced === undefined || op.from?.release !== replaced.release) return 0
+    return (await orNull(() => this.#readSpec(op.release)))?.stopTimeoutMs ?? 0
   }
 
   /** Replaces any earlier monitors of the process. */
@@ -420,8 +448,10 @@ export class ProcessExecutor {
     const exec = async (argv: Argv, bounds: CommandBounds): Promise<CommandResult> =>
       await runners.programOf(spec).exec(app, argv, bounds)
     stopMonitors(running)
+    const addresses = this.listeners.addressesOf(spec, view)
     const target = {
-      addresses: this.listeners.addressesOf(spec, view),
+      addresses,
+      isOtherInstance: this.otherInstances.watch(spec, view.host === undefined ? addresses : {}),
       isOwn: async () => await this.listeners.isOwn(slot),
       startedMs: clock.steadyMs(),
       run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
@@ -430,7 +460,7 @@ export class ProcessExecutor {
     running.prober = new HealthMonitor(clock, probedSpec(running), target, (tag) => {
       this.#failures.onProbe(slot, tag, running, {
         pid: this.measuredPid(slot, view),
-        addresses: target.addresses,
+        addresses,
         hasOwnNetwork: view.host !== undefined
       })
       if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)

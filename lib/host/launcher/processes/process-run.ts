@@ -5,6 +5,7 @@ import { logPrefix } from '../../../core/records/ota-json/process-names.ts'
 import { openOutputPipes } from '../../system/output-pipes.ts'
 import { openAppNetwork } from '../app-network.ts'
 import type { Confinement } from '../confinement.ts'
+import type { KillListener } from '../kill-log.ts'
 import { ErrorOutput, type OutputCounters } from '../measure/error-output.ts'
 import { OutputTail } from '../output-log.ts'
 import { removePidFile, writePidFile } from '../pid-files.ts'
@@ -19,6 +20,7 @@ export interface ProcessHost {
   readonly confinement: Pick<Confinement, 'confine' | 'oom' | 'sweep'>
   readonly output: (bytes: Uint8Array, release: string) => void
   readonly incarnation: () => number
+  readonly onKilled?: KillListener
 }
 
 export interface RunOptions {
@@ -152,7 +154,9 @@ async function supervise(
     onBackground({ ...notRun, ...(await command.exited), output: tail.text }, orphans)
   }
   const wasStopped = stop.aborted
-  if (wasStopped) await command.stop()
+  // With no grace period, the release has asked for the kill.
+  if (wasStopped && (await command.stop()) && order.graceMs > 0)
+    host.onKilled?.({ release: order.run.release, process: order.name, graceMs: order.graceMs })
   const exit = await command.close()
   if (wasStopped && exit.signal === 'SIGKILL' && target === 'process' && !order.run.container)
     logNote(host, { order, instance }, killedNote)

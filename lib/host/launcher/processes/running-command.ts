@@ -15,8 +15,11 @@ export interface RunningCommand {
   readonly exited: Promise<Exit>
   /** After its exit: the processes that it has left running, without their children. */
   readonly orphans: () => readonly number[]
-  /** Sends the stop signal, and waits for all of its processes, at most for the grace period. */
-  readonly stop: () => Promise<void>
+  /**
+   * Sends the stop signal, and waits for all of its processes, at most for the grace period. True if
+   * that was not enough.
+   */
+  readonly stop: () => Promise<boolean>
   /** Kills what remains, and resolves with the final status. */
   readonly close: () => Promise<Exit>
 }
@@ -41,8 +44,8 @@ function onHost({ child, tag }: Started, { run, graceMs }: ProcessOrder): Runnin
     exited,
     orphans: () => tree.roots(),
     async stop() {
-      if (run.stopTarget === 'group' && tree.hasGroup) await stopGroup(pid, options)
-      else await stopTree(tree, options)
+      if (run.stopTarget === 'group' && tree.hasGroup) return await stopGroup(pid, options)
+      return await stopTree(tree, options)
     },
     async close() {
       await stopTree(tree, { ...options, graceMs: 0 })
@@ -80,12 +83,16 @@ function inContainer(
   return {
     exited,
     orphans,
-    stop: async () =>
+    async stop() {
+      let isLate = true
       await withDeadline(graceMs, async (until) => {
         if (!hasReported) child.kill(run.signal)
         await exited
         await stopOrphans(orphans, { signal, group: firstProcess() ?? 0, until })
-      }),
+        isLate = until.aborted
+      })
+      return isLate
+    },
     async close() {
       stream.destroy()
       if (hasReported) await withDeadline(containerExitMs, async () => await starter.exited)

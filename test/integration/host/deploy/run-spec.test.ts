@@ -129,10 +129,7 @@ function violatedRule(
     ['proxy', spec.proxy && !spec.passes],
     ['linger', spec.lingerMs === (local.lingerMs ?? handover.lingerMs)],
     ['drain', spec.drainMaxMs === (local.drainMaxMs ?? handover.drainMaxMs)],
-    [
-      'startTimeout',
-      spec.startTimeoutMs === Math.min(ota.startTimeoutMs, local.startTimeoutMs ?? Infinity)
-    ],
+    ['startTimeout', spec.startTimeoutMs === (local.startTimeoutMs ?? ota.startTimeoutMs)],
     [
       'trial',
       spec.warmMs + spec.observeMs === Math.max(handover.warmMs + handover.observeMs, trialMs)

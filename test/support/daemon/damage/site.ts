@@ -60,7 +60,9 @@ export class SiteNode {
     const supervise = async (): Promise<void> => {
       while (!signal.aborted) {
         const { config, origins } = await read()
-        await runDaemon(home, config, { log, signal, rest: null, origins, readConfig: read })
+        const settings = { mistake: async () => null, isCorrected: async () => false }
+        const options = { log, signal, rest: null, origins, readConfig: read, settings }
+        await runDaemon(home, config, options)
       }
     }
     const daemon = supervise().catch((error: unknown) => void (this.#failure = error as Error))

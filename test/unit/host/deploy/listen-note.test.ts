@@ -15,7 +15,7 @@ const [loopback, any, any6, loopback6] = [
 ]
 const http = { name: 'http', address: '127.0.0.1:4000', isAssigned: true }
 const admin = { name: 'admin', address: '127.0.0.1:4001', isAssigned: true }
-const on = (address: string, port: number) => ({ address, port, socket: '' })
+const on = (address: string, port: number) => ({ address, port, socket: '', uid: 0 })
 const rule = 'but it must listen on 127.0.0.1 and the port in $PORT'
 
 test('an app on another port or address is told what it opened', (t) => {

@@ -9,6 +9,7 @@ import * as json from '../../../../core/records/json-format.ts'
 import { isReservedMount } from '../../../../core/records/ota-json/image-section.ts'
 import { pathExpander } from '../../spec/environment.ts'
 import type { Site } from '../../spec/installation.ts'
+import { withArguments } from '../../spec/local-arguments.ts'
 import type { ProcessSpec, RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, type Candidate, type LocalApp, readSignedFile } from '../../spec/runspec.ts'
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
@@ -65,8 +66,11 @@ export async function createContainerSpec(
 ): Promise<RunSpec> {
   const spec = mergeRunSpec(candidate, local)
   const config = await readImageConfig(site, candidate.release)
-  const ota = { ...candidate.ota, start: spec.argv.map(expandPaths) }
-  const { argv, env, user, workdir, volumes, stopSignal } = imageSettings(ota, config)
+  const start = local.command ?? candidate.ota.start
+  const ota = { ...candidate.ota, start: start.map(expandPaths) }
+  const { argv: command, env, user, workdir, volumes, stopSignal } = imageSettings(ota, config)
+  // Without `start`, the operator's arguments follow the image's own command.
+  const argv = withArguments(command, spec.args?.map(expandPaths) ?? [])
   if (argv.length === 0) {
     throw new OtaError('BAD_TREE', 'the image has no command, and ota.json has no "start"')
   }

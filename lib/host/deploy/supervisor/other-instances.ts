@@ -1,0 +1,75 @@
+import { join } from 'node:path'
+import { SECOND } from '../../../core/base/units.ts'
+import type { PartFault } from '../../../core/records/node-faults.ts'
+import type { Probe } from '../../../core/records/ota-json/probes.ts'
+import { splitAddress } from '../../launcher/listening-sockets.ts'
+import { isOtherInstance, listenersAt } from '../diagnostics/port-owner.ts'
+import type { HomeContext } from '../spec/installation.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+
+/** A starting app is probed ten times as often, and reading the host's sockets takes milliseconds. */
+const recheckMs = SECOND
+
+/** Says whether the result of a probe comes from another instance, and so means nothing. */
+export type ProbeFilter = (probe: Probe, hasPassed: boolean) => boolean
+
+/**
+ * Notices that another instance of the app's program answers on a probed port. That happens when an
+ * operator moves a second instance to other ports in the program's own settings. The finding lasts
+ * while the port is free, so that a restart of the other instance is no failure of this app.
+ */
+export class OtherInstances {
+  readonly #deps: HomeContext
+  /** By address, the name of its `listen` entry. */
+  readonly #found = new Map<string, string>()
+
+  constructor(deps: HomeContext) {
+    this.#deps = deps
+  }
+
+  get faults(): readonly PartFault[] {
+    return [...this.#found].map(([address, listener]) => {
+      const { port } = splitAddress(address)
+      return { part: 'probe', number: port, code: 'EADDRINUSE', listener }
+    })
+  }
+
+  /** Call it for each process. Behind a proxy or with passed sockets, the launcher owns the ports. */
+  watch(spec: RunSpec, addresses: Readonly<Record<string, string>>): ProbeFilter {
+    const names = spec.proxy || spec.passes ? [] : spec.probes.flatMap(listenName)
+    const probed = new Map(names.map((name) => [name, addresses[name]]))
+    for (const [address, name] of this.#found)
+      if (probed.get(name) !== address) this.#found.delete(address)
+    const checks = new Map<string, { sockets: string; atMs: number; hasPassed: boolean }>()
+    return (probe, hasPassed) => {
+      const [name = ''] = listenName(probe)
+      const address = probed.get(name)
+      if (address === undefined) return false
+      const [last, atMs] = [checks.get(name), this.#deps.clock.steadyMs()]
+      // A port that keeps answering has kept its owner.
+      const isSettled = hasPassed && !this.#found.has(address)
+      if (last?.hasPassed !== hasPassed || (!isSettled && atMs - last.atMs >= recheckMs))
+        checks.set(name, { sockets: this.#check(name, address, last?.sockets), atMs, hasPassed })
+      return this.#found.has(address)
+    }
+  }
+
+  /** Returns a key of the sockets at the address. Their owner is looked up only if that is new. */
+  #check(name: string, address: string, known: string | undefined): string {
+    const { home, log } = this.#deps
+    const listeners = listenersAt(address)
+    const sockets = listeners.map(({ socket }) => socket).join()
+    if (sockets === '' || sockets === known) return sockets
+    if (!isOtherInstance(listeners, join(home.run, 'pids'))) this.#found.delete(address)
+    else if (!this.#found.has(address)) {
+      this.#found.set(address, name)
+      const text = `another instance of the program answers at ${address}, so this node cannot probe its app; pass the app's own address with --listen ${name}=tcp:HOST:PORT`
+      log('other-instance', { name, address, text })
+    }
+    return sockets
+  }
+}
+
+function listenName(probe: Probe): readonly string[] {
+  return 'listen' in probe ? [probe.listen] : []
+}
