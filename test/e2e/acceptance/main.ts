@@ -20,6 +20,7 @@ import { Cluster } from './cluster.ts'
 import { Community } from './kubo/community.ts'
 import { followGuides } from './kubo/scenario.ts'
 import { kubo } from './peer-checks/kubo.ts'
+import { followChain } from './peer-checks/litecoind.ts'
 import { nebula } from './peer-checks/nebula.ts'
 import { checkByPeers } from './peer-checks/scenario.ts'
 import { django } from './production/django.ts'
@@ -41,7 +42,8 @@ const productionServices = { django, nginx }
 const communities: Record<string, typeof followGuides> = {
   kubo: followGuides,
   'kubo-checks': (community) => checkByPeers(community, kubo),
-  'nebula-checks': (community) => checkByPeers(community, nebula)
+  'nebula-checks': (community) => checkByPeers(community, nebula),
+  litecoind: followChain
 }
 const stacks = { ...queueStacks, ...streamingStacks }
 const isRoot = userInfo().uid === 0

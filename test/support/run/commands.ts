@@ -50,6 +50,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--scenario kubo --default-timers',
       '--scenario kubo-checks --default-timers',
       '--scenario nebula-checks --default-timers',
+      '--scenario litecoind --default-timers',
       '--scenario drills',
       '--scenario secrets,rollback'
     ]

@@ -56,6 +56,8 @@ export async function createRepositories(operators: readonly Participant[]): Pro
       Swarm: { DisableNatPortMap: true }
     }
     operator.write('.ipfs/config', JSON.stringify(config))
+    // The recipe must migrate a repository that an earlier kubo has left.
+    if (index === 0) operator.write('.ipfs/version', '17\n')
     operator.configure(
       `[app.env]\nIPFS_PATH = "${operator.path('.ipfs')}"\nIPFS_TELEMETRY = "off"\n`
     )

@@ -17,7 +17,7 @@ export interface PeerProgram {
   transfer(from: Participant, to: Participant): Promise<unknown>
 }
 
-const shortPlan = {
+export const shortPlan = {
   policy: 1,
   prefetch: '1s',
   gate: { checkpoints: ['10s', '90s', '120s', '240s', '480s'], settle: '4s' }
