@@ -29,6 +29,8 @@ export interface Reporter {
   readonly key: Bytes
   readonly arm: Arm
   readonly stage: number
+  /** Its comparison group, which says what it ran before. */
+  readonly stratum: number
   readonly rank: U64
   /** For a baseline node, the stage in which it upgrades; Infinity if only on completion. */
   readonly ownStage: number

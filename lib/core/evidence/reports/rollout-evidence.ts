@@ -74,6 +74,7 @@ export class RolloutEvidence {
       key,
       arm,
       stage,
+      stratum,
       rank,
       ownStage: arm === 'canary' ? 0 : (stageOf(stagePlan, place) ?? Infinity),
       operator: member.operator,

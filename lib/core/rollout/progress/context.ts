@@ -12,6 +12,7 @@ import {
 import { drawPosition, type U64, jitterMs } from '../../evidence/draws.ts'
 import type { PoolMember } from '../../evidence/membership/pool-member.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
+import { excludesOlderNodes, findBrokenNodes } from './broken-nodes.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
 import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
@@ -296,14 +297,17 @@ export function nodeLabels({ self, pool }: DecideInput): Labels {
   return { ...self.labels, ...pool.memberOf(self.nodeKey)?.labels, platform: self.platform }
 }
 
-/** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
+/** Classifies the running release: 1 last completed, 2 broken, 3 broken or superseded, else 0. */
 function versionBefore({ input, facts }: RolloutContext): number {
   const { running } = input.node
   if (running === null) return 0
-  const { fixes, supersedes } = facts.known.body
-  // Without a stage of their own, the nodes on a fixed release could not report as such.
-  if (fixes !== null && equal(running, fixes)) return facts.rollout.rules.hasFixStages ? 2 : 3
-  if (supersedes !== null && equal(running, supersedes)) return 3
+  const { body } = facts.known
+  const own = { hex: toHex(input.self.nodeKey), running: toHex(running) }
+  // Without a stage of their own, the broken nodes could not report as such.
+  if (!equal(running, facts.id) && findBrokenNodes(input, facts)(own))
+    return body.fixes !== null && facts.rollout.rules.hasFixStages ? 2 : 3
+  if (body.supersedes !== null && equal(running, body.supersedes) && !excludesOlderNodes(body))
+    return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
       compareOrder(other.known.body, facts.known.body) < 0 &&

@@ -1,5 +1,8 @@
 /** Tells when the results of other nodes make further waiting unnecessary. */
 import type { Precedent } from '../analysis/analysis.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { wasBroken } from './broken-nodes.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
@@ -11,11 +14,30 @@ import { networkRules, rulesOf } from '../../evidence/modes.ts'
 
 /** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
-  const isFirstStage = pool.aggregate(hex).measured === 0
+  const healthy = healthyCanaries(pool, hex)
+  const isFirstStage =
+    healthy === null
+      ? pool.aggregate(hex).measured === 0
+      : !healthy.some(({ live }) => markOf(live) === 'measured')
   if (!isFirstStage || !networkRules(pool).trustsSuccesses)
     return { isFirstStage, isFirstNode: isFirstStage }
-  const isPassed = pool.reporters(hex).some((node) => node.arm === 'canary' && hasSucceeded(node))
+  const isPassed = (healthy ?? pool.reporters(hex)).some(
+    (node) => node.arm === 'canary' && hasSucceeded(node)
+  )
   return { isFirstStage, isFirstNode: !isPassed }
+}
+
+/**
+ * The canaries that were healthy before, if others were broken. A node enrols before it upgrades, so
+ * the first healthy one finds no precedent.
+ */
+function healthyCanaries(pool: DecideInput['pool'], hex: string): readonly Reporter[] | null {
+  const rollout = pool.rollout(hex)
+  if (!rollout || !pool.aggregate(hex).strata.some((one) => wasBroken(rollout, one))) return null
+  const healthy = pool
+    .reporters(hex)
+    .filter((node) => node.arm === 'canary' && !isWithdrawn(node) && !wasBroken(rollout, node))
+  return healthy.length > 0 ? healthy : null
 }
 
 /** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */

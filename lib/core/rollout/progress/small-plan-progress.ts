@@ -7,6 +7,7 @@ import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
+import { excludesOlderNodes, findBrokenNodes, wasBroken } from './broken-nodes.ts'
 import { requiresData } from './own-analysis.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { Run } from '../state/memory.ts'
@@ -71,13 +72,29 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     if (!isExcused && !isOvercome) tries += reporter.live.tries
     if (!reporter.conflict) lists[isExcused && blocking.has(state) ? 'gone' : state].push(reporter)
   }
-  const queue = queueOf(context, run, reporters, lists.inFlight)
+  const { broken, ...queue } = queueOf(context, run, reporters, lists.inFlight)
   const { inFlight, retrying } = lists
   const width = widthOf(context, run, { ...lists, ...queue })
   const slots = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   const { ready, waiting } = queue
   const free = ready.length < waiting.length ? Math.min(slots, ready.length) : slots
-  return { ...lists, ...queue, tries, free }
+  const limit = untilHealthyPass(context, { ...lists, waiting }, broken)
+  return { ...lists, ...queue, tries, free: Math.min(free, limit) }
+}
+
+/**
+ * While only broken nodes have passed, one healthy node upgrades at a time. Returns how many of the
+ * waiting nodes may start under that rule.
+ */
+function untilHealthyPass(
+  { facts: { rollout } }: RolloutContext,
+  { good, inFlight, waiting }: Pick<SmallPlanProgress, 'good' | 'inFlight' | 'waiting'>,
+  broken: ReadonlySet<CensusMember>
+): number {
+  const isHealthy = (node: Reporter): boolean => !wasBroken(rollout, node)
+  if (good.length === 0 || good.some(isHealthy) || !rollout.rules.needsFirstSuccess) return Infinity
+  const blocked = waiting.filter((member) => !broken.has(member))[inFlight.some(isHealthy) ? 0 : 1]
+  return blocked === undefined ? Infinity : waiting.indexOf(blocked)
 }
 
 /** How many nodes may upgrade at a time. */
@@ -129,7 +146,9 @@ function queueOf(
   run: Run,
   reporters: readonly Reporter[],
   inFlight: readonly Reporter[]
-): Pick<SmallPlanProgress, 'waiting' | 'ready' | 'required' | 'members'> {
+): Pick<SmallPlanProgress, 'waiting' | 'ready' | 'required' | 'members'> & {
+  readonly broken: ReadonlySet<CensusMember>
+} {
   const { input, facts } = context
   const prefix = facts.hex.slice(0, 16)
   const enrolled = new Set(reporters.map(({ hex }) => hex))
@@ -151,15 +170,19 @@ function queueOf(
   )
   const standsBy = ({ hex }: CensusMember): boolean =>
     withdrawn.has(hex) && presence.get(hex)?.state === 'waiting'
+  const needsFix = findBrokenNodes(input, facts)
+  const broken = new Set(pending.filter((one) => needsFix({ ...one, running: runningOn(one) })))
   // Older nodes know only the drawn order, and two orders would wait for each other.
-  const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
+  const knowsOrder =
+    excludesOlderNodes(facts.known.body) || pending.every(({ hex }) => presence.has(hex))
+  const isBroken = (member: CensusMember): boolean => knowsOrder && broken.has(member)
   const rank = (member: CensusMember): number => {
     const { hex, heldBack } = member
     if (standsBy(member)) return Number.MAX_SAFE_INTEGER
     if (run.small.late.includes(hex)) return 4 + run.small.late.indexOf(hex)
     if (withdrawn.has(hex) && presence.has(hex)) return hasTakenTurn(context, run, hex) ? 1 : 2
     if (withdrawn.has(hex) || (heldBack && facts.rollout.rules.heldNodesGoLast)) return 3
-    return repairs?.startsWith(runningOn(member)) === true ? -1 : 0
+    return isBroken(member) ? -1 : 0
   }
   const online = order.filter(
     (member) => input.pool.memberOf(member.key) !== null && !isOffline(context, run, member)
@@ -171,8 +194,6 @@ function queueOf(
   const lesser = sorted.filter(
     (member) => valueOf(member) < most && !standsBy(member) && isExpected(context, run, member)
   )
-  const isBroken = (member: CensusMember): boolean =>
-    repairs?.startsWith(runningOn(member)) === true
   const staysLast = (member: CensusMember): boolean =>
     valueOf(member) === most &&
     (inFlight.some((other) => valueOf(other) < most) ||
@@ -180,7 +201,7 @@ function queueOf(
   const ready = sorted.filter((member) => !standsBy(member) && !staysLast(member))
   const waiting = [...new Set([...ready, ...sorted])]
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
-  return { waiting, required, members: order.length, ready }
+  return { waiting, required, members: order.length, ready, broken }
 }
 
 /** Whether a waiting node is likely to take its turn. */

@@ -1,4 +1,6 @@
-import { armOf } from '../../evidence/stage-plan.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { armOf, populationOf } from '../../evidence/stage-plan.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
@@ -52,14 +54,24 @@ export function assignedNodes(
   )
     return null
   const byStage = cached(cache, members, () => new Map())
-  return cached(byStage, `${rollout.hex} ${stage}`, () =>
+  const { fixes } = rollout.known.body
+  const fixed = fixes !== null && rollout.rules.hasFixStages ? toHex(fixes) : null
+  const repaired = fixed === null ? [] : pool.reporters(rollout.hex).filter(isInFixStage)
+  return cached(byStage, `${rollout.hex} ${stage} ${repaired.length}`, () =>
     members.filter((member) => {
+      // Broken nodes have had stages of their own.
+      if (fixed?.startsWith(member.running) || repaired.some(({ hex }) => hex === member.hex))
+        return false
       const membership = pool.memberOf(member.key)
       const lag = membership === null ? 0 : stageLag(rollout, membership)
       const u = drawPosition(rollout.draw.seed, member.key)
       return armOf(rollout.stagePlan, stage, { u, population: 0, lag }) === 'canary'
     })
   )
+}
+
+function isInFixStage({ stratum }: Reporter): boolean {
+  return populationOf(stratum) === 1
 }
 
 const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

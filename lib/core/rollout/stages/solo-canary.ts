@@ -10,7 +10,8 @@ import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
-import { checkpointMs, type RolloutContext } from '../progress/context.ts'
+import { populationOf } from '../../evidence/stage-plan.ts'
+import { checkpointMs, stageAt, type RolloutContext } from '../progress/context.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
@@ -30,6 +31,28 @@ interface SoloProgress {
   readonly nextMs: number
 }
 
+/**
+ * The reporters whose result can open the current stage. A fix has one solo canary among the broken
+ * nodes, and another among the healthy ones.
+ */
+function soloReporters(context: RolloutContext, run: Run): readonly Reporter[] {
+  const reporters = context.input.pool.reporters(context.facts.hex)
+  if (!awaitsHealthyCanary(context)) return reporters
+  const population = stageAt(context, run.stage)?.population ?? 0
+  return reporters.filter(({ stratum }) => populationOf(stratum) === population)
+}
+
+/** A release command needs only one run, and a hotfix one success. */
+function awaitsHealthyCanary({ facts: { rollout } }: RolloutContext): boolean {
+  return !rollout.rules.skipsBakes && !runsReleaseCommand(rollout.policy)
+}
+
+/** Whether a broken node has passed, which lets the other broken nodes follow. */
+function isFixProven(context: RolloutContext, run: Run): boolean {
+  const isFixStage = stageAt(context, run.stage)?.population === 1
+  return isFixStage && soloReporters(context, run).some(hasBaked)
+}
+
 function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
@@ -37,7 +60,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
   let lost = 0
   let isUnderWay = false
   let nextMs = run.startMs
-  for (const reporter of input.pool.reporters(facts.hex)) {
+  for (const reporter of soloReporters({ input, facts, wakeup }, run)) {
     if (reporter.arm !== 'canary' || isWithdrawn(reporter)) continue
     const hasFailed = reporter.live.result === 'fail'
     // Another node replaces it at once. Repeated silence halts the rollout.
@@ -59,7 +82,9 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   if (!run.staged.solo) return run
   const isExpired = rulesOf(context).holdsExpire && hasOpenHoldEnded(context, run.startMs)
   const isWaived = !facts.rollout.rules.needsFirstSuccess
-  const mayOpen = isExpired || isWaived || input.pool.reporters(facts.hex).some(hasBaked)
+  const isTooEarly = awaitsHealthyCanary(context) && stageAt(context, run.stage)?.population === 1
+  const mayOpen =
+    isWaived || (!isTooEarly && (isExpired || soloReporters(context, run).some(hasBaked)))
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
 }
 
@@ -73,7 +98,8 @@ function hasBaked({ live }: Reporter): boolean {
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
 export function soloStallReason(context: RolloutContext, run: Run): string | null {
-  if (!run.staged.solo || !rulesOf(context).reportsCanStall) return null
+  if (!run.staged.solo || !rulesOf(context).reportsCanStall || isFixProven(context, run))
+    return null
   const { lost } = soloProgress(context, run)
   if (lost < canariesMax) return null
   return `${lost} solo canaries upgraded, and none reported success`
@@ -86,7 +112,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { input, facts, wakeup } = context
-  if (run.enrolments.some(({ arm }) => arm === 'canary')) return true
+  if (run.enrolments.some(({ arm }) => arm === 'canary') || isFixProven(context, run)) return true
   // A follower's result would tell nobody anything.
   if (input.pool.memberOf(input.self.nodeKey) === null && hasMembers(input, facts.rollout))
     return false

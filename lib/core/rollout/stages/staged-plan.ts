@@ -169,7 +169,8 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const minCanaries = isReduced
     ? Math.min(planned.minCanaries, canaryQuota(planned.maxCanaries, (nodes * canariesPpm) / PPM))
     : planned.minCanaries
-  const mayBake = !run.staged.solo && !isStageAbandoned(context, run)
+  // The broken nodes may all be off or on hold, so their stages do not wait for a solo canary.
+  const mayBake = (!run.staged.solo || planned.population === 1) && !isStageAbandoned(context, run)
   const isFilled =
     mayBake &&
     canaries >= effectiveQuota(context, run, minCanaries, canaries) &&

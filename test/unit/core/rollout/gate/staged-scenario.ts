@@ -242,6 +242,7 @@ function fakeReporters({
     stage: 1,
     rank: 0n,
     ownStage: 0,
+    stratum: 0,
     operator: 'one',
     receivedMs: simEpochMs,
     reports: [],
