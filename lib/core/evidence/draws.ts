@@ -87,6 +87,16 @@ export function rollbackDelayMs(release: Bytes, nodeKey: Bytes, spreadMs: number
   return scaleToWindow(draw64('undo', [release, nodeKey]), spreadMs)
 }
 
+/** A follower's delay in ms within the period of the plan, or the one for the number of followers. */
+export function followerDelayMs(
+  period: 'plan' | 'count',
+  release: Bytes,
+  nodeKey: Bytes,
+  periodMs: number
+): number {
+  return scaleToWindow(draw64(`follower-${period}`, [release, nodeKey]), periodMs)
+}
+
 /** Delay in ms from admission to the prefetch, which downloads ahead of the node's turn. */
 export function prefetchMs(release: Bytes, nodeKey: Bytes, windowMs: number): number {
   return scaleToWindow(draw64('prefetch', [release, nodeKey]), windowMs)

@@ -39,6 +39,8 @@ export interface PlanRules {
   readonly growsWithSuccesses: boolean
   /** Turns are spread over seconds, and a queue skips a node after seconds. */
   readonly hasBriefTurns: boolean
+  /** Followers upgrade over a period that depends on their number and on the plan. */
+  readonly spreadsFollowers: boolean
   /** A sync with any one peer confirms a turn, so that a dead peer causes no delay. */
   readonly anyPeerConfirmsTurn: boolean
   /** A queue starts at once when all its members have announced the rollout. */

@@ -126,6 +126,7 @@ function networkFacts(
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
     holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
     responsibilities: () => gossip.status?.table.responsibilities(),
+    countFollowers: (channel) => gossip.status?.table.countFollowers(channel) ?? 0,
     settledSince: (sinceMs, which) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), which),
     coverage: (release, resume) => gossip.coverage(release, resume),
     lacksStatements() {

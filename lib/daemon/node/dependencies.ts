@@ -126,7 +126,10 @@ export interface NodeDeps {
     | 'search'
   > & {
     readonly status?: {
-      readonly table: Pick<StatusTable, 'nameOf' | 'holdOf' | 'list' | 'responsibilities'>
+      readonly table: Pick<
+        StatusTable,
+        'nameOf' | 'holdOf' | 'list' | 'responsibilities' | 'countFollowers'
+      >
     }
   }
 }

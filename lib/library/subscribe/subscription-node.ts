@@ -335,6 +335,7 @@ export class SubscriptionNode extends Resource {
       },
       network: {
         peers: observed.peers.length,
+        countFollowers: (channel) => gossip.status.table.countFollowers(channel),
         settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
         coverage: (release, resume) => gossip.coverage(release, resume),
         clockSkewMs: gossip.clockSkewMs(),

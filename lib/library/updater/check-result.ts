@@ -1,4 +1,5 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
+import { followerWaitText } from '../../core/records/authority/follower-extension.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
@@ -14,6 +15,11 @@ const plainReasons: Partial<Record<Condition['id'], string>> = {
   shadow: 'the release is being tested on other installations first',
   gate: 'the rollout is blocked for now',
   jitter: 'the release will be available here within a short time'
+}
+
+/** A follower may wait for days, which is no short time. */
+function plainReason({ id, text }: Condition): string {
+  return plainReasons[text.startsWith(followerWaitText) ? 'place' : id] ?? text
 }
 
 /** Summarizes a rollout decision for an app. */
@@ -48,7 +54,7 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
     return { status: 'up-to-date', release: null, reason }
   }
   const obstacle = decision.conditions.find(({ ok }) => ok === false)
-  const unmet = evaluated && obstacle && (plainReasons[obstacle.id] ?? obstacle.text)
+  const unmet = evaluated && obstacle && plainReason(obstacle)
   const isFollower = input.pool.memberOf(self.nodeKey) === null && decision.view.small
   const isUnplaced = obstacle?.id === 'place'
   const reason = lacksReporters(input, decision)

@@ -10,6 +10,7 @@ import {
   isPaced,
   runsReleaseCommand
 } from '../../core/records/authority/pace-extension.ts'
+import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import {
@@ -86,12 +87,14 @@ export function diffPlans(from: Policy, to: Policy): readonly Difference[] {
 export function expandPolicy(policy: Policy): object {
   const unreadable = 'unreadable list: no node will install this release'
   const strata = strataOf(policy.ext)
+  const followerSpreadMs = followerSpreadOf(policy)
   return {
     ...policy,
     metrics: metricsOf(policy) ?? unreadable,
     analysis: analysisTermsOf(policy.ext) ?? unreadable,
     extraStop: stopsOf(policy) ?? unreadable,
     strata: strata === 'none' ? [] : strata === 'unreadable' ? unreadable : strata.join('; '),
+    ...(followerSpreadMs > 0 && { followerSpreadMs }),
     ext: unknownInPolicy(policy.ext)
   }
 }
@@ -176,6 +179,7 @@ function planSettings(policy: Policy): object {
     deadends: deadends.map(waypointText).join('; ') || [],
     health: policy.health,
     ...Object.fromEntries(extensions),
+    followerSpreadMs: followerSpreadOf(policy),
     ...(terms !== null && { analysis: analysisSettings(terms) })
   }
 }

@@ -1,6 +1,7 @@
 /** Simulates the followers of a public network: nodes that decide like members, but send no reports. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { cached } from '../../core/base/once.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { drawPosition, jitterMs, prefetchMs } from '../../core/evidence/draws.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
@@ -39,8 +40,8 @@ export class SimFollowers {
   readonly #due = new Map<number, Agent[]>()
   readonly #pool: PoolView
   #deciding: Agent | null = null
-  #firstMs: number | null = null
-  #lastMs: number | null = null
+  /** When each start of the new version began, in ascending order. */
+  readonly #startTimes: number[] = []
 
   constructor({ nodes, followers = 0, asksAll = false }: SimulationOptions, deps: Deps) {
     const { rollout, salt, side } = deps
@@ -63,7 +64,8 @@ export class SimFollowers {
     const { run, ending } = this.#deps.side
     if (run === undefined) return
     for (const { agent, stage } of this.#agents) {
-      if (this.#asksAll || ending === 'halted') this.#schedule(agent, nowMs)
+      if (this.#asksAll || ending === 'halted' || this.#isDelayed(agent))
+        this.#schedule(agent, nowMs)
       else if (agent.starts === 0 && (ending !== null || stage <= run.stage))
         this.#schedule(agent, Math.max(nowMs, this.#turnMs(agent, run)))
     }
@@ -80,14 +82,21 @@ export class SimFollowers {
   count(sinceMs: number): FollowerCounts {
     const count = (has: (agent: Agent) => boolean): number =>
       this.#agents.filter(({ agent }) => has(agent)).length
+    const [firstMs, lastMs] = [this.#startTimes[0], this.#startTimes.at(-1)]
     return {
       total: this.#agents.length,
       exposed: count(({ starts }) => starts > 0),
       upgraded: count(({ running }) => equal(running, this.#deps.rollout.id)),
       failed: count(({ failures }) => failures > 0),
-      firstMs: this.#firstMs === null ? null : this.#firstMs - sinceMs,
-      lastMs: this.#lastMs === null ? null : this.#lastMs - sinceMs
+      firstMs: firstMs === undefined ? null : firstMs - sinceMs,
+      lastMs: lastMs === undefined ? null : lastMs - sinceMs,
+      peakPerMinute: mostWithin(this.#startTimes, MINUTE)
     }
+  }
+
+  /** Whether its delay among many followers is passing, which any change of the rollout may stop. */
+  #isDelayed({ starts, memory }: Agent): boolean {
+    return starts === 0 && memory.followerDelays?.[this.#deps.rollout.hex]?.stoppedMs === null
   }
 
   #turnMs({ key }: Agent, { stage, startMs, learnedMs }: Run): number {
@@ -121,13 +130,26 @@ export class SimFollowers {
     agent.memory = catchUpMemory(agent, side.watcher, hex)
     this.#deciding = agent
     const input = inputOf(agent, nowMs)
-    const decision = decide({ ...input, pool: this.#pool, self: { ...input.self, member: false } })
+    const decision = decide({
+      ...input,
+      pool: this.#pool,
+      self: { ...input.self, member: false },
+      network: { ...input.network, countFollowers: () => this.#agents.length }
+    })
     agent.applyDecision(decision, nowMs, model)
-    if (decision.act.tag === 'upgrade') {
-      this.#firstMs ??= nowMs
-      this.#lastMs = nowMs
-    }
-    const sleeps = decision.act.tag === 'wait' && side.ending === null && !this.#asksAll
+    if (decision.act.tag === 'upgrade') this.#startTimes.push(nowMs)
+    const isIdle = decision.act.tag === 'wait' && side.ending === null && !this.#isDelayed(agent)
+    const sleeps = isIdle && !this.#asksAll
     this.#schedule(agent, Math.max(nowMs + 1, sleeps ? agent.nextEventMs : agent.dueMs))
   }
+}
+
+/** The largest number of these ascending times that fall within one period. */
+export function mostWithin(times: readonly number[], periodMs: number): number {
+  let [first, most] = [0, 0]
+  times.forEach((atMs, last) => {
+    while (atMs - (times[first] ?? atMs) >= periodMs) first++
+    most = Math.max(most, last - first + 1)
+  })
+  return most
 }

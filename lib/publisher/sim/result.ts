@@ -89,6 +89,8 @@ export type FollowerCounts = Pick<FleetCounts, 'exposed' | 'upgraded' | 'failed'
   /** When the first and the last of them started the new version, in ms since the release. */
   readonly firstMs: number | null
   readonly lastMs: number | null
+  /** The most that started it within any one minute. */
+  readonly peakPerMinute: number
 }
 
 export function toPhaseSnapshot(

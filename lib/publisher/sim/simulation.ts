@@ -10,6 +10,7 @@ import { encodeEvidence, sealEvidence } from '../../core/records/evidence/envelo
 import type { EvidenceDraft, Evidence } from '../../core/records/evidence/types.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../core/rollout/state/decision.ts'
+import { followersDurationMs } from '../../core/rollout/plan/follower-spread.ts'
 import { precedentOf } from '../../core/rollout/progress/pace.ts'
 import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
@@ -196,7 +197,8 @@ export class Simulation {
     const ending = main.ending ?? (block === null ? 'unfinished' : 'stalled')
     const endedMs = block?.sinceMs ?? scheduler.nowMs
     const counts = this.headcount()
-    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs)
+    const { followers = 0 } = this.#options
+    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs, followers)
     const isHaltedLate = (): boolean => ending === 'completed' && main.ending === 'halted'
     while (!isHaltedLate() && scheduler.step(restMs));
     return { ending, endedMs, restMs, ...counts } as const
@@ -473,11 +475,14 @@ function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): Rol
 function windDownMs(
   { stagePlan, policy }: Rollout,
   ending: SimulationEnding,
-  tickMs: number
+  tickMs: number,
+  followers: number
 ): number {
   const lastBakeMs = stagePlan.list[stagePlan.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
-  return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
+  if (ending !== 'completed') return 0
+  const followersMs = followers === 0 ? 0 : followersDurationMs(policy, followers)
+  return Math.max((lastBakeMs * policy.plan.jitter) / 1_000, followersMs) + 30 * MINUTE
 }
 
 /** Routes evidence between simulated nodes, delaying it across a network partition. */

@@ -26,6 +26,18 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
         steps.map((step) => ('quality' in step ? step.quality : step.tag)).join()
       )
   },
+  'followers-together': {
+    description: 'the delay of followers passes during a pause, so they all begin at its end',
+    edits: [
+      ['core/rollout/decide/follower-turn.js', 'startMs + nowMs - (stoppedMs ?? nowMs)', 'startMs']
+    ],
+    search: 'followers'
+  },
+  'followers-forgotten': {
+    description: 'a follower that restarts forgets how many followers there are',
+    edits: [['core/rollout/decide/follower-turn.js', 'stored?.followers ?? 0', '0']],
+    search: 'followers'
+  },
   'follower-first': {
     description: 'followers upgrade beside the first members',
     edits: [

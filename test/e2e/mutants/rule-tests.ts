@@ -54,6 +54,10 @@ export const ruleTests: Readonly<Record<keyof Rules, readonly [file: string, tit
     'unit/core/rollout/mode-rules',
     'the turns of a rollback are spread over seconds'
   ],
+  spreadsFollowers: [
+    'unit/core/rollout/follower-spread',
+    'few followers, a hotfix and a rollback are as quick as without a spread'
+  ],
   anyPeerConfirmsTurn: [
     'unit/core/rollout/mode-rules',
     'a peer that does not answer delays a release, but not a rollback'

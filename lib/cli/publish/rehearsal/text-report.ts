@@ -34,11 +34,11 @@ export function runSummaryLine(result: SimulationResult): string {
 
 function followerText({ followers }: SimulationResult): string {
   if (followers === undefined) return ''
-  const { total, exposed, firstMs, lastMs } = followers
+  const { total, exposed, firstMs, lastMs, peakPerMinute } = followers
   const times =
     firstMs === null
       ? ''
-      : `, from ${formatDuration(firstMs)} to ${formatDuration(lastMs ?? firstMs)}`
+      : `, from ${formatDuration(firstMs)} to ${formatDuration(lastMs ?? firstMs)}, at most ${peakPerMinute} in a minute`
   return `; ${exposed} of ${pluralize(total, 'follower')} started it${times}`
 }
 

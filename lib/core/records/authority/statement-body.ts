@@ -84,7 +84,8 @@ export const policyTags = {
   verify: 138,
   hotfix: 139,
   acceptedFindings: 140,
-  workChecks: 141
+  workChecks: 141,
+  followerSpread: 144
 } as const
 
 /** The policy extensions that this version does not support. */

@@ -32,6 +32,7 @@ import { catchUpCandidates, missedReleases } from '../eligibility/intermediate-r
 import { isNewer, runsNewerRelease } from '../outcome/release-queue.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { firstRelease } from './first-install.ts'
+import { awaitsPlannedTurn, spreadTurn } from './follower-turn.ts'
 import { includesId } from '../state/input.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
@@ -89,17 +90,20 @@ function chooseCatchUp(state: DecisionState): ChosenAction | null {
   // With frequent releases the newest is never old enough. If none is, the oldest will be first.
   const isRepaired = ({ hex }: ReleaseFacts): boolean =>
     releases.some((facts) => facts.repairs === hex && !isStopped(state, facts))
+  const isEarly = (facts: ReleaseFacts): boolean =>
+    isTooNew({ input, facts, wakeup }) ||
+    awaitsPlannedTurn({ input, facts, wakeup }, builder.getRun(facts.hex))
   const late =
     candidates.findLast(
-      (facts) =>
-        !isTooNew({ input, facts, wakeup }) && (facts === candidates.at(-1) || !isRepaired(facts))
+      (facts) => !isEarly(facts) && (facts === candidates.at(-1) || !isRepaired(facts))
     ) ??
     candidates.find((facts) => !isRepaired(facts)) ??
     completed.at(-1)
   if (late === undefined || late === live) return null
   // Its rollback or fix is on the way.
   if (isRepaired(late)) return null
-  const turn = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
+  const usual = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
+  const turn = spreadTurn(state, late, { mode: 'catch-up', turn: usual })
   return actionForRelease(state, late, { mode: 'catch-up', turn })
 }
 
@@ -268,7 +272,8 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const isResumed = hasBegunBeforeResume(context, run)
   if (isResumed) enrolAgain(context, builder, run, position)
   if (isResumed || (running !== null && equal(running, facts.id))) return null
-  const turn = evaluateTurn(context, run, position)
+  const usual = evaluateTurn(context, run, position)
+  const turn = spreadTurn(state, facts, { mode: 'live', turn: usual })
   if (isShadowTurn(context, run, position)) {
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }

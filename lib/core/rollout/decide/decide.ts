@@ -21,6 +21,7 @@ import { adoptMajorityVerdict, followFleet, hasAskedPeers, recordCompletions } f
 import { isClockOff } from '../approval/authority-checks.ts'
 import { chooseAction } from './choose-action.ts'
 import { DecisionBuilder } from './decision-builder.ts'
+import { pruneFollowerDelays } from './follower-turn.ts'
 import type { Decision } from '../state/decision.ts'
 import type { DecideInput } from '../state/input.ts'
 import { once } from '../../base/once.ts'
@@ -73,6 +74,7 @@ export function decide(input: DecideInput): Decision {
   }
 
   // 4. Choose what to do on this machine.
+  pruneFollowerDelays(builder, releases)
   const chosen = chooseAction({ builder, releases, live: open, wakeup, isInformed })
   const isCompleted = (facts: ReleaseFacts): boolean =>
     rolloutStatus(builder.input, facts) === 'completed' && !seemsFirst(input, facts)

@@ -1,7 +1,7 @@
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { DecideInput } from '../state/input.ts'
-import type { EraSignalMemory, RolloutMemory, Run } from '../state/memory.ts'
+import type { EraSignalMemory, FollowerDelay, RolloutMemory, Run } from '../state/memory.ts'
 import type { EvidenceUpdate } from '../reporting/own-evidence.ts'
 
 /** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
@@ -52,6 +52,12 @@ export class DecisionBuilder {
 
   setEraSignal(signal: EraSignalMemory | null): void {
     if (signal !== (this.memory.eraSignal ?? null)) this.#replace({ eraSignal: signal })
+  }
+
+  setFollowerDelay(hex: string, delay: FollowerDelay | null): void {
+    const { [hex]: stored = null, ...others } = this.memory.followerDelays ?? {}
+    if (stored === delay) return
+    this.#replace({ followerDelays: delay === null ? others : { ...others, [hex]: delay } })
   }
 
   /** Records when each abort was first seen, and forgets lifted aborts. */

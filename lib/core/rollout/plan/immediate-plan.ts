@@ -5,6 +5,7 @@ import {
   withImmediate,
   withReleaseCommand
 } from '../../records/authority/pace-extension.ts'
+import { withFollowerSpread } from '../../records/authority/follower-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 
 /** The times of an immediate rollout, whatever its signed plan says. */
@@ -34,7 +35,7 @@ export function withoutStages(policy: Policy): Policy {
     ...policy,
     plan: plan.small ? plan : { ...plan, stages, holdBackPpm: 0, prefetchMs: 0 },
     approvals: { ...approvals, shadow: 'off' },
-    ext: withImmediate(ext)
+    ext: withImmediate(withFollowerSpread(ext, 0))
   }
 }
 

@@ -7,6 +7,7 @@ import {
   type AnalysisTerms
 } from '../../records/authority/analysis-extension.ts'
 import { withStrata, strataMax, stratumBytesMax } from '../../records/authority/strata-extension.ts'
+import { withFollowerSpread } from '../../records/authority/follower-extension.ts'
 import { MINUTE, PPM, DAY } from '../../base/units.ts'
 import { readApprovalTerms, withApprovalTerms } from './read-approval-terms.ts'
 import { defaultPolicy } from './defaults.ts'
@@ -118,7 +119,8 @@ export function readPolicyFile(
     approvals: readApprovals(file, base),
     time: readTime(file, { ...base, gate }, parseTime),
     targeting: readTargeting(file, base, find),
-    health: readHealth(file.section('health'), base)
+    health: readHealth(file.section('health'), base),
+    ext: withFollowerSpread(policy.ext, file.get('followerSpread', 0, readDuration))
   }
   const approval = readApprovalTerms(file, plain.approvals, plain.plan.nodes)
   const { selector } = plain.targeting

@@ -4,6 +4,7 @@ import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
 import { analysisTermsOf } from '../../records/authority/analysis-extension.ts'
+import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
 import { strataOf } from '../../records/authority/strata-extension.ts'
 import { findApprovalError } from './read-approval-terms.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
@@ -25,6 +26,7 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
   checkDuration('undoSpread', halt.undoSpreadMs, 0, DAY)
   checkRange('shadow.first', approvals.minShadows, 1, 64)
   checkRange('shadow.failures', approvals.shadowFailuresToHalt, 1, approvals.minShadows)
+  checkDuration('followerSpread', followerSpreadOf(policy), 0, 30 * DAY)
   checkDuration('shadow.wait', approvals.shadowWaitMs, 0, 14 * DAY)
   checkDuration('deadlines.report', time.reportMs, 1, 14 * DAY)
   checkDuration('deadlines.start', time.startMs, 1, DAY)

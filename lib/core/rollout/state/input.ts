@@ -267,6 +267,8 @@ export interface NetworkFacts {
   readonly holdOf?: (nodeKey: Bytes) => string | null
   /** The `responsibility` that each node reports, this one included, by its key in hex. */
   readonly responsibilities?: () => ReadonlyMap<string, number> | undefined
+  /** The number of a channel's nodes without an invite. Forged nodes can raise it. */
+  readonly countFollowers?: (channel: string) => number
   /**
    * Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). With
    * `anyPeer`, one that dialled in without a membership counts if there is no other.

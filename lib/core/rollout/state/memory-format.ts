@@ -6,6 +6,7 @@ import type { OwnUpgrade } from './input.ts'
 import {
   type CensusMemory,
   type EraSignalMemory,
+  type FollowerDelay,
   type OwnEnrolment,
   type RolloutMemory,
   type Run,
@@ -149,6 +150,12 @@ const eraSignal = json.object<EraSignalMemory>({
   reportedAnchors: ['told', json.array(json.string)]
 })
 
+const followerDelay = json.object<FollowerDelay>({
+  followers: ['followers', json.number],
+  startMs: ['startMs', json.number],
+  stoppedMs: ['stoppedMs', json.nullable(json.number)]
+})
+
 /** Stored in the node's `rollout` note and in the library's `memory.json`. */
 export const rolloutMemoryFormat = json.object<RolloutMemory>({
   v: ['v', json.oneOf(1)],
@@ -156,5 +163,6 @@ export const rolloutMemoryFormat = json.object<RolloutMemory>({
   census: ['census', json.nullable(census)],
   aborted: ['aborted', json.record(json.number)],
   firstSeen: ['firstSeen', json.optional(json.record(json.number))],
+  followerDelays: ['followerDelays', json.optional(json.record(followerDelay))],
   eraSignal: ['eraWord', json.optional(json.nullable(eraSignal))]
 })

@@ -22,12 +22,17 @@ function mapRun(run: Run, map: TimeMap): Run {
 
 /** Applies `map` to every timestamp that a rollout measures a duration from. */
 export function mapRolloutTimes(memory: RolloutMemory, map: TimeMap): RolloutMemory {
-  const { runs, aborted, firstSeen, census, eraSignal } = memory
+  const { runs, aborted, firstSeen, followerDelays, census, eraSignal } = memory
   return {
     ...memory,
     runs: Object.fromEntries(Object.entries(runs).map(([hex, run]) => [hex, mapRun(run, map)])),
     aborted: mapTimes(aborted, map, Object.keys(aborted)),
     ...(firstSeen && { firstSeen: mapTimes(firstSeen, map, Object.keys(firstSeen)) }),
+    ...(followerDelays && {
+      followerDelays: Object.fromEntries(
+        Object.entries(followerDelays).map(([hex, delay]) => [hex, mapStamps(delay, map)])
+      )
+    }),
     census: mapTimes(census, map, ['dueMs']),
     ...(eraSignal ? { eraSignal: mapTimes(eraSignal, map, ['dueMs']) } : {})
   }

@@ -149,8 +149,20 @@ export interface RolloutMemory {
   readonly aborted: Readonly<Record<string, number>>
   /** When each release was first seen, keyed by hex release id. Kept only under `policy.minAge`. */
   readonly firstSeen?: Readonly<Record<string, number>>
+  /** A follower's delays, keyed by hex release id. Kept only among many followers. */
+  readonly followerDelays?: Readonly<Record<string, FollowerDelay>>
   /** State of the era census. Null or absent if no era is upcoming. */
   readonly eraSignal?: EraSignalMemory | null
+}
+
+/** A delay that passes only while nothing else holds the follower back. */
+export interface FollowerDelay {
+  /** The number of followers that sets its length. */
+  readonly followers: number
+  /** When it began, moved forward by the time for which it has been stopped. */
+  readonly startMs: number
+  /** Since when it has been stopped, or null while it passes. */
+  readonly stoppedMs: number | null
 }
 
 export interface EraSignalMemory {

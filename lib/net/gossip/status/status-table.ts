@@ -176,6 +176,18 @@ export class StatusTable {
     ))
   }
 
+  /**
+   * The number of a channel's nodes without an invite that have not shut down. A full table counts as
+   * that many, so that forged records cannot lower the number by displacing real ones.
+   */
+  countFollowers(channel: string): number {
+    if (this.size >= statusRecordsMax) return this.size
+    return this.list().filter(
+      ({ key, report }) =>
+        report.channel === channel && report.hasStopped !== true && !this.#isMember(key)
+    ).length
+  }
+
   /** Drops expired records, and takes new and revoked memberships into account. */
   prune(): void {
     for (const entry of this.#entries.values()) {

@@ -28,6 +28,16 @@ test('a report matches its test vector, and is shortened to fit', (t) => {
   t.is(decodeStatusReport(bytes).name, `a ${'\u00e9'.repeat(31)}`)
 })
 
+test('forged records can raise the number of followers, but not lower it', (t) => {
+  const [member] = records
+  const table = new StatusTable(new DrivenClock(), alloc(32), (key) => equal(key, member!.key))
+  for (const record of records.slice(0, 30)) table.add({ ...record, ageMs: 2 * DAY })
+  t.is(table.countFollowers('stable'), 29, 'a relay can change their age')
+  t.is(table.countFollowers('beta'), 0)
+  for (const record of records.slice(30, 1_100)) table.add(record)
+  t.is(table.countFollowers('beta'), 1_024, 'the others may have displaced those of the channel')
+})
+
 test('the newest valid record of a node is kept for a week', async (t) => {
   const clock = new DrivenClock()
   const table = new StatusTable(clock, alloc(32), () => true)

@@ -1,0 +1,181 @@
+/**
+ * Keeps the followers of a public network from restarting together. A follower waits twice: for its
+ * time in the plan's `followerSpread`, and then for a delay that depends on the number of followers.
+ *
+ * The second delay passes only while the follower could otherwise upgrade. However many followers
+ * become free at once, as at the end of a stage, a pause or a closed window, they begin at the same
+ * low rate.
+ */
+import { toHex } from '../../base/bytes.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { followerDelayMs } from '../../evidence/draws.ts'
+import { rulesOf } from '../../evidence/modes.ts'
+import { followerSpreadOf, followerWaitText } from '../../records/authority/follower-extension.ts'
+import { completionDateMs } from '../outcome/completion-date.ts'
+import { isHalted } from '../outcome/outcome.ts'
+import { runsNewerRelease } from '../outcome/release-queue.ts'
+import { countSpreadMs } from '../plan/follower-spread.ts'
+import { suspensionCause, type RolloutContext } from '../progress/context.ts'
+import type { Turn } from '../stages/upgrade-turn.ts'
+import { hasMembers } from '../state/channel-members.ts'
+import type { ConditionId } from '../state/decision.ts'
+import { includesId } from '../state/input.ts'
+import type { FollowerDelay, Run } from '../state/memory.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
+import { evaluateConditions } from './conditions.ts'
+import type { DecisionBuilder } from './decision-builder.ts'
+import type { DecisionState } from './release-action.ts'
+
+/** The conditions that hold back all followers alike, and so release them at the same moment. */
+const sharedConditions: readonly ConditionId[] = [
+  'trust',
+  'signatures',
+  'equal',
+  'pause',
+  'brake',
+  'attestations',
+  'votes',
+  'endorsement',
+  'place',
+  'shadow',
+  'gate'
+]
+
+/** How long a follower that was offline at its time waits for a peer to tell it of a halt. */
+const returnSyncMs = MINUTE
+
+interface TurnQuery {
+  readonly mode: 'live' | 'catch-up'
+  readonly turn: Turn
+}
+
+/** Delays the turn of a follower. The turn of any other node is returned as it is. */
+export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: TurnQuery): Turn {
+  const { builder, wakeup } = state
+  const { turn } = query
+  const context = { input: builder.input, facts, wakeup }
+  if (!isSpread(context)) return turn
+  const run = builder.getRun(facts.hex)
+  const plannedMs = plannedTurnMs(context, run)
+  const isPlannedOver = plannedMs === null || wakeup.reached(plannedMs)
+  const isFree = (): boolean => isPlannedOver && couldUpgrade(context, run, query)
+  const delay = updateDelay(context, isFree)
+  if (delay !== null) builder.setFollowerDelay(facts.hex, delay)
+  if (!isPlannedOver) {
+    const when = plannedMs === Infinity ? 'the members have completed' : utcMinute(plannedMs)
+    return waiting(turn, `the plan lets this one begin after ${when}`)
+  }
+  if (delay === null)
+    return plannedMs === null || hasHeardPeers(context, plannedMs) ? turn : asking(turn)
+  if (delay.stoppedMs !== null) return waiting(turn, 'this one has yet to be given its time')
+  const periodMs = countSpreadMs(delay.followers)
+  const atMs =
+    delay.startMs + followerDelayMs('count', facts.id, context.input.self.nodeKey, periodMs)
+  if (!wakeup.reached(atMs)) return waiting(turn, `this one begins at ${utcMinute(atMs)}`)
+  return hasHeardPeers(context, atMs) ? turn : asking(turn)
+}
+
+/** Whether this node is a follower whose time in the plan's `followerSpread` has yet to come. */
+export function awaitsPlannedTurn(context: RolloutContext, run: Run | null): boolean {
+  const plannedMs = isSpread(context) ? plannedTurnMs(context, run) : null
+  return plannedMs !== null && !context.wakeup.reached(plannedMs)
+}
+
+/** Forgets the delays for releases that are stopped, so that a resume spreads the followers again. */
+export function pruneFollowerDelays(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[]
+): void {
+  const { input } = builder
+  for (const hex of Object.keys(input.memory.followerDelays ?? {})) {
+    const facts = releases.find((one) => one.hex === hex)
+    if (!facts || facts.aborted || isHalted(input, facts) || runsNewerRelease(input, facts))
+      builder.setFollowerDelay(hex, null)
+  }
+}
+
+function isSpread({ input: { pool, self }, facts }: RolloutContext): boolean {
+  return (
+    !self.member &&
+    facts.rollout.rules.spreadsFollowers &&
+    !facts.isRollback &&
+    pool.memberOf(self.nodeKey) === null &&
+    !includesId(facts.id, self.appliedNow)
+  )
+}
+
+/**
+ * The follower's time in the plan's period, which begins with the completion. Infinity until then,
+ * and null if no such period applies.
+ */
+function plannedTurnMs({ input, facts }: RolloutContext, run: Run | null): number | null {
+  const spreadMs = followerSpreadOf(facts.rollout.policy)
+  const { running } = input.node
+  if (spreadMs === 0 || (running !== null && toHex(running) === facts.repairs)) return null
+  const isCompleted = run === null || run.phase === 'completed'
+  if (!isCompleted && hasMembers(input, facts.rollout)) return Infinity
+  // A follower that hears of the completion late does not begin the period again.
+  const learnedMs = run === null ? facts.known.body.head.issuedMs : completionLearnedMs(run)
+  const startMs = Math.min(learnedMs, completionDateMs(input, facts) ?? Infinity)
+  if (isCompleted && facts.widenedMs >= startMs) return null
+  return startMs + followerDelayMs('plan', facts.id, input.self.nodeKey, spreadMs)
+}
+
+/** A resume renews `seenMs`. Without members, a rollout may never complete. */
+function completionLearnedMs({ learnedMs, seenMs }: Run): number {
+  return Math.max(learnedMs ?? 0, seenMs)
+}
+
+/**
+ * The state of the second delay, or null while the followers are few. Their number never falls, as
+ * it would after a restart. A program that has just started has no restart to spread.
+ */
+function updateDelay(
+  { input, facts }: RolloutContext,
+  isFree: () => boolean
+): FollowerDelay | null {
+  const { nowMs, memory, network, self } = input
+  if (self.shortLived === true) return null
+  const stored = memory.followerDelays?.[facts.hex]
+  const [known, counted] = [stored?.followers ?? 0, network.countFollowers?.(self.channel) ?? 0]
+  const followers = countSpreadMs(counted) > countSpreadMs(known) ? counted : known
+  if (countSpreadMs(followers) === 0) return null
+  const { startMs, stoppedMs } = stored ?? { startMs: nowMs, stoppedMs: nowMs }
+  const next = isFree()
+    ? { followers, startMs: startMs + nowMs - (stoppedMs ?? nowMs), stoppedMs: null }
+    : { followers, startMs, stoppedMs: stoppedMs ?? nowMs }
+  return stored?.followers === followers && stored.stoppedMs === next.stoppedMs ? stored : next
+}
+
+/** An operator's own hold or window frees only one follower, so the delay passes during those. */
+function couldUpgrade(context: RolloutContext, run: Run | null, query: TurnQuery): boolean {
+  if (!query.turn.isJitterOver || suspensionCause(context)?.isManual === true) return false
+  // The members' reports call for a halt, which has yet to be confirmed.
+  if (rulesOf(context).haltsAfterCompletion && (run?.crossedMs ?? null) !== null) return false
+  const results = evaluateConditions(context, { ...query, run, behind: null })
+  const hasWindows = context.facts.rollout.policy.time.windows.length > 0
+  if (hasWindows && results.window?.ok !== true) return false
+  return sharedConditions.every((id) => results[id]?.ok === true)
+}
+
+/** A follower that started or connected after its time may have missed a halt or an abort. */
+function hasHeardPeers({ input, wakeup }: RolloutContext, turnMs: number): boolean {
+  const { network, self, nowMs } = input
+  const { changedMs = -Infinity } = network
+  if (changedMs <= turnMs || self.shortLived === true) return true
+  if (wakeup.reached(changedMs + returnSyncMs)) return true
+  return wakeup.synced(network, changedMs, { anyPeer: true }) || wakeup.reached(nowMs + SECOND)
+}
+
+function asking(turn: Turn): Turn {
+  return waiting(turn, 'this one first asks its peers whether the release was halted')
+}
+
+function waiting(turn: Turn, detail: string): Turn {
+  return { ...turn, isJitterOver: false, delay: `${followerWaitText}; ${detail}` }
+}
+
+/** A fixed time, since a countdown would make every follower send its status each minute. */
+function utcMinute(atMs: number): string {
+  return `${new Date(atMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+}
