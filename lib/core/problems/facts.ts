@@ -6,6 +6,7 @@ import { refusals, widenedTo } from '../trust/queries/release-permission.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
+import { isRollbackRelease } from '../rollout/plan/rollback-release.ts'
 import type { NodeGroup } from '../records/node-group.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */
@@ -41,17 +42,24 @@ interface ReleaseFacts {
   readonly hasSelector: boolean
   readonly isAborted?: boolean
   readonly isWidened?: boolean
+  /** For a rollback, the release that it rejects. */
+  readonly rollsBack?: string | undefined
 }
 
 /** Newest first. */
 export function releaseFacts(trustState: TrustState, channel: string): readonly ReleaseFacts[] {
-  return admittedReleases(trustState, channel).map(({ id, body }) => ({
-    release: toZ32(id),
-    label: body.label,
-    hasSelector: body.policy.targeting.selector !== '',
-    isAborted: refusals(trustState, id).aborted.length > 0,
-    isWidened: widenedTo(trustState, id) !== null
-  }))
+  return admittedReleases(trustState, channel).map((known) => {
+    const { id, body } = known
+    const rejected = isRollbackRelease(trustState, known) ? (body.fixes ?? body.supersedes) : null
+    return {
+      release: toZ32(id),
+      label: body.label,
+      hasSelector: body.policy.targeting.selector !== '',
+      isAborted: refusals(trustState, id).aborted.length > 0,
+      isWidened: widenedTo(trustState, id) !== null,
+      ...(rejected && { rollsBack: toZ32(rejected) })
+    }
+  })
 }
 
 export interface ChannelFacts {

@@ -17,6 +17,7 @@ import { clockFault, partsFault } from './machine-problems.ts'
 import {
   abort,
   acceptOutput,
+  goForward,
   labelOf,
   onNode,
   replaceVersion,
@@ -25,6 +26,7 @@ import {
   showOutput,
   type Subject
 } from './remedies.ts'
+import { failedOperatorRollback } from './rollback-problems.ts'
 import { processProblems } from './process-problems.ts'
 import type { Figure, Problem } from './types.ts'
 import { servingProblem } from './serving-problem.ts'
@@ -41,7 +43,8 @@ type Finding = Omit<Problem, 'channel' | 'node'>
 export function nodeProblems(subject: Subject): readonly Problem[] {
   const { key, name } = subject.node
   const service = noApp(subject) ?? risenErrors(subject)
-  const upgrade = diskFault(subject) ?? regression(subject) ?? failure(subject)
+  const upgrade =
+    diskFault(subject) ?? failedOperatorRollback(subject) ?? regression(subject) ?? failure(subject)
   const rest = upgrade ?? behind(subject)
   const isRunningListed = upgrade?.release === subject.node.release
   // A first install that fails is one problem, unless the disk is the reason.
@@ -219,7 +222,10 @@ function regression(subject: Subject): Finding | null {
     release,
     text: details === '' ? what : `${what}: ${details}`,
     figure,
-    remedies: [abort(subject, release), showFailure(subject)]
+    remedies: [
+      (isRunning ? goForward(subject, release) : null) ?? abort(subject, release),
+      showFailure(subject)
+    ]
   }
 }
 

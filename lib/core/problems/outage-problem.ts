@@ -2,6 +2,7 @@
 import { listFirst } from '../base/format-text.ts'
 import type { ChannelFacts, NodeFacts } from './facts.ts'
 import { abort, labelOf, replaceVersion, showOutput, type Subject } from './remedies.ts'
+import { operatorRollbackText } from './rollback-problems.ts'
 import type { Problem } from './types.ts'
 
 const namedMax = 3
@@ -39,6 +40,7 @@ export function withOutage(nodes: readonly NodeProblems[]): readonly Problem[] {
 /** Whether an outage could cause it. A node that has blamed a release has ruled that out. */
 function isSymptom({ node }: Subject, { kind, severity, process, release }: Problem): boolean {
   if (kind === 'process') return process !== undefined && severity === 'critical'
+  if (node.reason?.text === operatorRollbackText) return false
   if (kind === 'failed') return node.reason?.code === 'TAKE_BACK_FAILED'
   if (kind === 'regression') return release !== null
   return kind === 'errors' || (kind === 'no-app' && node.release !== null)

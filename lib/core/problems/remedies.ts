@@ -38,6 +38,15 @@ export function abort({ channel }: Subject, release: string): Remedy {
   return { purpose, command: `ota-publish abort ${shortId(release)}` }
 }
 
+/** For a rollback that runs, the command that returns to the release which it has rejected. */
+export function goForward({ channel }: Subject, release: string): Remedy | null {
+  const { rollsBack } = channel.releases.find((one) => one.release === release) ?? {}
+  if (rollsBack === undefined) return null
+  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
+  const command = `ota-publish rollback --to ${shortId(rollsBack)} --force${flag}`
+  return { purpose: `to go forward to ${labelOf(channel, rollsBack)} again`, command }
+}
+
 export function resume(release: string): Remedy {
   return { purpose: 'if an outage caused it', command: `ota-publish resume ${shortId(release)}` }
 }
@@ -55,6 +64,8 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   const { node, channel, failsOnlyOldVersion } = subject
   const { rollout, inService, releases } = channel
   if (node.release === null) return []
+  const forward = goForward(subject, node.release)
+  if (forward !== null && node.release === releases[0]?.release) return [forward]
   if (rollout !== null && rollout.outcome !== 'completed') {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]

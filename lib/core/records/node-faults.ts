@@ -54,6 +54,8 @@ export type NodeFaults = {
   }
   /** The old version could not start in a rollback. Not sent: the report's reason says so. */
   readonly hasReturned?: true
+  /** The old version does not start after the operator's rollback. Not sent either. */
+  readonly staysRolledBack?: true
   /** The node keeps its app running, because the stop guard waits for other members or its hook. */
   readonly waiting?: {
     /** `unavailable`, `turn`, `unknown-group`, `busy` or `long-busy`. */

@@ -150,7 +150,7 @@ const variables = struct({ state: clipped(16), changes: inOrder(reportedChangesM
 
 const nodeGroup = struct({ id: clipped(16), members: uint, maxUnavailable: uint })
 
-type Faults = Required<Omit<NodeFaults, 'clock' | 'hasReturned'>>
+type Faults = Required<Omit<NodeFaults, 'clock' | 'hasReturned' | 'staysRolledBack'>>
 
 const processFault = struct({
   name: clipped(32),

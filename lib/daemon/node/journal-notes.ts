@@ -80,6 +80,11 @@ const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]
   ownUpgrade: note('treatment', json.nullable(ownUpgradeFormat), null),
   attempts: note('attempts', json.record(json.number), {}),
   failedUnder: note('failedUnder', json.record(json.number), {}),
+  obeyed: note(
+    'obeyed',
+    json.record(json.struct({ resume: json.number, widenedMs: json.number })),
+    {}
+  ),
   cores: note('cores', releases, []),
   applied: note('applied', releases, []),
   fixes: note('fixes', releases, []),
@@ -94,6 +99,7 @@ export function readPersistedState(notes: ReadonlyMap<string, string>): Persiste
     ownUpgrade: stateNotes.ownUpgrade.read(notes),
     attempts: stateNotes.attempts.read(notes),
     failedUnder: stateNotes.failedUnder.read(notes),
+    obeyed: stateNotes.obeyed.read(notes),
     cores: stateNotes.cores.read(notes),
     applied: stateNotes.applied.read(notes),
     fixes: stateNotes.fixes.read(notes),

@@ -25,6 +25,8 @@ export interface PersistedState {
   readonly attempts: Readonly<Record<string, number>>
   /** The resume number under which a resumed release last failed here, for the last eight. */
   readonly failedUnder: Readonly<Record<string, number>>
+  /** The signers' commands that have already ended this node's waits, by release. */
+  readonly obeyed: Readonly<Record<string, SignerCommands>>
   /** Releases whose cores are in the local store. */
   readonly cores: readonly string[]
   /** Releases approved with `apply`. */
@@ -37,6 +39,12 @@ export interface PersistedState {
   readonly shadowed: ShadowRecord | null
   /** The last baseline restart. */
   readonly restarted: RestartRecord | null
+}
+
+export interface SignerCommands {
+  readonly resume: number
+  /** The date of the last `widen --all`, or 0. */
+  readonly widenedMs: number
 }
 
 /**

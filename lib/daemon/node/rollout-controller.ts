@@ -42,6 +42,7 @@ import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import type { FailStopQueue } from './fail-stop-queue.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { OperatorSettings } from './operator/operator-settings.ts'
+import { followSignerCommands } from './operator/signer-commands.ts'
 import { rolloutNote } from './journal-notes.ts'
 import type { NodeTime } from './node-time.ts'
 import { firstInstallAlarm, lateFailureAlarm } from './app-health.ts'
@@ -248,8 +249,7 @@ export class RolloutController {
     await this.#deps.eras.reconcile()
     for (const event of precedentEvents(executor.state, services.pool, trustState))
       await executor.step(event)
-    for (const event of retryEvents(executor.state, executor.persisted, trustState))
-      await executor.step(event)
+    await this.#followCommands()
     await this.#reconcileStops()
     await this.analysis.reconcile()
     await this.variables.reconcile(nowMs)
@@ -277,6 +277,16 @@ export class RolloutController {
     this.#armTimer(nowMs, leftMs)
   }
 
+  /** A person's command outranks the waits that the node has chosen. */
+  async #followCommands(): Promise<void> {
+    const { executor, services, options } = this.#deps
+    const { trustState } = services.authority
+    for (const event of retryEvents(executor.state, executor.persisted, trustState))
+      await executor.step(event)
+    const overrule = () => Promise.resolve()
+    await followSignerCommands({ executor, trustState, channel: options.channel, overrule })
+  }
+
   async #reconcileStops(): Promise<void> {
     const { stops, executor } = this.#deps
     if (stops === null) return
@@ -288,13 +298,16 @@ export class RolloutController {
     for (const event of stops.retryEvents()) await executor.step(event)
   }
 
-  /** A release may need the variables that were set just before it. A rollback does not wait. */
+  /** A release may need the variables that were set just before it. A rollback and `apply --now` do not wait. */
   #waitsForVariables(event: Event): boolean {
     if (!this.variables.delaysUpgrade || (event.tag !== 'upgrade' && event.tag !== 'shadow'))
       return false
-    const { services, executor } = this.#deps
+    const { services, executor, operator } = this.#deps
+    const isForced = operator.overrides.now.includes(event.release)
     const rollout = services.pool.rollout(toHex(fromZ32(event.release)))
-    return executor.state.pointer === null || (rollout?.rules.waitsForVariables ?? true)
+    return (
+      executor.state.pointer === null || (!isForced && (rollout?.rules.waitsForVariables ?? true))
+    )
   }
 
   /** Until the first install, finds out which releases the node can obtain. */

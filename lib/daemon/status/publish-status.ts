@@ -40,6 +40,7 @@ import { returnedText } from '../../core/cutover/edges/failed-rollback.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex, fromText, toHex } from '../../core/base/bytes.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
+import { operatorRollbackText } from '../../core/problems/rollback-problems.ts'
 import { ReportedResponsibility } from './reported-responsibility.ts'
 import { ReportedStall } from './reported-stall.ts'
 import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
@@ -229,7 +230,8 @@ function activeState(status: StatusView): ReportedState | null {
     const failure = hasOnlyOneRelease(status)
       ? 'it failed its trial, and has no previous version'
       : 'the rollback failed'
-    const text = faults?.hasReturned ? returnedText : failure
+    const other = faults?.staysRolledBack ? operatorRollbackText : failure
+    const text = faults?.hasReturned ? returnedText : other
     return { state: 'failed', reason: plainReason('TAKE_BACK_FAILED', text) }
   }
   if (faults?.app?.isExcused && state !== 'back' && state !== 'cutover')

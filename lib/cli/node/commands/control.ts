@@ -80,7 +80,9 @@ export async function sendCommand(
     args,
     ...limit
   } as const
-  const response = await askDaemon<{ readonly message: string }>(context, request)
+  const response = await askDaemon<{ readonly message: string; from?: string }>(context, request)
+  if (name === 'rollback' && response.from !== undefined)
+    await (await import('./await-rollback.ts')).awaitRollback(context, response.from)
   return context.out.conclude(
     name,
     response,

@@ -14,7 +14,7 @@ import { explainRelease } from '../views/why.ts'
 import type { ConditionView, WhyView } from '../views/views.ts'
 import type { OperatorSettings } from './operator-settings.ts'
 import type { ApplyOptions } from './overrides.ts'
-import { releaseToRetry } from '../../../core/cutover/edges/rollback-requests.ts'
+import { isHealthyTrial, releaseToRetry } from '../../../core/cutover/edges/rollback-requests.ts'
 
 type Executor = Pick<CutoverExecutor, 'state' | 'dispatch'>
 
@@ -155,8 +155,11 @@ export async function applyRelease(
     await executor.persist({ ...persisted, applied })
   })
   await operator.recordApply(name, options)
+  const waits = remainingWait(why, options)
   if (options.now) await endObstacle(executor, name, snapshot)
-  return { release: name, waits: remainingWait(why, options) }
+  if (options.now && waits === null && isHealthyTrial(executor.state))
+    await executor.dispatch({ tag: 'keep' })
+  return { release: name, waits }
 }
 
 /** Neither a failed rollback of the release nor a held trial of another one need ever end. */

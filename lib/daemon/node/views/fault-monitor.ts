@@ -60,7 +60,9 @@ export class FaultMonitor {
     if (!this.#completedMs.has(release)) this.#completedMs.set(release, this.#deps.clock.steadyMs())
   }
 
-  read(nowMs: number): Pick<NodeFaults, 'app' | 'behind' | 'hasReturned' | 'unexplained'> {
+  read(
+    nowMs: number
+  ): Pick<NodeFaults, 'app' | 'behind' | 'hasReturned' | 'staysRolledBack' | 'unexplained'> {
     this.update()
     const state = this.#deps.state()
     const health = state.pointer === null ? 'none' : appHealth(state, nowMs)
@@ -78,6 +80,7 @@ export class FaultMonitor {
     return {
       ...(isUnserved && { app: { health, forMs, ...retry, ...excuse } }),
       ...(hasReturned(state) && { hasReturned: true }),
+      ...(staysRolledBack(state) && { staysRolledBack: true }),
       ...unexplainedFault(state),
       ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })
     }
@@ -111,6 +114,10 @@ export class FaultMonitor {
   #since(steadyMs: number): number {
     return Math.floor(Math.max(0, this.#deps.clock.steadyMs() - steadyMs) / stepMs) * stepMs
   }
+}
+
+function staysRolledBack({ op, pointer }: CutoverState): boolean {
+  return op?.state === 'stuck' && op.reason === 'operator' && op.release !== pointer?.release
 }
 
 /** The regression of the release that the node follows, until its analysis has a result. */

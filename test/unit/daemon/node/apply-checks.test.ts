@@ -78,6 +78,7 @@ function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnaps
       ownUpgrade: null,
       attempts: {},
       failedUnder: {},
+      obeyed: {},
       fixes: [],
       cores: [],
       applied: [],

@@ -22,6 +22,7 @@ const initial: PersistedState = {
   ownUpgrade: null,
   attempts: {},
   failedUnder: {},
+  obeyed: {},
   fixes: [],
   cores: [],
   applied: [],

@@ -1,0 +1,55 @@
+/** Lets each `resume` and `widen --all` end the waits that this node has chosen by itself, once. */
+import { memoize } from '../../../core/base/memoize.ts'
+import { cached } from '../../../core/base/once.ts'
+import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
+import { resumeNumber, widensOf } from '../../../core/trust/queries/release-permission.ts'
+import { admittedReleases } from '../../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../../core/trust/z32.ts'
+import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { SignerCommands } from '../persisted-state.ts'
+
+interface SignerCommandDeps {
+  readonly executor: Pick<CutoverExecutor, 'state' | 'step' | 'persisted' | 'persist'>
+  readonly trustState: TrustState
+  readonly channel: string
+  /** Ends the analysis's own wait. Only a resume also discards its verdict. */
+  readonly overrule: (release: string, options: { readonly isResume: boolean }) => Promise<void>
+}
+
+type CommandsByRelease = Readonly<Record<string, SignerCommands>>
+
+const releasesKept = 8
+
+/** Must run on the queue. */
+export async function followSignerCommands(deps: SignerCommandDeps): Promise<void> {
+  const { executor, trustState, channel, overrule } = deps
+  const { op, fault } = executor.state
+  // The wait begins when the rollback has ended, so a command that arrives before that is kept.
+  if (fault !== null || op?.state === 'back') return
+  const standing = cached(byChannel(trustState), channel, () => commandsOf(trustState, channel))
+  const fresh = Object.entries(standing).filter(([release, { resume, widenedMs }]) => {
+    const known = executor.persisted.obeyed[release]
+    return resume > (known?.resume ?? 0) || widenedMs > (known?.widenedMs ?? 0)
+  })
+  for (const [release, { resume }] of fresh) {
+    await executor.step({ tag: 'apply', release })
+    await overrule(release, {
+      isResume: resume > (executor.persisted.obeyed[release]?.resume ?? 0)
+    })
+  }
+  if (fresh.length > 0) await executor.persist({ ...executor.persisted, obeyed: standing })
+}
+
+const byChannel = memoize((_trustState: TrustState) => new Map<string, CommandsByRelease>())
+
+function commandsOf(trustState: TrustState, channel: string): CommandsByRelease {
+  const entries = admittedReleases(trustState, channel)
+    .slice(0, releasesKept)
+    .map(({ id }) => {
+      const widens = widensOf(trustState, id).filter(({ body }) => isImmediate(body))
+      const widenedMs = Math.max(0, ...widens.map(({ body }) => body.head.issuedMs))
+      return [toZ32(id), { resume: resumeNumber(trustState, id), widenedMs }] as const
+    })
+  return Object.fromEntries(entries.filter(([, one]) => one.resume > 0 || one.widenedMs > 0))
+}
