@@ -39,6 +39,8 @@ export interface AnalysisFacts {
   readonly isHotfix: boolean
   /** The release returns to files that have been in service. */
   readonly isRollback: boolean
+  /** A follower has only its own readings against a release that the members have completed. */
+  readonly isUnconfirmedOnFollower: boolean
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
   readonly hasOldWorker: boolean
   /** The release's author or its signers have accepted this kind of finding. */
@@ -121,6 +123,19 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     action: 'continue',
     fault: 'outage',
     explanation: 'The finding went away without a rollback, so the analysis goes on.'
+  },
+  {
+    name: 'follower-readings',
+    when: {
+      signal: 'metric',
+      oldVersion: ['untested', 'untestable'],
+      symptom: 'present',
+      isUnconfirmedOnFollower: true
+    },
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'The members have completed the release, and a follower cannot compare its readings with theirs, so it keeps the release and lists a problem.'
   },
   {
     name: 'old-worker-running',

@@ -1,6 +1,15 @@
 /** A finding against the version that a node serves. It is listed until the node leaves that version. */
 import { analysisCodes } from '../records/status-report.ts'
-import { abort, acceptResources, labelOf, showFailure, type Subject } from './remedies.ts'
+import {
+  abort,
+  acceptResources,
+  labelOf,
+  onNode,
+  replaceVersion,
+  showFailure,
+  showOutput,
+  type Subject
+} from './remedies.ts'
 import type { Problem } from './types.ts'
 
 export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
@@ -9,6 +18,8 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const found = finding?.text ?? (reason?.code === analysisCodes.hold ? reason.text : undefined)
   if (release === null || found === undefined) return null
   if (finding?.state === 'variables') return variablesQuestion(subject, found)
+  if (finding?.state === 'standstill') return standstill(subject, found)
+  if (finding?.state === 'unconfirmed') return unconfirmedReading(subject, release, found)
   const facts = channel.releases.find((one) => one.release === release)
   const problem = {
     release,
@@ -28,6 +39,36 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const isAccepted =
     outcome === 'completed' || channel.inService?.release === release || facts?.isWidened === true
   return isAccepted ? null : hold
+}
+
+/** No version is to blame as far as the nodes can tell, but all of them may run the same faulty one. */
+function standstill(subject: Subject, text: string): Omit<Problem, 'channel' | 'node'> {
+  return {
+    kind: 'regression',
+    severity: 'critical',
+    release: null,
+    text: `${text}, so the node keeps its version`,
+    figure: null,
+    remedies: [showOutput(subject, 'to find the cause'), ...replaceVersion(subject)]
+  }
+}
+
+function unconfirmedReading(
+  subject: Subject,
+  release: string,
+  text: string
+): Omit<Problem, 'channel' | 'node'> {
+  return {
+    kind: 'regression',
+    severity: 'warning',
+    release,
+    text: `${text}; it keeps ${labelOf(subject.channel, release)}, which the members have completed`,
+    figure: null,
+    remedies: [
+      showOutput(subject, 'to find the cause'),
+      onNode(subject, 'to return to the previous version', 'ota-node rollback')
+    ]
+  }
 }
 
 function variablesQuestion(

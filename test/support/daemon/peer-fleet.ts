@@ -14,6 +14,10 @@ import {
   isUndecided,
   type Analysis
 } from '../../../lib/core/rollout/analysis/analysis.ts'
+import {
+  noMovements,
+  type Movements
+} from '../../../lib/core/rollout/analysis/declared/movement.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { defaultContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
@@ -36,12 +40,21 @@ type Deps = ConstructorParameters<typeof PeerChecks>[0]
 const ids = [1, 2].map((byte) => new Uint8Array(32).fill(byte))
 const [oldRelease = '', newRelease = ''] = ids.map((id) => toZ32(id))
 const windowMs = 10 * SECOND
+const idleWindowMs = 30 * SECOND
 const historyMs = 14 * MINUTE
+
+const noReadings = { durationMs: 0, count: 0, sum: 0, sumOfSquares: 0 }
 
 export const peerTest: Keys = { peerTest: { address: ['a'], run: ['r'], timeoutMs: 30 * SECOND } }
 
 export function metric(bad: 'down' | 'up' = 'down'): Keys {
   const read = [{ name: 'work', scale: 1, bad, gauge: { name: 'work', labels: [] } }]
+  return { metrics: { listen: 'api', path: '/', intervalMs: windowMs, read } }
+}
+
+export function counter(): Keys {
+  const source = { counter: { name: 'work', labels: [] }, per: null }
+  const read = [{ name: 'work', scale: 1, bad: 'down' as const, ...source }]
   return { metrics: { listen: 'api', path: '/', intervalMs: windowMs, read } }
 }
 
@@ -60,6 +73,12 @@ export interface World {
   readonly isCutOff?: (node: Member) => boolean
   readonly declines?: readonly number[]
   readonly followers?: readonly number[]
+  /** Further followers, which upgrade once the members have completed the rollout. */
+  readonly lateFollowers?: number
+  /** Nodes take their windows as seldom as a daemon does, and not after every reading. */
+  readonly hasDaemonWindows?: boolean
+  /** What a member tells others about its readings, in place of its record. */
+  readonly claims?: (node: Member, record: Movements) => Movements
 }
 
 export class Member {
@@ -70,12 +89,15 @@ export class Member {
   /** The time since its app started. */
   uptimeMs = HOUR
   upgrades = 0
-  rollbacks = 0
   testsRun = 0
+  /** Whether any attempt had a measured pass, and what the node said at each rollback. */
+  hasPassed = false
+  readonly findings: string[] = []
   handle: (request: PeerRequest) => void = noop
   readonly #fleet: PeerFleet
   readonly #checks: PeerChecks
   #totals = { count: 0, sum: 0, sumOfSquares: 0 }
+  #window = noReadings
 
   constructor(fleet: PeerFleet, index: number) {
     this.#fleet = fleet
@@ -91,13 +113,17 @@ export class Member {
       port: this.#port(),
       options: { network: new Uint8Array(32), pair: this.pair },
       traffic: { read: async () => ({ apps: [app() as AppMeasurement], split: null }) },
-      store: this.store,
+      store: this.#claimedStore(),
       settledRelease: () => (this.analysis && isUndecided(this.analysis) ? null : this.#running)
     })
   }
 
   get analysis(): Analysis | undefined {
     return this.store.canary.attempt?.analysis
+  }
+
+  get rollbacks(): number {
+    return this.findings.length
   }
 
   get text(): string {
@@ -135,23 +161,51 @@ export class Member {
     }
   }
 
-  measure(): void {
-    const { world, ms, shared, policy } = this.#fleet
-    this.uptimeMs += windowMs
-    const value = world.reading === undefined ? 100 : world.reading(this, ms)
-    const metrics = new Map()
-    if (value !== null) {
-      metrics.set('work', { count: 1, sum: value, sumOfSquares: value ** 2 })
-      this.#totals = {
-        count: this.#totals.count + 1,
-        sum: this.#totals.sum + value,
-        sumOfSquares: 0
+  #claimedStore(): Deps['store'] {
+    const { store } = this
+    const { claims } = this.#fleet.world
+    if (claims === undefined) return store
+    const claimed = (): Movements => claims(this, store.canary.movements ?? noMovements)
+    return {
+      save: store.save,
+      get canary() {
+        return { ...store.canary, movements: claimed() }
       }
     }
+  }
+
+  measure(): void {
+    const { world, ms, policy } = this.#fleet
+    this.uptimeMs += windowMs
+    const value = world.reading === undefined ? 100 : world.reading(this, ms)
+    const [count, sum] = value === null ? [0, 0] : [1, value]
+    const before = this.#window
+    this.#totals = {
+      count: this.#totals.count + count,
+      sum: this.#totals.sum + sum,
+      sumOfSquares: 0
+    }
+    this.#window = {
+      durationMs: before.durationMs + windowMs,
+      count: before.count + count,
+      sum: before.sum + sum,
+      sumOfSquares: before.sumOfSquares + sum ** 2
+    }
+    const { analysis } = this
+    const dueMs =
+      (analysis && driver.nextWindowMs(analysis, analysisSettings(policy))) ?? idleWindowMs
+    if (world.hasDaemonWindows !== true || this.#window.durationMs >= dueMs) this.#takeWindow()
+  }
+
+  #takeWindow(): void {
+    const { world, shared, policy, isCompleted } = this.#fleet
+    const { durationMs, ...work } = this.#window
+    this.#window = noReadings
+    const metrics = new Map(work.count === 0 ? [] : [['work', work]])
     const window = {
-      durationMs: windowMs,
+      durationMs,
       samples: new Map([[this.#running, { ...emptySample, metrics }]]),
-      context: { ...defaultContext, canRollBack: world.canRollBack ?? true },
+      context: { ...defaultContext, canRollBack: world.canRollBack ?? true, isCompleted },
       ...this.#checks.takeWindow()
     }
     const { attempt } = (this.store.canary = driver.recordWindow(
@@ -167,13 +221,14 @@ export class Member {
   async act(): Promise<void> {
     const { world, policy, members } = this.#fleet
     const state = this.analysis?.state ?? 'retrying'
-    if (state === 'regressed' && world.canRollBack !== false) this.rollbacks++
+    if (state === 'regressed' && world.canRollBack !== false) this.findings.push(this.text)
     else if (
       state !== 'retrying' ||
       (await this.#checks.delaysUpgrade(newRelease, oldRelease, this.upgrades))
     )
       return
     else this.upgrades++
+    this.#window = noReadings
     this.isNew = !this.isNew
     this.uptimeMs = 0
     const upgrade = { release: newRelease, previous: oldRelease, id: this.upgrades }
@@ -189,6 +244,7 @@ export class Member {
 
   #update(attempt: driver.Attempt | null): void {
     this.store.canary = { ...this.store.canary, attempt }
+    this.hasPassed ||= attempt?.analysis.state === 'passed'
     this.#checks.follow(attempt)
   }
 }
@@ -203,11 +259,14 @@ export class PeerFleet {
   readonly requests: PeerRequest[] = []
   /** The time since the rollout began. */
   ms = -historyMs
+  isCompleted = false
   readonly #clock = new DrivenClock()
   #admitted = 0
 
   constructor(world: World, seed = 1) {
-    const { members: nodes = 4, isOpen = false, followers = [] } = world
+    const { members: nodes = 4, isOpen = false, lateFollowers = 0 } = world
+    const late = Array.from({ length: lateFollowers }, (_, index) => nodes + index)
+    const followers = [...(world.followers ?? []), ...late]
     this.world = world
     this.random = new SeededRandom(seed)
     this.policy = readPolicyFile(world.plan ?? {}, { nodes }).policy
@@ -224,7 +283,10 @@ export class PeerFleet {
     }
     const known = { pool, authority: { trustState: { releases } } } as unknown as Deps
     this.shared = { ...known, clock: this.#clock, log: noop, onChange: noop }
-    this.members = Array.from({ length: nodes }, (_, index) => new Member(this, index))
+    this.members = Array.from(
+      { length: nodes + lateFollowers },
+      (_, index) => new Member(this, index)
+    )
   }
 
   get canary(): Member {
@@ -269,6 +331,8 @@ export class PeerFleet {
         await this.run(windowMs)
       }
     }
+    this.isCompleted = steps === Infinity
+    if (this.isCompleted) this.#admitted = this.members.length
     return 'completed'
   }
 }

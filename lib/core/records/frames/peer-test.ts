@@ -5,12 +5,14 @@
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import { encodeWhole, struct, tagged, type Infer } from '../codec/codec.ts'
 import { inOrder, opt } from '../codec/collections.ts'
-import { blob, fixed, id, key, ms, oneOf, text, uint } from '../codec/primitives.ts'
+import { blob, fixed, id, key, ms, oneOf, text, u8, uint, within } from '../codec/primitives.ts'
 import { readingsMax } from '../ota-json/metrics-section.ts'
 import { frameCodec } from './status.ts'
 
 export const addressBytesMax = 1_024
 const macBytes = 16
+/** It follows the results of a `PeerReply`. */
+export const progressKind = 4
 
 /** Why a text may not be passed to a command as `OTA_PEER`, or null. Completes "it printed". */
 export function addressFault(address: string): string | null {
@@ -39,7 +41,7 @@ export type PeerRequest = Infer<typeof request>
 const request = struct({ ...requestFields, signature: fixed(64) })
 const signedRequest = tagged('upswell/peer-request/1', struct({ network: id, ...requestFields }))
 
-/** `sealed` is a `PeerReply` for the sender of the request. */
+/** `sealed` is a `PeerReply` or a `ProgressReply` for the sender of the request. */
 const answerFields = { id: fixed(16), node: key, sealed: blob(2_048) }
 export type PeerAnswer = Infer<typeof answer>
 const answer = struct({ ...answerFields, signature: fixed(64) })
@@ -50,6 +52,27 @@ const reply = struct({
   result: oneOf(['declined', 'ready', 'passed', 'failed']),
   /** Each reading in thousandths of its usual value; null if both are zero. */
   trends: inOrder(readingsMax, struct({ name: text(64), permille: opt(uint) }))
+})
+
+/** The limits of a `ProgressReply`, which must fit an answer even with the most readings. */
+export const progressLimits = { rises: 24, risesInAll: 160, ageS: 65_535 }
+
+/** A further answer to `trends`. Nodes before 0.31.0 cannot decode its first byte, and ignore it. */
+export type ProgressReply = Infer<typeof progress>
+const progress = struct({
+  kind: within(u8, { min: progressKind, max: progressKind }),
+  /** 1 if the node runs another release than the one in the request. */
+  isControl: within(u8, { min: 0, max: 1 }),
+  readings: inOrder(
+    readingsMax,
+    struct({
+      name: text(64),
+      /** A gauge's value, as a decimal number. */
+      value: opt(text(24)),
+      /** The seconds since each of its latest rises. */
+      agesS: inOrder(progressLimits.rises, uint)
+    })
+  )
 })
 
 export function peerRequestInput(network: Bytes, value: Omit<PeerRequest, 'signature'>): Bytes {
@@ -63,3 +86,4 @@ export function peerAnswerInput(network: Bytes, value: Omit<PeerAnswer, 'signatu
 export const peerRequestFrame = frameCodec('request', request)
 export const peerAnswerFrame = frameCodec('answer', answer)
 export const peerReplyFormat = frameCodec('reply', reply)
+export const progressReplyFormat = frameCodec('reply', progress)

@@ -4,6 +4,7 @@ import { checkNames, type CheckName, type ProcessChecks } from '../../records/pr
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Activities } from './activity.ts'
 import type { Analysis } from './analysis.ts'
+import { comparesReadings } from './declared/checks.ts'
 import { userOutcomes } from './routes.ts'
 import type { AnalysisView, Coverage } from './types.ts'
 
@@ -18,7 +19,7 @@ export function withCoverage(
     (name) => !busy.includes(name) && old.every((block) => (block.get(name)?.lines ?? 0) === 0)
   )
   const metrics =
-    (analysis.declared?.readings.length ?? 0) > 0 ||
+    comparesReadings(analysis.declared) ||
     settings.metrics.some(({ name }) => analysis.baseline.metrics.has(name))
   return { ...analysis, coverage: { metrics, output: analysis.outputs.length > 0, busy, silent } }
 }

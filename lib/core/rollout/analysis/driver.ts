@@ -19,7 +19,8 @@ import { recordActivities, type Activities } from './activity.ts'
 import { afterRollback, applyBlame, attribute, attributeWithoutRollback } from './attribution.ts'
 import { baselineOf, recordSample, samplesOf, type History } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
-import { beginDeclared, type Declaration } from './declared/checks.ts'
+import { beginDeclared, hasOpenPause, type Declaration } from './declared/checks.ts'
+import { noMovements, withMovements, type Movements } from './declared/movement.ts'
 import {
   attributeDeclared,
   checkDeclared,
@@ -67,6 +68,8 @@ export interface Canary {
   readonly history: History
   readonly usage: History<Usage>
   readonly activities: History<Activities>
+  /** Absent until the app has offered a reading. */
+  readonly movements?: Movements
   readonly attempt: Attempt | null
   /** The members whose `verify.peer` passed just before the upgrade to a release. */
   readonly testers?: { readonly release: string; readonly keys: readonly string[] }
@@ -109,7 +112,7 @@ export function recordWindow(canary: Canary, window: TrafficWindow, nowMs: numbe
     activities = recordActivities(activities, release, done, nowMs)
   return history === canary.history && usage === canary.usage && activities === canary.activities
     ? canary
-    : { ...canary, history, usage, activities }
+    : withMovements({ ...canary, history, usage, activities }, window.samples, nowMs)
 }
 
 /** The attempt after an upgrade or a rollback; the same one if nothing has changed. */
@@ -126,11 +129,15 @@ export function followInstallation(canary: Canary, installation: Installation): 
     const worked = samplesOf(past.activities, upgrade.previous)
     const isUnmeasured = userOutcomes(baseline).good < minRequests
     const retried = last?.analysis.state === 'retrying' ? last.analysis.declared : null
-    const blocks = samplesOf(canary.history, upgrade.previous)
+    const old = {
+      blocks: samplesOf(canary.history, upgrade.previous),
+      movements: canary.movements ?? noMovements,
+      checks: attempt?.release === upgrade.previous ? attempt.analysis.declared : null
+    }
     const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings, {
       ...installation.precedent(upgrade.release),
       verifies,
-      declared: declaration && beginDeclared(declaration, blocks, retried, settings),
+      declared: declaration && beginDeclared(declaration, old, retried, settings),
       resources,
       oldWorkers: beginOldWorkerCheck(worked),
       activity: beginActivityCheck(worked, settings),
@@ -163,7 +170,10 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
-  return isAccepted(analysis) && (analysis.watchMs > 0 || hasProcessChecks(analysis))
+  return (
+    isAccepted(analysis) &&
+    (analysis.watchMs > 0 || hasProcessChecks(analysis) || hasOpenPause(analysis))
+  )
 }
 
 function hasProcessChecks({ resources, outputs, activity }: Analysis): boolean {

@@ -56,10 +56,14 @@ export interface OutputCheck {
   readonly risenRate: number
   /** Whether the last window alone was above the limit, even at the start. */
   readonly isHigh: boolean
+  /** How long the old version stayed above the limit after its own restart, and its highest rate then. */
+  readonly noisyStart: { readonly forMs: number; readonly rate: number } | null
 }
 
 /** The whole fleet is watched at once after the period, so a short outage must not count then. */
 const risesNeeded = { inPeriod: 2, later: 6 }
+/** The next attempt may repeat the old version's noisy start for so many times as long, and as loudly. */
+const noisyStartSlack = { time: 2, rate: 3 }
 const noCounts = { lines: 0, requests: 0, durationMs: 0 }
 
 type Source = Pick<OutputCheck, 'kind' | 'includesMain'>
@@ -102,7 +106,8 @@ export function beginOutputChecks(
         peakRate: Math.max(...rates, (2 * sum(all)) / durationMs),
         usualLoad: kind === 'exceptions' ? loadOf({ requests, durationMs }) : null,
         held: kind === 'connections' ? held : null,
-        risenRate: 0
+        risenRate: 0,
+        noisyStart: null
       })
     })
 }
@@ -150,26 +155,33 @@ export function observeOutput(
   const isHigh = rateOf(window) > limitOf(window, settings.watchWindowMs)
   const check = { ...(isStarting ? before : add(before, usage)), ageMs, isHigh }
   if (!isComparisonDue(check, settings)) return check
-  return rateOf(check) > limitOf(check)
+  const isStartNoise =
+    ageMs <= noisyStartMs(check, settings) &&
+    rateOf(check) <= noisyStartSlack.rate * (check.noisyStart?.rate ?? 0)
+  return rateOf(check) > limitOf(check) && !isStartNoise
     ? { ...check, ...noCounts, rises: check.rises + 1, risenRate: rateOf(check) }
     : { ...check, ...noCounts, rises: 0 }
 }
 
+/** The age up to which output like that of the old version's own restart is no rise. */
+function noisyStartMs({ noisyStart }: OutputCheck, { periodMs }: AnalysisSettings): number {
+  return Math.min(2 * periodMs, noisyStartSlack.time * (noisyStart?.forMs ?? 0))
+}
+
 /** Whether a young version prints too many errors, but not yet for long enough to count. */
-export function isOutputUndecided(
-  { isHigh, rises, ageMs }: OutputCheck,
-  settings: AnalysisSettings
-): boolean {
-  return (isHigh || rises > 0) && ageMs < (risesNeeded.inPeriod + 2) * settings.watchWindowMs
+export function isOutputUndecided(check: OutputCheck, settings: AnalysisSettings): boolean {
+  const { isHigh, rises, ageMs } = check
+  const youngMs =
+    noisyStartMs(check, settings) + (risesNeeded.inPeriod + 2) * settings.watchWindowMs
+  return (isHigh || rises > 0) && ageMs < youngMs
 }
 
 /** Whether enough comparisons in a row have found a rise. */
-export function hasRisen(
-  { rises, ageMs, durationMs }: OutputCheck,
-  settings: AnalysisSettings
-): boolean {
+export function hasRisen(check: OutputCheck, settings: AnalysisSettings): boolean {
+  const { rises, ageMs, durationMs } = check
   const foundMs = ageMs - durationMs - (rises - risesNeeded.inPeriod) * settings.watchWindowMs
-  return rises >= risesNeeded[foundMs <= settings.periodMs ? 'inPeriod' : 'later']
+  const isInPeriod = foundMs <= settings.periodMs + noisyStartMs(check, settings)
+  return rises >= risesNeeded[isInPeriod ? 'inPeriod' : 'later']
 }
 
 /** A burst of a few seconds can fall into two comparisons, but not into three. */
@@ -196,8 +208,13 @@ export function checkOutputRecovery(
   const added = { ...add(before, usage), ageMs: before.ageMs + usage.durationMs }
   if (!isComparisonDue(added, settings))
     return { check: added, recovery: null, isAboveLimit: false }
-  const check = { ...added, ...noCounts }
   const isAboveLimit = rateOf(added) > limitOf(added)
+  const { ageMs, noisyStart } = added
+  const noise = {
+    forMs: Math.max(ageMs, noisyStart?.forMs ?? 0),
+    rate: Math.max(rateOf(added), noisyStart?.rate ?? 0)
+  }
+  const check = { ...added, ...noCounts, noisyStart: isAboveLimit ? noise : noisyStart }
   if (rateOf(added) <= Math.sqrt(limitOf(added) * check.risenRate))
     return { check, recovery: 'recovered', isAboveLimit }
   const recovery = check.rises === 0 ? null : 'affected'

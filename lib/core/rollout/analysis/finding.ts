@@ -17,6 +17,8 @@ import { verifySignal } from './verification.ts'
 /** What the caller knows besides its measurements. */
 export interface AnalysisContext extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'> {
   readonly canRollBack: boolean
+  /** Whether the members have completed the release's rollout. */
+  readonly isCompleted: boolean
   /** Whether most other nodes that run the old version fail more requests than usual. */
   readonly failsOnOldNodes: boolean
   /** The findings that the release's author or its signers have accepted. */
@@ -25,6 +27,7 @@ export interface AnalysisContext extends Pick<AnalysisFacts, 'isHotfix' | 'isRol
 
 export const defaultContext: AnalysisContext = {
   canRollBack: true,
+  isCompleted: false,
   failsOnOldNodes: false,
   accepted: [],
   isHotfix: false,
@@ -62,6 +65,8 @@ export type Observation =
   | { readonly of: 'beside-old-worker' }
   /** On the new version, and on other nodes that still run the old version. */
   | { readonly of: 'old-nodes-too' }
+  /** In a follower's declared readings, which it cannot compare with those of members. */
+  | { readonly of: 'follower' }
   /** The node has rolled back, and has checked the old version. */
   | ({ readonly of: 'old-version' } & Pick<
       AnalysisFacts,
@@ -82,7 +87,7 @@ export function blameFor(
 function analysisFacts(
   signal: BlameSignal,
   seen: Observation,
-  { canRollBack, accepted, isHotfix, isRollback }: AnalysisContext
+  { canRollBack, isCompleted, accepted, isHotfix, isRollback }: AnalysisContext
 ): AnalysisFacts {
   const untested = canRollBack ? 'untested' : 'untestable'
   return {
@@ -94,6 +99,7 @@ function analysisFacts(
     isLastAttempt: seen.of === 'old-version' && seen.isLastAttempt,
     isHotfix,
     isRollback,
+    isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
     hasOldWorker: seen.of === 'beside-old-worker',
     isAccepted: accepted.includes(signal)
   }

@@ -5,7 +5,7 @@ import type { Activity } from './activity.ts'
 import type { Analysis, Verification } from './analysis.ts'
 import type { History, HistoryBlock } from './baseline.ts'
 import { noCoverage } from './coverage.ts'
-import { declaredFormat } from './declared/format.ts'
+import { declaredFormat, movementFormat } from './declared/format.ts'
 import type { Attempt, Canary } from './driver.ts'
 import type { HeldConnections } from './dropped-connections.ts'
 import { outputKinds, type OutputCheck } from './error-output.ts'
@@ -90,6 +90,8 @@ const resources = json.object<ResourceCheck>({
 
 const held: json.Format<HeldConnections> = json.struct({ open: json.count, dropRate: json.number })
 
+const noisyStart = json.struct({ forMs: json.number, rate: json.number })
+
 const output = json.object<OutputCheck>({
   kind: ['kind', json.withDefault(json.oneOf(...outputKinds), 'errors')],
   includesMain: ['includesMain', json.boolean],
@@ -103,7 +105,8 @@ const output = json.object<OutputCheck>({
   durationMs: ['durationMs', json.number],
   rises: ['rises', json.count],
   risenRate: ['risenRate', json.number],
-  isHigh: ['isHigh', json.withDefault(json.boolean, false)]
+  isHigh: ['isHigh', json.withDefault(json.boolean, false)],
+  noisyStart: ['noisyStart', json.withDefault(json.nullable(noisyStart), null)]
 })
 
 const activity: json.Format<Activity> = json.struct({
@@ -252,6 +255,7 @@ export function canaryFormat(names: { attempt: string; id: string }): json.Forma
       history: ['history', history(sample)],
       usage: ['usage', json.withDefault(history(usage), [])],
       activities: ['activities', json.withDefault(history(map(activity)), [])],
+      movements: ['movements', json.optional(map(movementFormat))],
       testers: [
         'testers',
         json.optional(json.struct({ release: json.string, keys: json.array(json.string) }))

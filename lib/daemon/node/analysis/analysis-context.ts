@@ -19,6 +19,7 @@ interface Sources {
   readonly trustState: TrustState
   readonly nowMs: number
   readonly canRollBack: boolean
+  readonly isCompleted?: boolean
   /** The last status of each member of the network. */
   readonly members: () => readonly { readonly ageMs: number; readonly report: StatusReport }[]
 }
@@ -42,6 +43,7 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
   const kinds = [...acceptedFindingsOf(policy?.ext ?? []), ...acceptedByWiden(attempt, sources)]
   return {
     canRollBack: sources.canRollBack,
+    isCompleted: sources.isCompleted === true,
     failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
     isHotfix: rules?.provesFirstNode === true,

@@ -14,6 +14,7 @@ import type { TrafficPort } from '../../../core/records/measurement.ts'
 import { holdOf, isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
 import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
+import { declaredProblem } from '../../../core/rollout/analysis/declared/text.ts'
 import {
   followInstallation,
   nextWindowMs,
@@ -147,11 +148,11 @@ export class AnalysisController {
     return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
   }
 
-  /** Set while the node asks the signers about its release, or about variables on trial. */
+  /** Set while the node asks the signers about its release, or about variables on trial, or keeps a release despite a reading. */
   get fault(): Pick<NodeFaults, 'finding'> {
     const ofVariables = this.#trials.question
     const question = ofVariables ?? this.#store.canary.attempt?.analysis.question
-    if (question?.isGuess !== true) return {}
+    if (question?.isGuess !== true) return this.#readingFault()
     return {
       finding: { state: ofVariables ? 'variables' : 'question', text: describeQuestion(question) }
     }
@@ -335,6 +336,7 @@ export class AnalysisController {
       trustState: services.authority.trustState,
       nowMs: ports.clock.wallMs(),
       canRollBack: await this.#canRollBack(),
+      isCompleted: this.#deps.isCompleted(attempt.release),
       members: () =>
         (services.gossip.status?.table.list() ?? []).filter(
           ({ key }) => services.pool.memberOf(key) !== null
@@ -503,6 +505,14 @@ export class AnalysisController {
     if (code !== null) ports.log('analysis-not-saved', { code })
   }
 
+  #readingFault(): Pick<NodeFaults, 'finding'> {
+    const { attempt } = this.#store.canary
+    const isServing = attempt?.release === this.#deps.executor.state.pointer?.release
+    const finding =
+      attempt && isServing && this.#windowMs() !== null && declaredProblem(attempt.analysis)
+    return finding ? { finding } : {}
+  }
+
   #isCheckingWorkers(attempt: Attempt | null): boolean {
     const settings = attempt && this.#settings(attempt.release)
     return attempt !== null && settings !== null && isCheckingWorkers(attempt.analysis, settings)
@@ -558,6 +568,7 @@ function milestoneOf(attempt: Attempt | null): string {
     verification?.result,
     attempt.analysis.declared?.peers?.state,
     delaysHotfix(attempt.analysis),
+    declaredProblem(attempt.analysis)?.state,
     holdOf(attempt.analysis) !== null,
     attempt.analysis.question !== null
   ].join()

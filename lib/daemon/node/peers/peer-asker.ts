@@ -7,8 +7,10 @@ import { networkRules } from '../../../core/evidence/modes.ts'
 import {
   peerReplyFormat,
   peerRequestInput,
+  progressReplyFormat,
   type PeerReply,
-  type PeerRequest
+  type PeerRequest,
+  type ProgressReply
 } from '../../../core/records/frames/peer-test.ts'
 import {
   emptyRound,
@@ -29,7 +31,10 @@ const transitMs = 2 * SECOND
 const testSlackMs = 10 * SECOND
 /** Too few answers would let a release pass unchecked, so slow members get this much more. */
 const lateAnswersMs = 6 * SECOND
+/** The time in which replies arrive that need no measurement. */
+export const promptAnswersMs = transitMs + lateAnswersMs
 const answersWanted = 32
+const answersMax = 4 * answersWanted
 /** A larger network is flooded only by the nodes that upgrade before any measured pass. */
 const floodedMembersMax = 128
 /** Members that cannot reach this node are replaced by others, in up to so many rounds. */
@@ -54,6 +59,7 @@ interface Question extends Pick<PeerRequest, 'purpose'> {
   readonly oneIn?: number
   readonly ageMs?: number
   readonly waitMs: number
+  readonly onProgress?: (key: string, reply: ProgressReply) => void
 }
 
 export class PeerAsker {
@@ -116,12 +122,18 @@ export class PeerAsker {
     return { passed, failed, addressFailure: null }
   }
 
-  /** The others measure for `forMs`, and compare that with the time before `ageMs` ago. */
+  /**
+   * The others measure for `forMs`, and compare that with the time before `ageMs` ago. `onProgress` gets
+   * each member's further reply, which comes at once.
+   */
   async trends(
     subject: Subject,
-    { ageMs, forMs }: { readonly ageMs: number; readonly forMs: number }
+    {
+      forMs,
+      ...rest
+    }: Required<Pick<Question, 'ageMs' | 'onProgress'>> & { readonly forMs: number }
   ): Promise<readonly Trends[]> {
-    const question = { oneIn: this.#oneIn(subject), ageMs, waitMs: forMs + transitMs }
+    const question = { ...rest, oneIn: this.#oneIn(subject), waitMs: forMs + transitMs }
     const replies = await this.#ask(subject, { purpose: 'trends', ...question })
     return [...replies.values()].map(
       ({ trends }) =>
@@ -154,7 +166,7 @@ export class PeerAsker {
   /** The first reply of each member, by its key. */
   async #ask(
     { release, signal }: Subject,
-    { purpose, to, oneIn = 0, ageMs = 0, waitMs }: Question
+    { purpose, to, oneIn = 0, ageMs = 0, waitMs, onProgress }: Question
   ): Promise<ReadonlyMap<string, PeerReply>> {
     const { clock, port, pool, options } = this.#deps
     const { network, pair } = options
@@ -179,12 +191,18 @@ export class PeerAsker {
     }
     const signature = sign(peerRequestInput(network, request), pair)
     const answered = new AbortController()
+    const toldProgress = new Set<string>()
     port.exchange.request({ ...request, signature }, ({ node, sealed }) => {
       const key = toHex(node)
-      if (pool.memberOf(node) === null || replies.has(key) || (to?.key ?? key) !== key) return
+      if (pool.memberOf(node) === null || (to?.key ?? key) !== key) return
       const bytes = unseal(sealed, own)
       const reply = bytes && orNull(() => peerReplyFormat.decode(bytes))
-      if (reply !== null && replies.size < 4 * answersWanted) replies.set(key, reply)
+      if (reply !== null && !replies.has(key) && replies.size < answersMax) replies.set(key, reply)
+      const progress = bytes && orNull(() => progressReplyFormat.decode(bytes))
+      if (progress !== null && !toldProgress.has(key) && toldProgress.size < answersMax) {
+        toldProgress.add(key)
+        onProgress?.(key, progress)
+      }
       if (to !== undefined) answered.abort()
     })
     await sleep(clock, waitMs, AbortSignal.any([signal, answered.signal]))

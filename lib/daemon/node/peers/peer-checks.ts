@@ -3,10 +3,17 @@ import { errorMessage } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { networkRules, planRules } from '../../../core/evidence/modes.ts'
+import type { ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import { declarationOf, type Declaration } from '../../../core/rollout/analysis/declared/checks.ts'
+import {
+  declarationOf,
+  declaredReadings,
+  type Declaration
+} from '../../../core/rollout/analysis/declared/checks.ts'
+import { noMovements } from '../../../core/rollout/analysis/declared/movement.ts'
 import { questionsOf } from '../../../core/rollout/analysis/declared/observe.ts'
+import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
 import { emptyRound, type PeerRound } from '../../../core/rollout/analysis/declared/peer-test.ts'
 import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
 import { trendsOf, type Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
@@ -23,9 +30,10 @@ import { toZ32 } from '../../../core/trust/z32.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import type { AnalysisStore } from '../analysis/analysis-store.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
-import { PeerAsker, type Subject } from './peer-asker.ts'
+import { PeerAsker, promptAnswersMs, type Subject } from './peer-asker.ts'
 import type { PeerPort } from './peer-port.ts'
 import { PeerResponder } from './peer-responder.ts'
+import { progressAnswer, progressReply } from './progress-reply.ts'
 
 /** An upgrade that begins later than this looks for testers again. */
 const selectionLastsMs = 5 * MINUTE
@@ -43,6 +51,12 @@ interface PeerChecksDeps extends Pick<NodePorts, 'clock' | 'log'> {
   readonly onChange: () => void
 }
 
+interface ReadingsRequest {
+  readonly atMs: number
+  readonly untilMs: number
+  readonly progress: Map<string, ProgressAnswer>
+}
+
 /** The questions of one attempt about one version. */
 interface Inquiry {
   readonly key: string
@@ -50,6 +64,8 @@ interface Inquiry {
   round: PeerRound | 'asked' | null
   trends: { readonly answers: readonly Trends[]; readonly untilMs: number } | null
   isAskingTrends: boolean
+  /** The latest requests for readings, newest first, each with the answers about progress so far. */
+  requests: readonly ReadingsRequest[]
 }
 
 type Declared = Awaited<ReturnType<PeerPort['commands']['declaredBy']>>
@@ -70,7 +86,8 @@ export class PeerChecks {
       ...deps,
       signal: this.#closing.signal,
       oldRelease: (release) => this.#oldRelease(release),
-      measureTrends: async (release, ageMs) => await this.#measureTrends(release, ageMs)
+      measureTrends: async (release, ageMs) => await this.#measureTrends(release, ageMs),
+      progress: async (release) => await this.#progress(release)
     })
   }
 
@@ -123,14 +140,17 @@ export class PeerChecks {
         abort: new AbortController(),
         round: null,
         trends: null,
-        isAskingTrends: false
+        isAskingTrends: false,
+        requests: []
       }
     }
     const inquiry = this.#inquiry
     if (attempt === null || this.#closing.signal.aborted) return
     const subject = { ...attempt, running: observedRelease(attempt), signal: inquiry.abort.signal }
-    const { testers, trends } = questionsOf(attempt.analysis)
-    if (trends && !inquiry.isAskingTrends) this.#askTrends(inquiry, subject)
+    const { testers, readingsEveryMs: everyMs } = questionsOf(attempt.analysis)
+    const sinceMs = this.#deps.clock.steadyMs() - (inquiry.requests[0]?.atMs ?? -Infinity)
+    if (everyMs !== null && sinceMs >= everyMs && !inquiry.isAskingTrends)
+      this.#askTrends(inquiry, subject, everyMs)
     if (testers.length === 0 || inquiry.round !== null) return
     inquiry.round = 'asked'
     this.#inBackground(this.#asker.test(subject, testers), emptyRound, (round) => {
@@ -143,24 +163,32 @@ export class PeerChecks {
    * print errors or use more resources, so the window then says nothing about those.
    */
   takeWindow(): Pick<TrafficWindow, 'answers' | 'usage'> {
-    const { pool, clock } = this.#deps
+    const { pool, clock, options } = this.#deps
     const { round = null, trends = null } = this.#inquiry ?? {}
     if (this.#inquiry !== null && round !== 'asked') this.#inquiry.round = null
     const answers = {
       round: round === 'asked' ? null : round,
       trends: trends !== null && clock.steadyMs() < trends.untilMs ? trends.answers : null,
+      progress: progressAnswers(this.#inquiry?.requests ?? [], clock.steadyMs()),
+      isFollower: pool.memberOf(options.pair.key) === null,
       areTrusted: networkRules(pool).trustsMeasurements
     }
     return { answers, ...(this.#responder.takeHasTested() && { usage: new Map() }) }
   }
 
-  #askTrends(inquiry: Inquiry, subject: Subject): void {
+  #askTrends(inquiry: Inquiry, subject: Subject, everyMs: number): void {
     const { clock, store } = this.#deps
     const lastOld = store.canary.history.findLast(({ release }) => release === subject.previous)
     const ageMs = Math.max(0, clock.wallMs() - (lastOld?.fromMs ?? Infinity))
     const forMs = this.#trendMs(subject.release)
     inquiry.isAskingTrends = true
-    this.#inBackground(this.#asker.trends(subject, { ageMs, forMs }), [], (answers) => {
+    const atMs = clock.steadyMs()
+    const untilMs = atMs + everyMs + 3 * forMs + 2 * promptAnswersMs
+    const request: ReadingsRequest = { atMs, untilMs, progress: new Map() }
+    inquiry.requests = [request, ...inquiry.requests.slice(0, 1)]
+    const onProgress = (key: string, reply: ProgressReply): void =>
+      void request.progress.set(key, progressAnswer(reply))
+    this.#inBackground(this.#asker.trends(subject, { ageMs, forMs, onProgress }), [], (answers) => {
       inquiry.trends = { answers, untilMs: clock.steadyMs() + 3 * forMs }
       inquiry.isAskingTrends = false
     })
@@ -208,6 +236,20 @@ export class PeerChecks {
     return own && tried?.channel === own.channel && compareOrder(own, tried) < 0 ? running : null
   }
 
+  /** A node answers in any state, so that a standstill of all nodes is seen as one. */
+  async #progress(release: string): Promise<ProgressReply | null> {
+    const { clock, store } = this.#deps
+    const { movements = noMovements } = store.canary
+    const running = [...movements.values()].toSorted((a, b) => b.seenMs - a.seenMs)[0]?.release
+    const [own, tried] = [this.#admitted(running ?? null), this.#admitted(release)]
+    if (running === undefined || own === undefined || own.channel !== tried?.channel) return null
+    const declared = declaredReadings(await this.#declaredBy(running))
+    return progressReply(declared, movements, {
+      isControl: running !== release,
+      nowMs: clock.wallMs()
+    })
+  }
+
   /** The last nodes have no old version to compare with, so one that has passed answers too. */
   async #measureTrends(release: string, ageMs: number): Promise<Trends | null> {
     const { clock, store, traffic, settledRelease } = this.#deps
@@ -232,4 +274,19 @@ export class PeerChecks {
       metrics.read.map(({ name }) => name)
     )
   }
+}
+
+/** Each member's latest answer, so that one lost answer changes nothing. Null until members have had time. */
+function progressAnswers(
+  requests: readonly ReadingsRequest[],
+  nowMs: number
+): readonly ProgressAnswer[] | null {
+  const valid = requests.filter(({ untilMs }) => nowMs < untilMs)
+  if (valid.every(({ atMs }) => nowMs - atMs < promptAnswersMs)) return null
+  const entries = valid
+    .toReversed()
+    .flatMap(({ atMs, progress }) =>
+      [...progress].map(([key, answer]) => [key, { ...answer, ageMs: nowMs - atMs }] as const)
+    )
+  return [...new Map(entries).values()]
 }

@@ -1,13 +1,15 @@
 /** Answers canaries: runs `verify.peer` against them, and says how this app's readings have changed. */
-import { equal, toHex, toText } from '../../../core/base/bytes.ts'
+import { equal, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'
 import {
   addressFault,
   peerAnswerInput,
   peerReplyFormat,
+  progressReplyFormat,
   type PeerReply,
-  type PeerRequest
+  type PeerRequest,
+  type ProgressReply
 } from '../../../core/records/frames/peer-test.ts'
 import type { Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
 import { hash } from '../../../core/trust/hash.ts'
@@ -35,6 +37,8 @@ interface PeerResponderDeps extends Pick<NodePorts, 'clock' | 'log'> {
   readonly oldRelease: (release: string) => string | null
   /** Null if this node is no fair comparison for that release. */
   readonly measureTrends: (release: string, ageMs: number) => Promise<Trends | null>
+  /** Null if this node is on another channel, or has no reading that only rises. */
+  readonly progress: (release: string) => Promise<ProgressReply | null>
   readonly signal: AbortSignal
 }
 
@@ -65,19 +69,23 @@ export class PeerResponder {
   }
 
   async #answer(request: PeerRequest): Promise<void> {
-    const { port, pool, options, signal } = this.#deps
-    const { network, pair } = options
+    const { pool, options, progress, signal } = this.#deps
+    const { pair } = options
     const { id, node, oneIn } = request
     const areMembers = [node, pair.key].every((key) => pool.memberOf(key) !== null)
     const draw = Number.parseInt(toHex(hash([id, pair.key])).slice(0, 8), 16)
     if (signal.aborted || !areMembers || equal(node, pair.key) || draw % (oneIn || 1) !== 0) return
+    const rises = request.purpose === 'trends' ? await progress(toZ32(request.release)) : null
+    if (rises !== null) this.#send(request, progressReplyFormat.encode(rises))
     const reply = await this.#reply(request)
-    if (reply === null || signal.aborted) return
-    const answer = {
-      id,
-      node: pair.key,
-      sealed: seal(peerReplyFormat.encode(reply), boxKeyOf(node))
-    }
+    if (reply !== null) this.#send(request, peerReplyFormat.encode(reply))
+  }
+
+  #send({ id, node }: PeerRequest, reply: Bytes): void {
+    const { port, options, signal } = this.#deps
+    const { network, pair } = options
+    if (signal.aborted) return
+    const answer = { id, node: pair.key, sealed: seal(reply, boxKeyOf(node)) }
     port.exchange?.answer({ ...answer, signature: sign(peerAnswerInput(network, answer), pair) })
   }
 

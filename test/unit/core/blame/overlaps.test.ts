@@ -40,8 +40,8 @@ const permitted: Readonly<Record<string, string>> = {
   'recent-crash-loop': 'still-serving',
   accepted: `idle-after-rollback variables-regressed variables-stopped-jobs
     regression-returned second-attempt empty-queue both-measure-worse verify-never-passed
-    never-attributed attempt-after-outage symptom-ended old-worker-running resource-use
-    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
+    never-attributed attempt-after-outage symptom-ended follower-readings old-worker-running
+    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
   'idle-after-rollback': `variables-stopped-jobs regression-returned second-attempt empty-queue
     both-measure-worse never-attributed attempt-after-outage symptom-ended old-worker-running
     guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
@@ -62,6 +62,7 @@ const permitted: Readonly<Record<string, string>> = {
   'attempt-after-outage': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
   'symptom-ended': `old-worker-running resource-use guess-in-hotfix output-without-rollback
     regression`,
+  'follower-readings': 'regression',
   'old-worker-running': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
     regression`,
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback

@@ -1,9 +1,13 @@
 /** The checks that a release declares in `ota.json`: readings with `bad`, and `verify.peer`. */
 import type { OtaJson } from '../../../records/ota-json/types.ts'
+import { MINUTE } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import type { Sample } from '../sample.ts'
+import type { Movements } from './movement.ts'
 import { beginPeerCheck, type PeerCheck } from './peer-test.ts'
+import { beginProgress, unobserved, wholePauseMs, type ProgressCheck } from './progress-check.ts'
 import { beginReading, unmeasured, type DeclaredReading, type ReadingCheck } from './readings.ts'
+import type { Direction } from './usual-readings.ts'
 
 export const peerSignal = 'peer test'
 
@@ -17,13 +21,17 @@ export interface Declaration {
 }
 
 export interface DeclaredChecks {
+  /** A reading can be in both lists: one compares its level, and the other its progress. */
   readonly readings: readonly ReadingCheck[]
+  readonly progress: readonly ProgressCheck[]
   readonly removed: readonly string[]
   /** The readings of which the old version has no steady value. */
   readonly uncompared: readonly string[]
   readonly peers: PeerCheck | null
   /** The regression in words, while it is one of these checks that has found it. */
   readonly finding: string | null
+  /** A regression in words, while the table of blame leaves the version running despite it. */
+  readonly unconfirmed: string | null
   /** How long the failed check has been repeated on the old version; null before the rollback. */
   readonly oldVersionMs: number | null
   /** False while a regression in traffic is being confirmed, which only traffic can do. */
@@ -32,11 +40,12 @@ export interface DeclaredChecks {
 
 type Keys = Pick<OtaJson, 'metrics' | 'peerTest'>
 
-function declaredReadings(ota: Keys | null): readonly DeclaredReading[] {
+export function declaredReadings(ota: Keys | null): readonly DeclaredReading[] {
   const { read = [], intervalMs = 0 } = ota?.metrics ?? {}
-  return read.flatMap(({ name, bad, ...source }) =>
-    bad === undefined ? [] : { name, bad, isGauge: 'gauge' in source, intervalMs }
-  )
+  return read.flatMap(({ name, bad, ...metric }) => {
+    const source = 'gauge' in metric ? 'gauge' : metric.per === null ? 'counter' : 'ratio'
+    return bad === undefined ? [] : { name, bad, source, intervalMs }
+  })
 }
 
 /** Null if neither release declares anything. */
@@ -56,30 +65,85 @@ export function declarationOf(
 /** A later attempt gets this multiple of the time that the old version needed after its restart. */
 const restartSlack = 3
 
-/** `blocks` are the old version's. `retried` are the checks of an attempt that this one repeats. */
+/** The same for the time that it needed when it was new itself. */
+const earlierStartSlack = 2
+/** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
+const steadyGapMs = 1.25 * MINUTE
+
+/** What the node knows of the old version. */
+export interface OldVersion {
+  readonly blocks: readonly Sample[]
+  readonly movements: Movements
+  /** The checks with which it was accepted. */
+  readonly checks: DeclaredChecks | null
+}
+
+/** `retried` are the checks of an attempt that this one repeats. */
 export function beginDeclared(
   { readings: wanted, removed, testers }: Declaration,
-  blocks: readonly Sample[],
+  old: OldVersion,
   retried: DeclaredChecks | null,
   settings: AnalysisSettings
 ): DeclaredChecks {
   const { minWarmUpMs, periodMs } = settings
-  const slowStartMs = Math.min(2 * periodMs, restartSlack * (retried?.oldVersionMs ?? 0))
-  const graceMs = Math.max((retried === null ? 1 : 2) * minWarmUpMs, slowStartMs)
+  const graceFor = (slowStartMs: number): number =>
+    Math.max((retried === null ? 1 : 2) * minWarmUpMs, Math.min(2 * periodMs, slowStartMs))
+  const graceMs = graceFor(restartSlack * (retried?.oldVersionMs ?? 0))
+  const progress = wanted.flatMap((one) => {
+    const before = retried?.progress.find(({ name }) => name === one.name)
+    const movement = old.movements.get(one.name)
+    const check = beginProgress(one, { movement, blocks: old.blocks }, settings)
+    if (before === undefined) return check ?? []
+    const slowMs = graceFor(restartSlack * before.slowestMs)
+    return repeatedProgress(before, { graceMs: slowMs, isTotal: check?.isTotal === true })
+  })
   // The old version's history now includes a restart, and perhaps an outage.
-  const readings = (
-    retried?.readings ?? wanted.flatMap((one) => beginReading(one, blocks, settings) ?? [])
-  ).map((check) => ({ ...check, ...unmeasured, graceMs: Math.max(check.graceMs, graceMs) }))
-  const compared = new Set(readings.map(({ name }) => name))
+  const levels =
+    retried?.readings ?? wanted.flatMap((one) => beginReading(one, old.blocks, settings) ?? [])
+  const readings = withoutMeaninglessLevels(levels, progress).map((check) => {
+    const earlier = old.checks?.readings.find(({ name }) => name === check.name)
+    const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
+    return { ...check, ...unmeasured, graceMs: Math.max(check.graceMs, graceMs, earlierMs) }
+  })
+  const compared = new Set([...readings, ...progress].map(({ name }) => name))
   return {
     readings,
+    progress,
     removed,
     uncompared: wanted.map(({ name }) => name).filter((name) => !compared.has(name)),
     peers: testers && beginPeerCheck(testers, graceMs),
     finding: null,
+    unconfirmed: null,
     oldVersionMs: null,
     replacesTraffic: retried === null || retried.finding !== null
   }
+}
+
+/** `before` has last observed the old version, after its restart. */
+function repeatedProgress(
+  before: ProgressCheck,
+  { graceMs, isTotal }: Pick<ProgressCheck, 'graceMs' | 'isTotal'>
+): ProgressCheck {
+  return {
+    ...before,
+    ...unobserved,
+    graceMs: Math.max(before.graceMs, graceMs),
+    earlierPauseMs: wholePauseMs(before),
+    hadStopped: before.state === 'failed' || before.state === 'shared',
+    isTotal: before.isTotal || isTotal
+  }
+}
+
+/** A total since the app's start, and a counter that rises seldom, are judged by their progress alone. */
+export function withoutMeaninglessLevels(
+  readings: readonly ReadingCheck[],
+  progress: readonly ProgressCheck[]
+): readonly ReadingCheck[] {
+  const hasNoLevel = ({ isGauge, isTotal, usual, spanMs }: ProgressCheck): boolean =>
+    isGauge ? isTotal && usual.kind === 'rising' : usual.gapMs > Math.max(steadyGapMs, spanMs / 2)
+  return readings.filter(
+    ({ name }) => !progress.some((one) => one.name === name && hasNoLevel(one))
+  )
 }
 
 interface Subject {
@@ -89,7 +153,18 @@ interface Subject {
 
 export function hasDeclaredChecks({ declared }: Subject): boolean {
   if (declared === null) return false
-  return declared.readings.length > 0 || (declared.peers?.testers.length ?? 0) > 0
+  return comparesReadings(declared) || (declared.peers?.testers.length ?? 0) > 0
+}
+
+export function comparesReadings(declared: DeclaredChecks | null): boolean {
+  return declared !== null && declared.readings.length + declared.progress.length > 0
+}
+
+/** A pause that may be a stall is followed until it ends, even after the watch. */
+export function hasOpenPause({ declared }: Subject): boolean {
+  const isOpen = ({ usual, pauseMs, graceMs }: ProgressCheck): boolean =>
+    usual.kind === 'rising' && pauseMs >= graceMs
+  return declared?.progress.some(isOpen) === true
 }
 
 export function awaitsPeers({ state, declared }: Subject): boolean {
@@ -101,22 +176,42 @@ export function awaitsReadings(
   { state, declared, isFirstNode }: Subject & { readonly isFirstNode: boolean },
   { periodMs }: AnalysisSettings
 ): boolean {
-  const isOpen = ({ state: result, unpassedMs, graceMs }: ReadingCheck): boolean =>
-    result === 'shared' ? unpassedMs < (isFirstNode ? periodMs : graceMs) : result !== 'passed'
-  return state === 'measuring' && declared !== null && declared.readings.some(isOpen)
+  if (state !== 'measuring' || declared === null || declared.unconfirmed !== null) return false
+  const isOpen = (check: ReadingCheck | ProgressCheck): boolean => {
+    if (check.state !== 'shared') return check.state !== 'passed' && check.state !== 'unknown'
+    const sharedMs = 'pauseMs' in check ? check.pauseMs : check.unpassedMs
+    return sharedMs < (isFirstNode ? periodMs : check.graceMs)
+  }
+  return declared.readings.some(isOpen) || declared.progress.some(isOpen)
 }
 
-/** Even a hotfix waits for its testers, and on its first node for a reading that only there is worse. */
+/**
+ * A hotfix still waits for peer tests. Its first node also waits while a reading is worse only on that
+ * node, and for a rise until the grace time is over.
+ */
 export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean }): boolean {
   const { state, declared, isFirstNode } = analysis
-  const isOpen = declared?.readings.some((one) => one.state !== 'passed' && one.state !== 'shared')
-  return awaitsPeers(analysis) || (state === 'measuring' && isFirstNode && isOpen === true)
+  if (awaitsPeers(analysis)) return true
+  if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false
+  const awaitsRise = ({ ageMs, graceMs, lag, hadStopped }: ProgressCheck): boolean =>
+    !hadStopped && (ageMs < graceMs || lag !== null)
+  return (
+    declared.readings.some((one) => one.state !== 'passed' && one.state !== 'shared') ||
+    declared.progress.some((one) => one.state === 'pending' && awaitsRise(one))
+  )
 }
 
-/** A reading that is always zero shows no work, and nor do those that are left after a removal. */
-function passedReadings({ readings, removed }: DeclaredChecks): readonly ReadingCheck[] {
-  if (removed.length > 0 || readings.some(({ state }) => state !== 'passed')) return []
-  return readings.filter(({ usual }) => usual !== 0)
+/**
+ * The directions of the readings that have passed, if all have. A reading that is always zero shows no
+ * work, and nor do those that are left after a removal.
+ */
+function passedReadings({ readings, progress, removed }: DeclaredChecks): readonly Direction[] {
+  if (removed.length > 0 || [...readings, ...progress].some(({ state }) => state !== 'passed'))
+    return []
+  return [
+    ...readings.filter(({ usual }) => usual !== 0).map(({ bad }) => bad),
+    ...progress.filter(({ hasRisen }) => hasRisen).map(() => 'down' as const)
+  ]
 }
 
 /** Whether the version counts as measured. */
@@ -128,6 +223,6 @@ export function hasDeclaredPass({ declared }: Subject): boolean {
 /** Whether the app was seen to do its work, which stands in for the requests that a result needs. */
 export function hasShownWork({ declared }: Pick<Subject, 'declared'>): boolean {
   if (declared?.replacesTraffic !== true) return false
-  const isWorking = passedReadings(declared).some(({ bad }) => bad === 'down')
+  const isWorking = passedReadings(declared).includes('down')
   return isWorking || declared.peers?.state === 'passed'
 }

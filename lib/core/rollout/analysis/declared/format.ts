@@ -1,22 +1,83 @@
 /** The stored form of the declared checks. */
 import * as json from '../../../records/json-format.ts'
 import type { DeclaredChecks } from './checks.ts'
+import type { Movement, Rises } from './movement.ts'
 import { peerStates, type PeerCheck } from './peer-test.ts'
+import { progressStates, type ProgressCheck } from './progress-check.ts'
 import { readingStates, type ReadingCheck } from './readings.ts'
 
 const strings = json.array(json.string)
 
-const reading: json.Format<ReadingCheck> = json.struct({
+const storedReading = json.struct({
   name: json.string,
   bad: json.oneOf('down', 'up'),
   usual: json.number,
+  worst: json.optional(json.number),
   mustGrow: json.boolean,
   spanMs: json.number,
   graceMs: json.number,
   state: json.oneOf(...readingStates),
   recent: json.array(json.struct({ durationMs: json.number, count: json.count, sum: json.number })),
   unpassedMs: json.number,
-  failedValue: json.nullable(json.number)
+  failedValue: json.nullable(json.number),
+  startMs: json.withDefault(json.nullable(json.number), null)
+})
+
+/** Version 0.30.0 requires `mustGrow`, and has no `worst`. */
+const reading = json.converted(
+  storedReading,
+  ({ mustGrow: _mustGrow, worst, ...rest }): ReadingCheck => ({
+    ...rest,
+    worst: worst ?? rest.usual
+  }),
+  (check) => ({ ...check, mustGrow: false })
+)
+
+const progress: json.Format<ProgressCheck> = json.struct({
+  name: json.string,
+  isGauge: json.boolean,
+  usual: json.struct({
+    kind: json.oneOf('rising', 'large', 'constant'),
+    gapMs: json.number,
+    gaps: json.count,
+    longestPauseMs: json.number
+  }),
+  spanMs: json.number,
+  graceMs: json.number,
+  oldValue: json.number,
+  earlierPauseMs: json.number,
+  hadStopped: json.boolean,
+  isTotal: json.boolean,
+  state: json.oneOf(...progressStates),
+  value: json.nullable(json.number),
+  othersValue: json.nullable(json.number),
+  ageMs: json.number,
+  pauseMs: json.number,
+  catchUpMs: json.nullable(json.number),
+  hasRisen: json.boolean,
+  falls: json.count,
+  lag: json.nullable(json.struct({ forMs: json.number, own: json.number, others: json.number })),
+  isBehind: json.boolean,
+  isPauseShared: json.boolean,
+  slowestMs: json.number
+})
+
+const rises: json.Format<Rises> = json.struct({
+  list: json.array(json.struct({ atMs: json.number, gapMs: json.number })),
+  pauseMs: json.number,
+  longestPauseMs: json.number,
+  longestAtMs: json.number
+})
+
+export const movementFormat: json.Format<Movement> = json.struct({
+  release: json.string,
+  fromMs: json.number,
+  seenMs: json.number,
+  value: json.number,
+  fallsMs: json.array(json.number),
+  restartsLow: json.boolean,
+  asGauge: rises,
+  asCounter: rises
 })
 
 const peers: json.Format<PeerCheck> = json.struct({
@@ -35,10 +96,12 @@ const peers: json.Format<PeerCheck> = json.struct({
 
 export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   readings: json.array(reading),
+  progress: json.withDefault(json.array(progress), []),
   removed: strings,
   uncompared: strings,
   peers: json.nullable(peers),
   finding: json.nullable(json.string),
+  unconfirmed: json.withDefault(json.nullable(json.string), null),
   oldVersionMs: json.nullable(json.number),
   replacesTraffic: json.boolean
 })

@@ -9,40 +9,66 @@ import {
   isIgnored,
   type AnalysisContext
 } from '../finding.ts'
-import { peerSignal, type DeclaredChecks } from './checks.ts'
+import {
+  hasOpenPause,
+  peerSignal,
+  withoutMeaninglessLevels,
+  type DeclaredChecks
+} from './checks.ts'
 import { beginPeerCheck, isRoundDue, observeRound, type PeerRound } from './peer-test.ts'
+import {
+  needsAnswers,
+  observeProgress,
+  unobserved,
+  type ProgressCheck,
+  type ProgressWindow
+} from './progress-check.ts'
 import {
   needsTrends,
   observeReading,
   recentValue,
-  standsStill,
   unmeasured,
   type ReadingCheck,
   type ReadingWindow
 } from './readings.ts'
-import { describePeerFailure, describeReading } from './text.ts'
+import { describePeerFailure, describeProgress, describeReading } from './text.ts'
 import { sharedTrend } from './usual-readings.ts'
 
 /** What other nodes have answered. */
-export interface PeerAnswers extends Pick<ReadingWindow, 'trends' | 'areTrusted'> {
+export interface PeerAnswers
+  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<ProgressWindow, 'progress'> {
   /** A round of `verify.peer` that has ended since the last window. */
   readonly round: PeerRound | null
+  /** A follower cannot ask the members. */
+  readonly isFollower: boolean
 }
 
-export const noAnswers: PeerAnswers = { round: null, trends: [], areTrusted: false }
+export const noAnswers: PeerAnswers = {
+  round: null,
+  trends: [],
+  progress: [],
+  areTrusted: false,
+  isFollower: false
+}
 
 /** Its sample is of the version that serves. */
 type DeclaredWindow = PeerAnswers & ReadingWindow
 
-const signalOf = ({ name }: ReadingCheck): string => `metric ${name}`
+interface Regression {
+  readonly signal: string
+  readonly finding: string
+}
+
+const signalOf = ({ name }: { readonly name: string }): string => `metric ${name}`
 
 /** What the node must ask other nodes now. */
 export function questionsOf(analysis: Analysis): {
   readonly testers: readonly string[]
-  readonly trends: boolean
+  /** The time between requests for their readings; null if none is needed. */
+  readonly readingsEveryMs: number | null
 } {
-  const { state, signal, declared, watchMs } = analysis
-  const { peers = null, readings = [], finding = null, oldVersionMs = null } = declared ?? {}
+  const { state, signal, declared } = analysis
+  const { peers = null, finding = null, oldVersionMs = null } = declared ?? {}
   const isOld = (state === 'verifying' || state === 'outage') && oldVersionMs !== null
   const isKept = state === 'regressed' && finding !== null
   const isTested = state === 'measuring' || (signal === peerSignal && (isOld || isKept))
@@ -51,18 +77,44 @@ export function questionsOf(analysis: Analysis): {
       isTested && peers !== null && isRoundDue(peers)
         ? peers.testers.filter((key) => !peers.last.passed.includes(key))
         : [],
-    trends: (state === 'measuring' || isKept || watchMs > 0) && readings.some(needsTrends)
+    readingsEveryMs: declared && readingsEveryMs(analysis, declared, { isOld, isKept })
   }
 }
 
+/** All nodes are watched at once, and a slow chain is usually in a pause, so the watch asks seldom. */
+function readingsEveryMs(
+  analysis: Analysis,
+  { readings, progress }: DeclaredChecks,
+  { isOld, isKept }: { readonly isOld: boolean; readonly isKept: boolean }
+): number | null {
+  if (isOld) return progress.length > 0 && analysis.signal !== peerSignal ? 0 : null
+  const isJudging = analysis.state === 'measuring' || isKept
+  if (isJudging) return progress.length > 0 || readings.some(needsTrends) ? 0 : null
+  if (analysis.watchMs > 0 && readings.some(needsTrends)) return 0
+  const isWatched = analysis.watchMs > 0 || (isAccepted(analysis) && hasOpenPause(analysis))
+  const paused = isWatched ? progress.find(needsAnswers) : undefined
+  return paused?.graceMs ?? null
+}
+
 function observe(
-  declared: DeclaredChecks,
+  { declared, isFirstNode }: { readonly declared: DeclaredChecks; readonly isFirstNode: boolean },
   window: DeclaredWindow,
   settings: AnalysisSettings
 ): DeclaredChecks {
-  const readings = declared.readings.map((check) => observeReading(check, window))
+  const progress = declared.progress.flatMap(
+    (check) => observeProgress(check, { ...window, isFirstNode }, settings) ?? []
+  )
+  const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
+    const next = observeReading(check, window)
+    // Nodes without a result give no trends, but they do say that their counter stands still.
+    const isShared = progress.some(
+      ({ name, isGauge, isPauseShared, pauseMs, spanMs }) =>
+        name === check.name && !isGauge && isPauseShared && pauseMs >= spanMs
+    )
+    return isShared && window.areTrusted ? { ...next, state: 'shared' as const } : next
+  })
   const peers = declared.peers && observeRound(declared.peers, window, settings)
-  return { ...declared, readings, peers }
+  return { ...declared, readings, progress, peers }
 }
 
 /** Takes a window of the new version, while no regression is known. */
@@ -73,19 +125,34 @@ export function checkDeclared(
   context: AnalysisContext
 ): Analysis {
   if (before.declared === null || before.signal !== null) return before
-  const observed = observe(before.declared, window, settings)
   const declared = {
-    ...observed,
-    ...(isIgnored('metric', context) && { readings: [] }),
+    ...observe({ ...before, declared: before.declared }, window, settings),
+    ...(isIgnored('metric', context) && { readings: [], progress: [] }),
     ...(isIgnored('peer-test', context) && { peers: null })
   }
   const analysis = { ...before, declared }
-  const fail = (signal: string, finding: string): Analysis =>
+  const fail = ({ signal, finding }: Regression): Analysis =>
     regress({ ...analysis, declared: { ...declared, finding } }, signal)
   if (declared.peers?.state === 'failed')
-    return fail(peerSignal, describePeerFailure(declared.peers))
-  const failed = declared.readings.find((check) => hasRegressed(check, analysis, window, settings))
-  return failed === undefined ? analysis : fail(signalOf(failed), describeReading(failed))
+    return fail({ signal: peerSignal, finding: describePeerFailure(declared.peers) })
+  const found = findRegression(analysis, window, settings)
+  if (found === null) return { ...analysis, declared: { ...declared, unconfirmed: null } }
+  const row = window.isFollower ? blameFor('metric', { of: 'follower' }, context) : null
+  if (row?.action !== 'continue') return fail(found)
+  const unconfirmed = `${found.signal} looks worse on this follower (${found.finding})`
+  return { ...analysis, decidedBy: row.name, declared: { ...declared, unconfirmed } }
+}
+
+function findRegression(
+  analysis: Analysis & { readonly declared: DeclaredChecks },
+  window: DeclaredWindow,
+  settings: AnalysisSettings
+): Regression | null {
+  const { readings, progress } = analysis.declared
+  const worse = readings.find((check) => hasRegressed(check, analysis, window, settings))
+  if (worse !== undefined) return { signal: signalOf(worse), finding: describeReading(worse) }
+  const stalled = progress.find(({ state }) => state === 'failed')
+  return stalled ? { signal: signalOf(stalled), finding: describeProgress(stalled) } : null
 }
 
 function hasRegressed(
@@ -96,10 +163,8 @@ function hasRegressed(
 ): boolean {
   const { state, name, bad, unpassedMs, graceMs } = check
   // The whole fleet is watched at once, so only a difference from other nodes is a finding.
-  if (isAccepted(analysis))
-    return (
-      state === 'failed' && !standsStill(check) && sharedTrend(trends ?? [], name, bad) !== null
-    )
+  if (isAccepted(analysis) && analysis.declared?.unconfirmed === null)
+    return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
   if (state !== 'shared') return state === 'failed'
   const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)
   const seen: Observation = isBelieved
@@ -117,7 +182,7 @@ export function attributeDeclared(
 ): Analysis {
   const elapsedMs = before.elapsedMs + window.durationMs
   if (before.state === 'regressed') {
-    const declared = observe(before.declared, window, settings)
+    const declared = observe(before, window, settings)
     const result = resultOf(declared, before.signal)
     const next = attributeWithoutRollback(
       { ...before, declared, elapsedMs },
@@ -130,27 +195,50 @@ export function attributeDeclared(
   const { oldVersionMs } = before.declared
   const checks = oldVersionMs === null ? forOldVersion(before.declared) : before.declared
   const declared = {
-    ...observe(checks, { ...window, trends: [] }, settings),
+    ...observe({ ...before, declared: checks }, { ...window, trends: [] }, settings),
     oldVersionMs: (oldVersionMs ?? 0) + window.durationMs
   }
   const analysis = { ...before, declared, elapsedMs }
   const result = resultOf(declared, before.signal)
-  if (
-    result === 'untested' ||
-    isIgnored(before.signal === peerSignal ? 'peer-test' : 'metric', context)
-  )
+  const kind = before.signal === peerSignal ? 'peer-test' : 'metric'
+  if (result === 'untested' || result === 'unknown' || isIgnored(kind, context))
     return applyBlame(analysis, 'unclear', 'lasting')
+  // A slow chain can take longer than a period to show anything, and its check has a limit of its own.
+  if (before.state === 'verifying' && awaitsRise(declared, before.signal))
+    return { ...analysis, elapsedMs: before.elapsedMs }
   if (result === 'passed' || elapsedMs < settings.periodMs || before.state !== 'outage')
-    return attribute(analysis, recoveryOf(result), settings)
+    return attribute(analysis, result === 'shared' ? 'affected' : recoveryOf(result), settings)
   const readings = declared.readings.flatMap((check) => withNewUsual(check) ?? [])
   return applyBlame({ ...analysis, declared: { ...declared, readings } }, 'fails', 'lasting')
 }
 
-function resultOf({ peers, readings }: DeclaredChecks, signal: string | null): string | undefined {
-  return (signal === peerSignal ? peers : readings.find((one) => signalOf(one) === signal))?.state
+type Result = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'
+
+const resultsWorstFirst: readonly Result[] = [
+  'failed',
+  'shared',
+  'unknown',
+  'worse',
+  'pending',
+  'passed'
+]
+
+/** The result of the check behind `signal`. A reading with two checks must pass both. */
+function resultOf({ peers, readings, progress }: DeclaredChecks, signal: string | null): Result {
+  if (signal === peerSignal) return peers?.state ?? 'untested'
+  const checks = [...readings, ...progress].filter((check) => signalOf(check) === signal)
+  return (
+    resultsWorstFirst.find((result) => checks.some(({ state }) => state === result)) ?? 'untested'
+  )
 }
 
-function recoveryOf(result: string | undefined): Recovery {
+function awaitsRise(declared: DeclaredChecks, signal: string | null): boolean {
+  const isPending = (check: ProgressCheck): boolean =>
+    signalOf(check) === signal && check.state === 'pending'
+  return resultOf(declared, signal) === 'pending' && declared.progress.some(isPending)
+}
+
+function recoveryOf(result: Result): Recovery {
   if (result === 'passed') return 'recovered'
   return result === 'failed' ? 'affected' : null
 }
@@ -159,12 +247,17 @@ function recoveryOf(result: string | undefined): Recovery {
 function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
   const { peers } = declared
   const readings = declared.readings.map((check) => {
-    const hasFailed = (check.state === 'failed' || check.state === 'shared') && !standsStill(check)
+    const hasFailed = check.state === 'failed' || check.state === 'shared'
     return { ...check, ...unmeasured, failedValue: hasFailed ? recentValue(check) : null }
   })
-  if (peers?.state !== 'failed') return { ...declared, readings }
+  const progress = declared.progress.map((check) => ({
+    ...check,
+    ...unobserved,
+    earlierPauseMs: 0
+  }))
+  if (peers?.state !== 'failed') return { ...declared, readings, progress }
   const testers = peers.last.addressFailure === null ? peers.last.failed : peers.testers
-  return { ...declared, readings, peers: beginPeerCheck(testers, peers.graceMs) }
+  return { ...declared, readings, progress, peers: beginPeerCheck(testers, peers.graceMs) }
 }
 
 /** What the old version still shows a period after its restart is the value to compare with. */
@@ -172,5 +265,5 @@ function withNewUsual(check: ReadingCheck): ReadingCheck | null {
   const usual = recentValue(check)
   if (check.state === 'passed') return check
   if (usual === null || (usual === 0 && check.bad === 'down')) return null
-  return { ...check, usual, mustGrow: false }
+  return { ...check, usual, worst: usual }
 }

@@ -2,11 +2,10 @@
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { readingsOf, type Sample } from '../sample.ts'
 import {
-  hasAlwaysGrown,
   isWorse,
   meanOf,
   sharedTrend,
-  usualValue,
+  usualRange,
   type Direction,
   type Trends
 } from './usual-readings.ts'
@@ -14,7 +13,8 @@ import {
 export interface DeclaredReading {
   readonly name: string
   readonly bad: Direction
-  readonly isGauge: boolean
+  /** `ratio`: a counter with `per`, or a histogram. */
+  readonly source: 'gauge' | 'counter' | 'ratio'
   readonly intervalMs: number
 }
 
@@ -31,8 +31,8 @@ export interface ReadingCheck {
   readonly name: string
   readonly bad: Direction
   readonly usual: number
-  /** It is also worse if it stands still. */
-  readonly mustGrow: boolean
+  /** The worst value that is normal. A regression is twice as bad. */
+  readonly worst: number
   /** The time that `recent` covers. */
   readonly spanMs: number
   /** The time that a version gets to reach the usual value, for example by finding peers. */
@@ -44,6 +44,8 @@ export interface ReadingCheck {
   readonly unpassedMs: number
   /** While the old version is checked: the value with which the new one failed. */
   readonly failedValue: number | null
+  /** The time for which it was worse after the start; null until it has passed. */
+  readonly startMs: number | null
 }
 
 /** As long as a block of the baseline, with the default plan. */
@@ -52,36 +54,40 @@ const minScrapes = 3
 /** Beyond this factor, what is left of the demand allows no comparison. */
 const sharedFactor = 4
 
+/** A bad stretch is a regression only beyond this multiple of the old version's longest. */
+const stretchSlack = 2
+
+export function spanOf({ intervalMs }: DeclaredReading, { windowMs }: AnalysisSettings): number {
+  return Math.max(spanWindows * windowMs, minScrapes * intervalMs)
+}
+
 /** Null if the reading cannot be compared. `blocks` are the old version's. */
 export function beginReading(
-  { name, bad, isGauge, intervalMs }: DeclaredReading,
+  reading: DeclaredReading,
   blocks: readonly Sample[],
-  { windowMs, maxWarmUpMs, periodMs }: AnalysisSettings
+  settings: AnalysisSettings
 ): ReadingCheck | null {
-  const usual = usualValue(blocks, name, bad)
-  const spanMs = Math.max(spanWindows * windowMs, minScrapes * intervalMs)
-  if (usual === null || spanMs > periodMs) return null
-  const mustGrow = isGauge && bad === 'down' && hasAlwaysGrown(blocks, name)
-  const graceMs = Math.max(maxWarmUpMs, spanMs)
-  return { name, bad, usual, mustGrow, spanMs, graceMs, ...unmeasured }
+  const { name, bad } = reading
+  const [range, spanMs] = [usualRange(blocks, name, bad), spanOf(reading, settings)]
+  if (range === null || spanMs > settings.periodMs) return null
+  const { usual, worst, stretchMs } = range
+  const stretchLimitMs = Math.min(2 * settings.periodMs, spanMs + stretchSlack * stretchMs)
+  const graceMs = Math.max(settings.maxWarmUpMs, spanMs, stretchLimitMs)
+  return { name, bad, usual, worst, spanMs, graceMs, ...unmeasured }
 }
 
 export const unmeasured = {
   state: 'pending',
   recent: [],
   unpassedMs: 0,
-  failedValue: null
+  failedValue: null,
+  startMs: null
 } as const
 
 /** The mean of the last windows; null if they had no reading. */
 export function recentValue({ recent }: Pick<ReadingCheck, 'recent'>): number | null {
   const total = (key: 'count' | 'sum'): number => recent.reduce((sum, one) => sum + one[key], 0)
   return meanOf({ count: total('count'), sum: total('sum') })
-}
-
-export function standsStill({ mustGrow, recent }: ReadingCheck): boolean {
-  const means = recent.flatMap((slice) => meanOf(slice) ?? [])
-  return mustGrow && means.every((mean) => mean === means[0])
 }
 
 /** Whether the trends of other nodes will soon be needed. */
@@ -104,7 +110,8 @@ export function observeReading(before: ReadingCheck, window: ReadingWindow): Rea
   const recent = lastSlices([...before.recent, { durationMs, count, sum }], before.spanMs)
   const check = { ...before, recent, unpassedMs: before.unpassedMs + durationMs }
   const state = stateOf(check, window)
-  return { ...check, state, ...(state === 'passed' && { unpassedMs: 0 }) }
+  if (state !== 'passed') return { ...check, state }
+  return { ...check, state, unpassedMs: 0, startMs: before.startMs ?? before.unpassedMs }
 }
 
 function lastSlices(slices: readonly Slice[], spanMs: number): readonly Slice[] {
@@ -118,7 +125,7 @@ function stateOf(
   check: ReadingCheck,
   { trends, areTrusted }: ReadingWindow
 ): ReadingCheck['state'] {
-  const { name, bad, usual, recent, spanMs, graceMs, unpassedMs, failedValue } = check
+  const { name, bad, worst, recent, spanMs, graceMs, unpassedMs, failedValue } = check
   const half = lastSlices(recent, spanMs / 2)
   if (half.length === recent.length) return 'pending'
   const trend = sharedTrend(trends ?? [], name, bad) ?? 1
@@ -127,8 +134,7 @@ function stateOf(
     : !isWorse(trend, 1, bad)
   const isGood = (value: number | null): boolean =>
     value !== null &&
-    !standsStill(check) &&
-    !isWorse(value, isComparable && areTrusted ? usual * trend : usual, bad) &&
+    !isWorse(value, isComparable && areTrusted ? worst * trend : worst, bad) &&
     (failedValue === null || isWorse(failedValue, value, bad))
   const results = [recent, half].map((slices) => isGood(recentValue({ recent: slices })))
   if (!results.includes(false)) return 'passed'

@@ -1,15 +1,63 @@
 /** Describes the declared checks for `status` and `why`. */
 import { pluralize } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { MINUTE, SECOND } from '../../../base/units.ts'
 import { figure } from '../resources.ts'
 import type { DeclaredChecks } from './checks.ts'
 import type { PeerCheck } from './peer-test.ts'
-import { recentValue, standsStill, type ReadingCheck } from './readings.ts'
+import { wholePauseMs, type ProgressCheck } from './progress-check.ts'
+import { recentValue, type ReadingCheck } from './readings.ts'
 
 export function describeReading(check: ReadingCheck): string {
   const value = recentValue(check)
   if (value === null) return 'the app no longer offers it'
-  if (standsStill(check)) return `it has stopped at ${figure(value)}`
   return `${figure(check.usual)} → ${figure(value)}`
+}
+
+/** A height needs all of its digits. */
+function exactly(value: number): number {
+  return Math.abs(value) >= 100 ? Math.floor(value) : figure(value)
+}
+
+function describePause(ms: number): string {
+  const unitMs = ms < 2 * MINUTE ? SECOND : MINUTE
+  return formatDuration(Math.round(ms / unitMs) * unitMs)
+}
+
+export function describeProgress(check: ProgressCheck): string {
+  const { isGauge, value, othersValue, lag, pauseMs, graceMs, isBehind } = check
+  if (value === null) return 'the app no longer offers it'
+  const own = `it ${pauseMs < graceMs ? 'is' : 'has stopped'} at ${exactly(value)}`
+  if (lag !== null && othersValue !== null) return `${own}, others are at ${exactly(othersValue)}`
+  const pause = `${isGauge ? own : 'it has not risen'} for ${describePause(pauseMs)}`
+  return isBehind ? `${pause}, while others advance` : pause
+}
+
+function describeStandstill(check: ProgressCheck): string {
+  const time = describePause(wholePauseMs(check))
+  return `metric ${check.name} has not risen for ${time}, here or on most other nodes`
+}
+
+/** What the node lists as a problem, although it keeps the version. */
+export function declaredProblem({
+  declared,
+  signal
+}: {
+  readonly declared: DeclaredChecks | null
+  readonly signal: string | null
+}): { readonly state: 'unconfirmed' | 'standstill'; readonly text: string } | null {
+  if (declared === null || signal !== null) return null
+  if (declared.unconfirmed !== null) return { state: 'unconfirmed', text: declared.unconfirmed }
+  const shared = declared.progress.find(({ state }) => state === 'shared')
+  return shared ? { state: 'standstill', text: describeStandstill(shared) } : null
+}
+
+function progressGap(check: ProgressCheck): readonly string[] {
+  const { name, state, lag, hasRisen, hadStopped } = check
+  if (state === 'shared') return [describeStandstill(check)]
+  if (state !== 'unknown' || hasRisen) return []
+  if (hadStopped) return [`metric ${name} had already stopped on the old version`]
+  return [`metric ${name} ${lag === null ? 'was not seen to rise' : 'is behind other nodes'}`]
 }
 
 export function describePeerFailure({ last, testers }: PeerCheck): string {
@@ -20,13 +68,16 @@ export function describePeerFailure({ last, testers }: PeerCheck): string {
 /** The declared checks that have not judged the version. */
 export function declaredGaps(declared: DeclaredChecks | null): readonly string[] {
   if (declared === null) return []
-  const { peers, readings, removed, uncompared } = declared
+  const { peers, readings, progress, removed, uncompared, unconfirmed } = declared
+  const stopped = progress.filter(({ state }) => state === 'shared').map(({ name }) => name)
   const doubt = peers?.last.failed.length === 1 ? " (one tester's failure does not count)" : ''
   return [
     ...(peers?.state === 'untested' ? [`not tested by peers${doubt}`] : []),
     ...removed.map((name) => `metric ${name} is no longer declared`),
+    ...(unconfirmed === null ? [] : [unconfirmed]),
+    ...progress.flatMap(progressGap),
     ...readings
-      .filter(({ state }) => state === 'shared')
+      .filter(({ state, name }) => state === 'shared' && !stopped.includes(name))
       .map(({ name, bad }) => `metric ${name} is ${bad} on other nodes too`),
     ...uncompared.map((name) => `metric ${name} has no steady baseline`)
   ]
@@ -35,10 +86,14 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
 /** The checks that are under way, and a pass of `verify.peer`. */
 export function declaredNotes(declared: DeclaredChecks | null): readonly string[] {
   if (declared === null) return []
-  const { peers, readings } = declared
-  const notes = readings
-    .filter(({ state }) => state === 'worse' || state === 'failed')
+  const { peers, readings, progress, unconfirmed } = declared
+  const worse = readings
+    .filter(({ state }) => unconfirmed === null && (state === 'worse' || state === 'failed'))
     .map((check) => `metric ${check.name} looks worse (${describeReading(check)})`)
+  const awaited = progress
+    .filter(({ state, hasRisen }) => state === 'pending' && !hasRisen)
+    .map(({ name, lag }) => `waiting for metric ${name} to ${lag === null ? 'rise' : 'catch up'}`)
+  const notes = [...worse, ...awaited]
   if (peers?.state === 'pending') return ['waiting for verify.peer', ...notes]
   if (peers?.state !== 'passed') return notes
   return [`verify.peer passed on ${pluralize(peers.last.passed.length, 'tester')}`, ...notes]

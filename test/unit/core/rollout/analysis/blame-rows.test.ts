@@ -2,11 +2,28 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisRows } from '../../../../../lib/core/blame/analysis-rows.ts'
-import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/finding.ts'
+import {
+  beginDeclared,
+  declarationOf
+} from '../../../../../lib/core/rollout/analysis/declared/checks.ts'
+import { noMovements } from '../../../../../lib/core/rollout/analysis/declared/movement.ts'
+import {
+  checkDeclared,
+  noAnswers
+} from '../../../../../lib/core/rollout/analysis/declared/observe.ts'
+import { beginAnalysis } from '../../../../../lib/core/rollout/analysis/driver.ts'
+import {
+  defaultContext,
+  type AnalysisContext
+} from '../../../../../lib/core/rollout/analysis/finding.ts'
+import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
+import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { trialOutcome } from '../../../../../lib/core/variables/trial-analysis.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 import { playMeasuredOutage } from '../../../../support/core/measured-outages.ts'
 import { activityAt, queues } from '../../../../support/core/queues.ts'
+import { metric } from '../../../../support/daemon/peer-fleet.ts'
 import { runVerifyHistory } from '../../../../support/histories/verify-history.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 
@@ -50,6 +67,22 @@ const neverPassed = {
   canRollBack: true
 } as const
 
+/** A follower has installed a completed release, with which a declared reading falls to zero. */
+function followerWithoutWork(): string {
+  const settings = analysisSettings(readPolicyFile({}, { nodes: 4 }).policy)
+  const work = (value: number): Sample => ({
+    ...emptySample,
+    metrics: new Map([['work', { count: 3, sum: 3 * value, sumOfSquares: 3 * value ** 2 }]])
+  })
+  const old = { blocks: [work(50)], movements: noMovements, checks: null }
+  const declared = beginDeclared(declarationOf(metric(), null, [])!, old, null, settings)
+  const window = { ...noAnswers, isFollower: true, durationMs: MINUTE, sample: work(0) }
+  let analysis = beginAnalysis(null, emptySample, settings, { declared })
+  for (let minute = 0; minute < 10; minute++)
+    analysis = checkDeclared(analysis, window, settings, { ...defaultContext, isCompleted: true })
+  return analysis.state
+}
+
 /** For each row: the right result, and the situation. */
 const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
@@ -70,6 +103,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   ],
   'attempt-after-outage': ['retrying', () => stateAfter([busy, ...outage])],
   'symptom-ended': ['measuring', () => stateAfter([site(0), site(100), site(0)], noRollback)],
+  'follower-readings': ['measuring', followerWithoutWork],
   'old-worker-running': [
     'not-measured',
     () => stateAfter([busy, { ...idle, hasOldWorkers: true }])

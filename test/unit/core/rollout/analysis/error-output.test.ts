@@ -108,6 +108,26 @@ test('an outage does not hide a broken worker from the next attempt', (t) => {
   t.is(node.upgrade().serve(worker(10)).view.state, 'regressed')
 })
 
+test("the second attempt may repeat the errors of the old version's own restart", (t) => {
+  const retried = (minutes: number): AnalysedNode => {
+    const node = upgraded(worker()).serve(worker(5)).rollBack()
+    for (let minute = 0; minute < minutes; minute++) node.serve(worker(5), MINUTE)
+    return node.serve(worker()).upgrade()
+  }
+  for (const minutes of [3, 10, 20]) {
+    const node = retried(minutes)
+    for (let minute = 0; minute < 1.2 * minutes; minute++) node.serve(worker(5), MINUTE)
+    const { state, attempt, hold } = node.serve(worker()).serve(worker()).view
+    t.alike([state, attempt, hold], ['not-measured', 2, null], `${minutes} minutes`)
+  }
+  const minutesUntilRollback = (lines: number): number => {
+    const node = retried(3)
+    const startMs = node.nowMs
+    return (node.serve(worker(lines)).nowMs - startMs) / MINUTE
+  }
+  t.alike([minutesUntilRollback(5), minutesUntilRollback(50)], [7.5, 2.5], 'longer, or louder')
+})
+
 test('beside measured requests, ERROR lines roll back only for a worker', (t) => {
   t.is(upgraded(web()).serve(web(0, 10)).view.state, 'regressed')
   const { state, hold } = upgraded(web()).serve(web(10)).view

@@ -1,0 +1,134 @@
+/** What other nodes say about a reading that only rises. Each result needs a majority of them. */
+import { SECOND } from '../../../base/units.ts'
+import { risesOf, type Movement } from './movement.ts'
+
+/** One node's account of one reading. */
+export interface Progress {
+  /** The value of a gauge; null for a counter. */
+  readonly value: number | null
+  /** How long ago it rose, latest first. */
+  readonly agesMs: readonly number[]
+}
+
+export interface ProgressAnswer {
+  /** Whether that node runs another release than the one in question. */
+  readonly isControl: boolean
+  /** The time since the answer arrived. It is not included in the ages of the rises. */
+  readonly ageMs: number
+  readonly readings: ReadonlyMap<string, Progress>
+}
+
+export interface OtherNodes {
+  /** Whether they follow one source, such as a chain, and not a demand of their own. */
+  readonly areInStep: boolean
+  /** Whether enough of them have answered, and are not in step. */
+  readonly areIndependent: boolean
+  /** For a gauge on whose value they agree: the value that most of them have reached. */
+  readonly value: number | null
+  /** Whether each has a value of its own, as with a total since the start. */
+  readonly haveOwnValues: boolean
+  /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
+  readonly haveAdvanced: boolean
+  /** Whether most of them have not risen for most of this node's pause. */
+  readonly standStill: boolean
+}
+
+/** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
+const toleranceMs = 70 * SECOND
+/** A fast reading fills the list of rises within minutes, so this many count whatever their age. */
+const manyRises = 8
+/** One node alone may be faulty or lying. */
+const answersNeeded = 2
+/** The highest chance that independent nodes rose as closely together as the answers say. */
+const coincidenceMax = 1e-3
+/** The nodes that the others are compared with in turn, in case one is faulty. */
+const referencesMax = 3
+
+/** This node's account; null for a gauge that also falls. */
+export function progressOf(movement: Movement, isGauge: boolean, nowMs: number): Progress | null {
+  const agesMs = risesOf(movement, isGauge)?.list.map(({ atMs }) => Math.max(0, nowMs - atMs))
+  return agesMs ? { value: isGauge ? movement.value : null, agesMs: agesMs.toReversed() } : null
+}
+
+/** `pauseMs` is the time for which this node has not risen. */
+export function compareProgress(
+  answers: readonly ProgressAnswer[],
+  name: string,
+  { pauseMs, graceMs }: { readonly pauseMs: number; readonly graceMs: number }
+): OtherNodes {
+  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
+    const { value = null, agesMs } = readings.get(name) ?? {}
+    return agesMs ? { isControl, ageMs, value, agesMs: agesMs.map((ms) => ms + ageMs) } : []
+  })
+  // Nodes with the same release may have the same fault.
+  const controls = all.filter(({ isControl }) => isControl)
+  const nodes = controls.length >= answersNeeded ? controls : all
+  const value = agreedValue(nodes)
+  const advanced = nodes.filter(({ agesMs }) => {
+    const missed = agesMs.filter((ms) => ms < pauseMs - toleranceMs)
+    return missed.length >= manyRises || missed.some((ms) => ms >= graceMs)
+  })
+  const still = nodes.filter(
+    ({ ageMs, agesMs: [lastMs = Infinity] }) => ageMs < pauseMs / 2 && lastMs > pauseMs / 2
+  )
+  const valued = nodes.filter((node) => node.value !== null)
+  const areInStep = value !== null || riseTogether(nodes)
+  return {
+    areInStep,
+    areIndependent: !areInStep && nodes.length >= answersNeeded,
+    value,
+    haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
+    haveAdvanced: isMajority(advanced, nodes),
+    standStill: 2 * still.length > nodes.length
+  }
+}
+
+function isMajority(some: readonly Progress[], all: readonly Progress[]): boolean {
+  return some.length >= answersNeeded && 2 * some.length > all.length
+}
+
+/** The highest value that more than half of the nodes have reached. */
+function majorityValue(nodes: readonly Progress[]): number {
+  return nodes.map(({ value }) => value ?? 0).toSorted((a, b) => b - a)[nodes.length >> 1] ?? 0
+}
+
+/** Nodes of one chain differ by a few blocks, and by more on a fast chain, which is also higher. */
+function haveSameValue(nodes: readonly Progress[]): boolean {
+  const median = majorityValue(nodes)
+  const margin = Math.max(2, median / 1_000)
+  const near = nodes.filter(({ value }) => value !== null && Math.abs(value - median) <= margin)
+  return isMajority(near, nodes)
+}
+
+function agreedValue(nodes: readonly Progress[]): number | null {
+  const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)
+  return isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
+}
+
+function riseTogether(nodes: readonly Progress[]): boolean {
+  return nodes.slice(0, referencesMax).some((reference) => {
+    const chance = coincidence(reference.agesMs)
+    if (chance >= 1) return false
+    const matching = nodes.filter(({ agesMs }) => haveSameRises(reference.agesMs, agesMs))
+    return isMajority(matching, nodes) && chance ** (matching.length - 1) <= coincidenceMax
+  })
+}
+
+/** Twice the chance that as many rises at random times lie near these. The factor allows for choosing nodes. */
+function coincidence(agesMs: readonly number[]): number {
+  const gapsMs = agesMs.map((ms, index) => ms - (agesMs[index - 1] ?? 0))
+  const nearMs = gapsMs.reduce((sum, ms) => sum + Math.min(ms, 2 * toleranceMs), 0)
+  const separate = gapsMs.filter((ms) => ms > toleranceMs).length
+  return 2 * (nearMs / Math.max(1, agesMs.at(-1) ?? 0)) ** separate
+}
+
+/** Compares the time that both lists cover. A restart can add or shift one rise in eight. */
+function haveSameRises(a: readonly number[], b: readonly number[]): boolean {
+  const oldestMs = Math.min(a.at(-1) ?? 0, b.at(-1) ?? 0) + toleranceMs
+  const isMatched = (own: readonly number[], other: readonly number[]): boolean => {
+    const compared = own.filter((ms) => ms > toleranceMs && ms <= oldestMs)
+    const missing = compared.filter((ms) => other.every((at) => Math.abs(at - ms) > toleranceMs))
+    return 2 * compared.length >= own.length && 8 * missing.length <= compared.length
+  }
+  return b.length > 0 && isMatched(a, b) && isMatched(b, a)
+}

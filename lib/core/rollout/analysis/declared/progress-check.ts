@@ -1,0 +1,252 @@
+/**
+ * Checks that a reading which only ever rises, such as a block height, keeps rising as it does on other
+ * nodes. It only states facts.
+ */
+import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+import { readingsOf, type Sample } from '../sample.ts'
+import { changeOf, risesOf, type Movement } from './movement.ts'
+import { compareProgress, type OtherNodes, type ProgressAnswer } from './peer-progress.ts'
+import { spanOf, type DeclaredReading } from './readings.ts'
+import { meanOf } from './usual-readings.ts'
+import { countMax, pauseLimitMs, usualProgress, type UsualProgress } from './usual-progress.ts'
+
+/**
+ * - `pending`: it has yet to rise after the node caught up, or is in a pause.
+ * - `failed`: other nodes have advanced, or the pause is far longer than this node's usual ones.
+ * - `shared`: the pause is far longer than usual, but on most other nodes too.
+ * - `unknown`: the wait for a rise is over without a result.
+ */
+export const progressStates = ['pending', 'passed', 'failed', 'shared', 'unknown'] as const
+
+/** This node's value has been below that of the other nodes for `forMs`. The values are from the start of that time. */
+export interface Lag {
+  readonly forMs: number
+  readonly own: number
+  readonly others: number
+}
+
+export interface ProgressCheck {
+  readonly name: string
+  readonly isGauge: boolean
+  readonly usual: UsualProgress
+  /** The shortest time that counts as catching up. */
+  readonly spanMs: number
+  /** The time that a version gets to follow the other nodes, for example by finding peers. */
+  readonly graceMs: number
+  /** The old version's last value, and how long it had not risen by then. */
+  readonly oldValue: number
+  readonly earlierPauseMs: number
+  /** The old version had already stopped, and other nodes have not been seen to stand still too. */
+  readonly hadStopped: boolean
+  /** The gauge is a total since the app's start, so its level says nothing. */
+  readonly isTotal: boolean
+  readonly state: (typeof progressStates)[number]
+  /** The last value, and the one that most other nodes have if they agree. */
+  readonly value: number | null
+  readonly othersValue: number | null
+  readonly ageMs: number
+  readonly pauseMs: number
+  /** Rises up to this age belong to catching up; null until the first. */
+  readonly catchUpMs: number | null
+  readonly hasRisen: boolean
+  readonly falls: number
+  readonly lag: Lag | null
+  /** Whether other nodes have advanced during the pause, and whether they have paused too. */
+  readonly isBehind: boolean
+  readonly isPauseShared: boolean
+  /** The longest time for which the version has kept the node waiting. */
+  readonly slowestMs: number
+}
+
+export const unobserved = {
+  state: 'pending',
+  value: null,
+  othersValue: null,
+  ageMs: 0,
+  pauseMs: 0,
+  catchUpMs: null,
+  hasRisen: false,
+  falls: 0,
+  lag: null,
+  isBehind: false,
+  isPauseShared: false,
+  slowestMs: 0
+} as const
+
+/**
+ * A good release exceeds the limit for a pause once in so many times: while the first node waits for its
+ * first rise, and else in the whole watch of one node.
+ */
+const falseAlarmOneIn = { firstRise: 500, watch: 5_000 }
+/** A gauge that falls so often is a level after all. */
+const fallsMax = 3
+
+/** Null unless the reading has only ever risen. `blocks` are the old version's. */
+export function beginProgress(
+  reading: DeclaredReading,
+  {
+    movement,
+    blocks
+  }: { readonly movement: Movement | undefined; readonly blocks: readonly Sample[] },
+  settings: AnalysisSettings
+): ProgressCheck | null {
+  const { name, bad, source } = reading
+  const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
+  if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
+  const isKnown = movement !== undefined && blocks.some(({ metrics }) => metrics.has(name))
+  const usual = isKnown ? usualProgress({ name, isGauge }, movement, blocks) : null
+  if (movement === undefined || usual === null) return null
+  const graceMs = Math.max(settings.maxWarmUpMs, spanMs)
+  const earlierPauseMs = risesOf(movement, isGauge)?.pauseMs ?? 0
+  return {
+    name,
+    isGauge,
+    usual,
+    spanMs,
+    graceMs,
+    oldValue: movement.value,
+    earlierPauseMs,
+    hadStopped: earlierPauseMs >= standstillMs({ usual, graceMs }),
+    isTotal: isGauge && movement.restartsLow,
+    ...unobserved
+  }
+}
+
+/** A pause of this length is far longer than any before. */
+function standstillMs({ usual, graceMs }: Pick<ProgressCheck, 'usual' | 'graceMs'>): number {
+  return Math.max(graceMs, pauseLimitMs(usual, falseAlarmOneIn.firstRise))
+}
+
+/** The time since the last rise of either version. */
+export function wholePauseMs({ pauseMs, earlierPauseMs, catchUpMs }: ProgressCheck): number {
+  return pauseMs + (catchUpMs === null ? earlierPauseMs : 0)
+}
+
+export interface ProgressWindow {
+  readonly durationMs: number
+  readonly sample: Sample
+  /** Those of other nodes; null until they have had time to answer. */
+  readonly progress: readonly ProgressAnswer[] | null
+  /** False if anyone can join the network, and so claim to have advanced. */
+  readonly areTrusted: boolean
+  readonly isFirstNode: boolean
+}
+
+/** Null once the gauge has turned out to be a level, such as a count of peers. */
+export function observeProgress(
+  before: ProgressCheck,
+  window: ProgressWindow,
+  settings: AnalysisSettings
+): ProgressCheck | null {
+  const own = withValue(before, window)
+  const { oldValue, value } = own
+  const isCount = own.isGauge && oldValue <= countMax.usual && (value ?? oldValue) < oldValue
+  if (isCount || (own.falls >= fallsMax && own.lag === null)) return null
+  const { name, graceMs } = own
+  const others =
+    window.progress &&
+    compareProgress(window.progress, name, { pauseMs: wholePauseMs(own), graceMs })
+  const check = withOthers(own, others, window.durationMs)
+  return { ...check, state: stateOf(check, others, window, settings) }
+}
+
+function withValue(before: ProgressCheck, { durationMs, sample }: ProgressWindow): ProgressCheck {
+  const { name, isGauge, spanMs, graceMs } = before
+  const value = meanOf(readingsOf(sample, name))
+  const base = isGauge ? before.value : 0
+  const change = value === null || base === null ? 0 : changeOf(base, value)
+  const ageMs = before.ageMs + durationMs
+  // A node that was cut off for longer has more to catch up with.
+  const catchUpMs = before.catchUpMs ?? ageMs + Math.max(spanMs, Math.min(ageMs, graceMs))
+  return {
+    ...before,
+    value: value ?? before.value,
+    ageMs,
+    pauseMs: change > 0 ? 0 : before.pauseMs + durationMs,
+    falls: before.falls + (change < 0 ? 1 : 0),
+    ...(change > 0 && {
+      catchUpMs,
+      hasRisen: before.hasRisen || ageMs >= catchUpMs,
+      hadStopped: false
+    })
+  }
+}
+
+function withOthers(
+  before: ProgressCheck,
+  others: OtherNodes | null,
+  durationMs: number
+): ProgressCheck {
+  const { value, pauseMs, ageMs, spanMs, graceMs } = before
+  const hasRestartedLow = value !== null && value < before.oldValue / 2
+  const isTotal = before.isTotal || (hasRestartedLow && others?.haveOwnValues === true)
+  const othersValue = isTotal ? null : others === null ? before.othersValue : others.value
+  const isBelow = value !== null && othersValue !== null && changeOf(value, othersValue) > 0
+  const started = before.lag ?? { forMs: -durationMs, own: value ?? 0, others: othersValue ?? 0 }
+  const lag = isBelow ? { ...started, forMs: started.forMs + durationMs } : null
+  const isSlow = isBelow && value - started.own < (othersValue - started.others) / 2
+  const isBehind =
+    othersValue !== null && value !== null
+      ? (lag?.forMs ?? 0) >= graceMs && (isSlow || pauseMs >= graceMs)
+      : pauseMs >= graceMs && others?.areInStep === true && others.haveAdvanced
+  const isPauseShared = lag === null && others?.standStill === true
+  const check = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
+  return {
+    ...check,
+    hadStopped: before.hadStopped && !isPauseShared,
+    slowestMs: Math.max(before.slowestMs, lag?.forMs ?? (isPauseShared ? 0 : pauseMs)),
+    ...(isLagging(check) && !before.hasRisen && { catchUpMs: ageMs + spanMs })
+  }
+}
+
+/** A shorter lag is the time that a block takes to reach all nodes. */
+function isLagging({ lag, spanMs }: ProgressCheck): boolean {
+  return lag !== null && lag.forMs >= spanMs / 2
+}
+
+function stateOf(
+  check: ProgressCheck,
+  others: OtherNodes | null,
+  window: ProgressWindow,
+  settings: AnalysisSettings
+): ProgressCheck['state'] {
+  const { usual, pauseMs, spanMs, hasRisen } = check
+  if (others !== null && hasStalled(check, window, settings)) return 'failed'
+  if (usual.kind === 'constant' && !isLagging(check)) return 'passed'
+  if (hasRisen && !isLagging(check) && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
+  if (check.isPauseShared && wholePauseMs(check) >= standstillMs(check)) return 'shared'
+  const isOver = check.state === 'unknown' || check.ageMs >= waitMs(check, others, settings)
+  return isOver && !(check.isBehind && !check.hadStopped && pauseMs > 0) ? 'unknown' : 'pending'
+}
+
+function hasStalled(
+  check: ProgressCheck,
+  { areTrusted, isFirstNode }: ProgressWindow,
+  { watchMs, extendedMs }: AnalysisSettings
+): boolean {
+  const { usual, pauseMs, graceMs, isBehind } = check
+  if (check.hadStopped || check.isPauseShared) return false
+  if (isBehind && (areTrusted || pauseMs >= extendedMs)) return true
+  const pauses = Math.max(1, watchMs / Math.max(1, usual.gapMs))
+  const oneIn =
+    isFirstNode && !check.hasRisen ? falseAlarmOneIn.firstRise : falseAlarmOneIn.watch * pauses
+  return usual.kind === 'rising' && pauseMs >= Math.max(graceMs, pauseLimitMs(usual, oneIn))
+}
+
+/** How long the node waits for a rise. A reading that follows the node's own demand may not get one. */
+function waitMs(
+  { usual, isGauge, isTotal, hadStopped, graceMs, pauseMs, lag }: ProgressCheck,
+  others: OtherNodes | null,
+  { periodMs, extendedMs }: AnalysisSettings
+): number {
+  if (hadStopped) return graceMs
+  const isCatchingUp = lag !== null && pauseMs === 0
+  const followsDemand = isTotal || (!isGauge && others?.areIndependent === true)
+  const isShort = isCatchingUp || followsDemand || (usual.kind !== 'rising' && lag === null)
+  return Math.max(graceMs, isShort ? periodMs : extendedMs)
+}
+
+/** Whether the answers of other nodes can soon change the state. */
+export function needsAnswers({ state, pauseMs, graceMs, spanMs, lag }: ProgressCheck): boolean {
+  return state === 'failed' || lag !== null || pauseMs >= graceMs - spanMs
+}

@@ -1,0 +1,88 @@
+/** Whether a reading shows progress on this node, and which pauses are usual for it. */
+import { HOUR, MINUTE } from '../../../base/units.ts'
+import { blockMs } from '../baseline.ts'
+import type { Sample } from '../sample.ts'
+import { exp, ln } from '../sequential-test.ts'
+import { risesOf, type Movement, type Rises } from './movement.ts'
+import { meansOf } from './usual-readings.ts'
+
+export interface UsualProgress {
+  /**
+   * - `rising`: it has only ever risen.
+   * - `large`: a gauge that has not moved in a short record, and is probably a height.
+   * - `constant`: the same with a value that a level, such as a count of peers, can also have.
+   */
+  readonly kind: 'rising' | 'large' | 'constant'
+  /** The mean time between two rises, and the number of gaps behind that mean. */
+  readonly gapMs: number
+  readonly gaps: number
+  readonly longestPauseMs: number
+}
+
+/** A count of peers also rises after a start, but rarely beyond the first value, and never beyond the second. */
+export const countMax = { usual: 100, ever: 10_000 }
+/** So many rises show progress in a gauge up to the usual count, and in one above that. */
+const risesNeeded = { small: 6, larger: 12 }
+/** A count of peers has settled after a pause of this length. */
+const settledMs = 30 * MINUTE
+/** A gauge that has not moved for this long is a level. */
+const constantMs = 3 * HOUR
+/** A pause is unusual only beyond this multiple of the longest one. */
+const pauseSlack = 3
+const minRegularBlocks = 8
+
+/** Null if the reading does not only rise. `blocks` are the old version's. */
+export function usualProgress(
+  { name, isGauge }: { readonly name: string; readonly isGauge: boolean },
+  movement: Movement,
+  blocks: readonly Sample[]
+): UsualProgress | null {
+  const rises = risesOf(movement, isGauge)
+  const kind = rises && (isGauge ? gaugeKind(movement, rises) : counterKind(rises))
+  if (rises === null || kind === null) return null
+  const { list, longestPauseMs } = rises
+  const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
+  const gapMs = Math.min(meanMs, gapFromRegularity(meansOf(blocks, name), isGauge))
+  return { kind, gapMs, gaps: list.length, longestPauseMs }
+}
+
+function counterKind({ list }: Rises): 'rising' | null {
+  return list.length > 0 ? 'rising' : null
+}
+
+function gaugeKind(
+  { value, fromMs, seenMs }: Movement,
+  { list, pauseMs }: Rises
+): UsualProgress['kind'] | null {
+  const isMoving = pauseMs < settledMs
+  if (value <= countMax.usual) return isMoving && list.length >= risesNeeded.small ? 'rising' : null
+  const isLarge = value >= countMax.ever
+  if (list.length >= (isMoving || isLarge ? 1 : risesNeeded.larger)) return 'rising'
+  if (seenMs - fromMs >= constantMs) return null
+  return isLarge ? 'large' : 'constant'
+}
+
+/**
+ * Samples cannot show gaps that are shorter than their window, but even amounts do. With `n` random
+ * events in a block, the variance of its amount is `1 / n` of the squared mean, or more. The result is
+ * three times that estimate, which comes from few blocks.
+ */
+function gapFromRegularity(means: readonly number[], isGauge: boolean): number {
+  // The newest block is not complete.
+  const whole = means.slice(0, -1)
+  const amounts = isGauge ? whole.slice(1).map((mean, index) => mean - (whole[index] ?? 0)) : whole
+  const mean = amounts.reduce((sum, amount) => sum + amount, 0) / amounts.length
+  if (amounts.length < minRegularBlocks || mean <= 0) return Infinity
+  const variance = amounts.reduce((sum, amount) => sum + (amount - mean) ** 2, 0) / amounts.length
+  return (3 * blockMs * variance) / mean ** 2
+}
+
+/**
+ * The pause that one gap in `oneIn` exceeds if rises come at random times. After `n` gaps with a mean of
+ * `m`, the next is longer than `t` with the chance `(1 + t / nm)^-n`, so a short record gives a wide limit.
+ */
+export function pauseLimitMs(usual: UsualProgress, oneIn: number): number {
+  const { gapMs, gaps, longestPauseMs } = usual
+  if (gaps === 0) return Infinity
+  return Math.max(pauseSlack * longestPauseMs, gaps * gapMs * (exp(ln(oneIn) / gaps) - 1))
+}
