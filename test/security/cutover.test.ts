@@ -85,7 +85,7 @@ test('S70: a crashing, hanging or unhealthy version is rolled back and blamed', 
     ninth.advance(9 * MINUTE)
     ninth.dispatch({ tag: 'watchdog', slot: slotOf(ninth) })
     t.is(ninth.serving, releaseA, 'also in minute nine of ten, with no warm process left')
-    t.is(reasonCode(ninth.state.suspected!.reason), 'HEALTH_FAILED')
+    t.is(reasonCode(ninth.state.failedAttempt!.reason), 'HEALTH_FAILED')
     const loops = onTrial(rules)
     loops.advance(2 * MINUTE)
     for (const wait of [2_000, 4_000, 8_000]) {
@@ -93,7 +93,7 @@ test('S70: a crashing, hanging or unhealthy version is rolled back and blamed', 
       loops.advance(wait)
     }
     t.is(loops.serving, releaseA)
-    t.is(reasonCode(loops.state.suspected!.reason), 'CRASH_LOOP')
+    t.is(reasonCode(loops.state.failedAttempt!.reason), 'CRASH_LOOP')
   }
   for (const start of ['exit', 'timeout'] as const) {
     const host = onTrial({ start: { [releaseB]: start } })

@@ -8,10 +8,11 @@ import { mainProcess } from '../records/ota-json/process-names.ts'
 import type { Event, SlotEvent } from './events.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import { runsOutageFix } from './guard/member-failure.ts'
-import type { CutoverState, LateFailure, Op, ProcessFinding, SuspectedFailure } from './state.ts'
+import type { CutoverState, Op, ProcessFinding } from './state.ts'
 import { isRestartOp } from './edges/operation.ts'
 import { hasFailedBefore } from './quarantine.ts'
 import { versionHealth } from './version-health.ts'
+import { lateFailureOf, type FailedAttempt, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
 export const bootMs = 10 * MINUTE
@@ -46,8 +47,12 @@ export type Observation =
   | { readonly tag: 'late-event'; readonly failure: LateFailure; readonly event: SlotEvent }
   /** Such a failure goes on. */
   | { readonly tag: 'late-failure'; readonly failure: LateFailure }
-  /** The old version has been observed after a rollback. */
-  | { readonly tag: 'old-version-observed'; readonly failure: SuspectedFailure }
+  /** The old version has been observed after a rollback. `hasFailed`: it has failed too. */
+  | {
+      readonly tag: 'old-version-observed'
+      readonly failure: FailedAttempt
+      readonly hasFailed: boolean
+    }
   /** The old version does not start. `isRepeat`: the release has worked since it last did not. */
   | { readonly tag: 'rollback-failed'; readonly op: Op; readonly isRepeat: boolean }
   /** There is no version to roll back to. `isLasting`: the release has since had time to recover. */
@@ -129,10 +134,11 @@ function comparison(
       return { oldVersion: phase === 'no-target' ? 'untestable' : 'untested', symptom: 'lasting' }
     }
     case 'old-version-observed': {
-      const { release, hasOldVersionFailed } = seen.failure
-      if (hasOldVersionFailed)
+      const { release } = seen.failure
+      if (seen.hasFailed)
         return { oldVersion: 'fails', symptom: period?.isWorking === true ? 'ended' : 'lasting' }
-      const isRepeat = hasFailedBefore(state, release) || state.lateFailure?.phase === 'confirmed'
+      const isRepeat =
+        hasFailedBefore(state, release) || lateFailureOf(state)?.phase === 'confirmed'
       return { oldVersion: 'works', symptom: isRepeat ? 'returned' : 'present' }
     }
     case 'rollback-failed':
@@ -183,6 +189,6 @@ export function mayRollBackByItself(state: CutoverState): boolean {
 /** Whether a member fails its probe in a way that says nothing about its release so far. */
 export function isFailureExcused(state: CutoverState): boolean {
   const isUnready =
-    versionHealth(state).status === 'unready' || state.lateFailure?.isCrashLoop === false
+    versionHealth(state).status === 'unready' || lateFailureOf(state)?.isCrashLoop === false
   return isUnready && decide(memberProbeRows, { group: groupOf(state) }).action === 'ignore'
 }

@@ -27,6 +27,6 @@ export function trackHealth(step: StepBuilder): void {
 }
 
 /** Infinity while the installed version does not work. */
-export function workingSinceMs({ healthPeriod }: CutoverState): number {
+function workingSinceMs({ healthPeriod }: CutoverState): number {
   return healthPeriod?.isWorking === true ? healthPeriod.sinceMs : Infinity
 }

@@ -6,6 +6,7 @@ import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './failure-reasons.ts'
 import type { Op, CutoverState, ScheduledRollback } from './state.ts'
 import { edgeNumbers } from './edges/edge-numbers.ts'
+import { installedFailureOf, withInstalledFailure } from './failure-state.ts'
 
 /** The state of a new node. */
 export const emptyState: CutoverState = {
@@ -29,11 +30,10 @@ export const emptyState: CutoverState = {
   pending: null,
   slots: { a: null, b: null },
   gap: null,
-  lateFailure: null,
+  failure: null,
+  failedAttempt: null,
+  lastFailedRollback: null,
   group: null,
-  heldFailure: null,
-  failedRollback: null,
-  suspected: null,
   healthPeriod: null,
   workedHere: [],
   workedElsewhere: null,
@@ -45,6 +45,22 @@ export const emptyState: CutoverState = {
   fault: null
 }
 
+/** Each failure of the installed version belongs to certain states of the op, and ends with them. */
+function failureAfter(
+  state: CutoverState,
+  line: Extract<JournalDraft, { tag: 'edge' }>
+): Partial<CutoverState> {
+  const failure = installedFailureOf(state)
+  if (failure === null) return {}
+  const ended = withInstalledFailure(state, null)
+  if (failure.kind === 'held') return line.state === 'trial' ? {} : ended
+  if (failure.kind === 'rollback-failed')
+    return line.state === 'stuck' ? {} : { ...ended, lastFailedRollback: failure }
+  const isOver =
+    line.state === 'trial' || line.state === 'stuck' || line.edge === edgeNumbers.finishRollback
+  return isOver ? ended : {}
+}
+
 /**
  * Applies a journal line. `step` makes its persistent changes through this function too, so a
  * replay always reaches the same state.
@@ -54,10 +70,13 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
     case 'edge': {
       const lastOp = Math.max(state.lastOp, line.op)
       const scheduledRollback = readScheduledRollback(line)
-      const isOver =
-        line.state === 'trial' || line.state === 'stuck' || line.edge === edgeNumbers.finishRollback
-      const lateFailure = isOver ? null : state.lateFailure
-      const after = { ...state, op: readOp(line), lastOp, scheduledRollback, lateFailure }
+      const after = {
+        ...state,
+        op: readOp(line),
+        lastOp,
+        scheduledRollback,
+        ...failureAfter(state, line)
+      }
       const { level, fromLevel, from, release } = line
       // A baseline restart leaves the recorded levels unchanged.
       if (release !== null && isRestartOp({ release, from })) return after

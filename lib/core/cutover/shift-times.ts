@@ -2,6 +2,7 @@ import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import { compactLines } from './journal-replay.ts'
 import type { CutoverState, Slot } from './state.ts'
+import { mapFailureTimes } from './failure-state.ts'
 
 /** Moves every deadline after a clock jump. Returns the lines that make the change durable. */
 export function shiftCutoverTimes(
@@ -15,9 +16,7 @@ export function shiftCutoverTimes(
     op: mapTimes(op, shift, ['deadline']),
     gap: mapTimes(gap, shift, ['endMs']),
     scheduledRollback: mapTimes(scheduledRollback, shift, ['atMs']),
-    lateFailure: mapTimes(before.lateFailure, shift, ['sinceMs', 'phaseMs', 'healthyMs']),
-    failedRollback: mapTimes(before.failedRollback, shift, ['dueMs']),
-    suspected: mapTimes(before.suspected, shift, ['phaseMs']),
+    ...mapFailureTimes(before, shift, shift),
     healthPeriod: mapTimes(before.healthPeriod, shift, ['installedMs', 'sinceMs']),
     quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
     slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }

@@ -10,6 +10,7 @@
  */
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
+import type { FailedAttempt, FailedRollback, Failure } from './failure-state.ts'
 import type { Reason } from './failure-reasons.ts'
 
 export type SlotName = 'a' | 'b'
@@ -166,40 +167,6 @@ export interface ScheduledRollback {
   readonly why: 'halted' | 'aborted' | 'operator'
 }
 
-/** A crash loop or bad health of a committed release. */
-export interface LateFailure {
-  /** `crash-loop`, `health`, or the host fault behind either. */
-  readonly reason: Reason
-  readonly isCrashLoop: boolean
-  readonly sinceMs: number
-  /**
-   * `observing`: it may still recover; `testing`: the previous version is starting; `confirming`:
-   * that version is healthy; `both-fail`: it failed too; `no-target`: a rollback is impossible.
-   *
-   * `stopping`: the release makes room for the test; `retrying`: it starts once more after the test;
-   * `confirmed`: that start failed; `waiting`: the release is not to blame.
-   */
-  readonly phase:
-    | 'observing'
-    | 'stopping'
-    | 'testing'
-    | 'confirming'
-    | 'retrying'
-    | 'confirmed'
-    | 'both-fail'
-    | 'no-target'
-    | 'waiting'
-  readonly phaseMs: number
-  /** Why a completed release is not rolled back; null while a rollback is possible. */
-  readonly excuse: 'restart' | 'dependency' | 'host' | 'both-fail' | 'untestable' | null
-  /** The time between its last two exits; 0 without a crash loop. */
-  readonly cycleMs: number
-  /** How often the previous version has failed too. */
-  readonly sharedFailures: number
-  /** Since when a crash-looping app has been healthy; null while it is not. */
-  readonly healthyMs: number | null
-}
-
 /**
  * What the group's answers say about this member's failure. `own`: every other member is healthy.
  * `lasting`: all answer, and the outage is far longer than a failover. `open`: neither, so far.
@@ -214,39 +181,6 @@ export interface GroupFacts {
   readonly sharesOutage: boolean
   /** It has failed like that for longer than a failover takes, or runs a kept fix. */
   readonly needsFix: boolean
-}
-
-/** A rollback whose old version does not serve. `exits` and `hasFailed` are of the live process. */
-export interface FailedRollback {
-  /** The release that was to be rolled back. */
-  readonly release: ReleaseName
-  /** An earlier rollback of the release has failed too, so it gets no further trial. */
-  readonly isRepeat: boolean
-  /** How often the node has returned to the release. */
-  readonly switches: number
-  /** The earliest time of the next switch or trial. */
-  readonly dueMs: number
-  readonly exits: number
-  readonly hasFailed: boolean
-}
-
-/** A failure that counts against a release only once the old version has been observed. */
-export interface SuspectedFailure {
-  readonly release: ReleaseName
-  readonly reason: Reason
-  readonly process: 'web' | 'worker'
-  /** `testing`: the old version is observed. `retrying`: the release has another attempt. */
-  readonly phase: 'rolling-back' | 'testing' | 'retrying'
-  readonly phaseMs: number
-  /** The attempts that have ended in a suspected failure. */
-  readonly attempts: number
-  readonly hasOldVersionFailed: boolean
-  /** How long the old version must work. */
-  readonly observeMs: number
-  /** How long the release had been installed. The next attempt must last longer. */
-  readonly ageMs: number
-  /** The results of the pre-install check, for the report. */
-  readonly verdicts: Verdicts | null
 }
 
 /** For how long the installed version has been working or not. */
@@ -292,16 +226,14 @@ export interface CutoverState {
   readonly slots: Readonly<Record<SlotName, Slot | null>>
   /** Not journaled, so its deadline is lost when the daemon restarts. */
   readonly gap: ServiceGap | null
-  /** Not journaled: a new daemon detects a lasting failure again. */
-  readonly lateFailure: LateFailure | null
+  /** The failure that the node is handling. Not journaled: a new daemon detects it again. */
+  readonly failure: Failure | null
+  /** Not journaled: a new daemon tries the release again. The quarantine list counts failures. */
+  readonly failedAttempt: FailedAttempt | null
+  /** How the last failed rollback ended, until a version is committed or back. Not journaled. */
+  readonly lastFailedRollback: FailedRollback | null
   /** Null unless the app is under `maxUnavailable`. Not journaled; set after each start. */
   readonly group: GroupFacts | null
-  /** A failure in a trial that awaits the group's verdict. Not journaled: it is detected again. */
-  readonly heldFailure: { readonly op: number; readonly reason: Reason } | null
-  /** Not journaled: a new daemon derives it from the stuck op. */
-  readonly failedRollback: FailedRollback | null
-  /** Not journaled: a new daemon tries the release again. The quarantine list counts failures. */
-  readonly suspected: SuspectedFailure | null
   /** Not journaled. */
   readonly healthPeriod: HealthPeriod | null
   /** The last few releases that have worked on this node. Not journaled. */

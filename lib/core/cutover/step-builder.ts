@@ -9,6 +9,7 @@ import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
 import type { Op, Slot, SlotName, CutoverState } from './state.ts'
+import { withInstalledFailure, type InstalledFailure } from './failure-state.ts'
 
 /** The result of one event. Persist `lines` before executing `commands`. */
 export interface Step {
@@ -76,6 +77,11 @@ export class StepBuilder {
   /** Changes the state without journaling. */
   set(change: Partial<CutoverState>): void {
     this.state = { ...this.state, ...change }
+  }
+
+  /** Sets or ends the failure of the installed version. */
+  failure(failure: InstalledFailure | null): void {
+    this.set(withInstalledFailure(this.state, failure))
   }
 
   slot(name: SlotName, slot: Slot | null): void {

@@ -46,7 +46,7 @@ export const emptyCrashRecord: CrashRecord = {
 /** Returns the same record unless a trial or a rollback has begun, or the version has got stuck. */
 export function followVersion(
   record: CrashRecord,
-  { op, pointer, suspected }: CutoverState
+  { op, pointer, failure, failedAttempt: suspected }: CutoverState
 ): CrashRecord {
   const fresh = { ...emptyCrashRecord, op: record.op, release: pointer?.release ?? '' }
   if (op?.state === 'trial' && (op.op !== record.op || op.release !== record.release)) {
@@ -65,7 +65,7 @@ export function followVersion(
     if (
       isOtherRelease &&
       suspected !== null &&
-      suspected.phase !== 'retrying' &&
+      (!suspected.isRollbackOver || failure?.kind === 'checking-old-version') &&
       suspected.reason !== 'baseline-bad'
     )
       return {

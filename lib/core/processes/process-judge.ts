@@ -135,11 +135,14 @@ export class ProcessJudge {
     return this.#isMainRecycling && this.#compare(main) !== 'worse'
   }
 
-  judge({ op, suspected }: CutoverState): Judgement {
+  judge({ op, failure }: CutoverState): Judgement {
     const { previous, ageMs, isRestart } = this.record
     const isNew = previous !== null && ageMs < watchMs
     const isJudged =
-      isNew || op?.state === 'trial' || op?.state === 'stuck' || suspected?.phase === 'testing'
+      isNew ||
+      op?.state === 'trial' ||
+      op?.state === 'stuck' ||
+      failure?.kind === 'checking-old-version'
     const lastRunMs = this.#recordOf(main).crashes.at(-1)?.afterMs ?? 0
     const hasMain = this.#isMainRecycling || lastRunMs >= slowLoopMs
     const findings: ProcessFinding[] = []

@@ -7,7 +7,7 @@ import {
   reasonCode
 } from '../../core/cutover/failure-reasons.ts'
 import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
-import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
 import type { Health, NodeFacts } from '../../core/rollout/state/input.ts'
 import { awaitsTraffic, isWorking, versionHealth } from '../../core/cutover/version-health.ts'
 import { isFailureExcused } from '../../core/cutover/failure-blame.ts'
@@ -18,6 +18,11 @@ import {
 import { openSuspicion } from '../../core/cutover/edges/suspected-failure.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
+import {
+  lateFailureOf,
+  oldVersionCheckOf,
+  type LateFailure
+} from '../../core/cutover/failure-state.ts'
 
 /**
  * The app's health, as the node reports it. During a handover or trial, the result of that upgrade
@@ -47,7 +52,8 @@ function firstTrial({ op }: CutoverState): Pick<Health, 'installedMs'> {
 }
 
 function supervisedHealth(state: CutoverState): Health | null {
-  const { op, pointer, slots, live, lateFailure } = state
+  const { op, pointer, slots, live } = state
+  const lateFailure = lateFailureOf(state)
   const slot = slots[live]
   const { status, isServing } = versionHealth(state)
   // After an exclusive handover, the trial begins before the first passed probe.
@@ -73,7 +79,8 @@ function supervisedHealth(state: CutoverState): Health | null {
 
 /** The release whose failure is neither counted nor explained so far. */
 function unexplainedRelease(state: CutoverState): string | undefined {
-  const { op, pointer, lateFailure, group } = state
+  const { op, pointer, group } = state
+  const lateFailure = lateFailureOf(state)
   const suspected = openSuspicion(state)
   const staysInstalled =
     group === null &&
@@ -89,7 +96,10 @@ export function unexplainedFailure(state: CutoverState): Pick<NodeFacts, 'unexpl
   if (release === undefined) return {}
   const suspected = openSuspicion(state)
   return {
-    unexplained: { release: fromZ32(release), isTestingOldVersion: suspected?.phase === 'testing' }
+    unexplained: {
+      release: fromZ32(release),
+      isTestingOldVersion: suspected !== null && oldVersionCheckOf(state) !== null
+    }
   }
 }
 
@@ -106,14 +116,15 @@ export function unexplainedFault(state: CutoverState): Pick<NodeFaults, 'unexpla
 
 /** The release that fails here just as its predecessor does, for as long as the app is not working. */
 export function releaseFailingLikeOld(state: CutoverState): string | undefined {
-  const { op, pointer, lateFailure } = state
+  const { op, pointer } = state
   if (isWorking(state)) return undefined
   const suspected = openSuspicion(state)
-  if (suspected?.phase === 'testing' && suspected.hasOldVersionFailed) return suspected.release
+  if (suspected !== null && oldVersionCheckOf(state)?.hasOldVersionFailed === true)
+    return suspected.release
   const reason = op?.reason ?? null
   const isOwnRollback = reason !== null && (reason === 'health' || isLivenessFailure(reason))
   if (op?.state === 'stuck') return op.from !== null && isOwnRollback ? op.release : undefined
-  return (lateFailure?.sharedFailures ?? 0) > 0 ? pointer?.release : undefined
+  return (lateFailureOf(state)?.sharedFailures ?? 0) > 0 ? pointer?.release : undefined
 }
 
 const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {
@@ -150,7 +161,9 @@ export function firstInstallAlarm(state: CutoverState): AppAlarm | null {
 }
 
 /** The alarm for a late failure that a rollback cannot end, or null. */
-export function lateFailureAlarm({ lateFailure, pointer }: CutoverState): AppAlarm | null {
+export function lateFailureAlarm(state: CutoverState): AppAlarm | null {
+  const { pointer } = state
+  const lateFailure = lateFailureOf(state)
   if (lateFailure === null) return null
   const { phase, sharedFailures, isCrashLoop, excuse } = lateFailure
   const code = isCrashLoop ? 'CRASH_LOOP' : 'HEALTH_FAILED'

@@ -29,8 +29,8 @@ export class Server {
 
   /** The reason for a rollback, or else the state of the upgrade. */
   get result(): string {
-    const { quarantine, op, suspected } = this.sim.state
-    return quarantine[0]?.code ?? suspected?.reason ?? op?.state ?? 'committed'
+    const { quarantine, op, failedAttempt } = this.sim.state
+    return quarantine[0]?.code ?? failedAttempt?.reason ?? op?.state ?? 'committed'
   }
 
   /** Ends early at a rollback. */

@@ -19,6 +19,7 @@ import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
 import { stopTest } from './previous-version-test.ts'
 import { onOutageDeadline } from './rollback.ts'
 import { onSuspicionDeadline, suspicionDeadlineMs } from './suspected-failure.ts'
+import { mapFailureTimes } from '../failure-state.ts'
 
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
 export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
@@ -146,7 +147,7 @@ export function dropPrevious(step: StepBuilder): boolean {
  * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
 function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
-  const { op, gap, scheduledRollback: rollback, restartAt, gcAt, quarantine, lateFailure } = state
+  const { op, gap, scheduledRollback: rollback, restartAt, gcAt, quarantine } = state
   let isClamped = false
   const clamp = (ms: number | null, maxMs: number): number | null => {
     if (ms === null || ms <= nowMs + maxMs) return ms
@@ -158,20 +159,11 @@ function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null
     op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
     gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
     scheduledRollback: rollback && { ...rollback, atMs: clamp(rollback.atMs, DAY) },
-    lateFailure: lateFailure && {
-      ...lateFailure,
-      sinceMs: clamp(lateFailure.sinceMs, 0) ?? nowMs,
-      phaseMs: clamp(lateFailure.phaseMs, 0) ?? nowMs,
-      healthyMs: clamp(lateFailure.healthyMs, 0)
-    },
-    failedRollback: state.failedRollback && {
-      ...state.failedRollback,
-      dueMs: clamp(state.failedRollback.dueMs, switchBackoff.mostMs) ?? nowMs
-    },
-    suspected: state.suspected && {
-      ...state.suspected,
-      phaseMs: clamp(state.suspected.phaseMs, 0) ?? nowMs
-    },
+    ...mapFailureTimes(
+      state,
+      (ms) => clamp(ms, 0) ?? nowMs,
+      (ms) => clamp(ms, switchBackoff.mostMs) ?? nowMs
+    ),
     healthPeriod: state.healthPeriod && {
       ...state.healthPeriod,
       installedMs: clamp(state.healthPeriod.installedMs, 0) ?? nowMs,

@@ -10,12 +10,13 @@ import { failedRollbackRows } from '../../blame/other-rows.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
-import type { CutoverState, FailedRollback, Op } from '../state.ts'
+import type { CutoverState, Op } from '../state.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { ensureServing } from './handover.ts'
 import { isRestartOp } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
+import { failedRollbackOf, type FailedRollback } from '../failure-state.ts'
 
 /** A single exit may have a temporary cause, such as a lock that was not free yet. */
 const exitsMax = 3
@@ -48,15 +49,20 @@ export function hasReturned({ op, pointer }: CutoverState): boolean {
  * discard those files, so it waits for a fixed time instead.
  */
 export function delaysNextRollback(
-  { op, pointer, failedRollback: failed }: CutoverState,
+  { op, pointer, lastFailedRollback: failed }: CutoverState,
   nowMs: number
 ): boolean {
   if (op === null || failed === null || op.release === failed.release) return false
   return pointer?.release === failed.release && nowMs < failed.dueMs + stagedDelayMs
 }
 
+/** Whether a stuck op's failure has been reported. Until then, its deadline is the next review. */
+export function isBlamed(op: Op): boolean {
+  return op.deadline === null
+}
+
 /** Whether the rollback never left the release. */
-export function hasStayed(state: CutoverState, op: Op): boolean {
+export function neverLeftRelease(state: CutoverState, op: Op): boolean {
   return state.pointer?.release === op.release && !hasReturned(state)
 }
 
@@ -80,15 +86,15 @@ function judgeReturn(
 /** When a release that could not be rolled back has recovered for long enough to repeat its trial. */
 export function recoveryDueMs(state: CutoverState): number | null {
   const { op, healthPeriod } = state
-  if (op?.state !== 'stuck' || op.deadline === null || op.from === null) return null
-  return hasStayed(state, op) && healthPeriod?.isWorking === true
+  if (op?.state !== 'stuck' || isBlamed(op) || op.from === null) return null
+  return neverLeftRelease(state, op) && healthPeriod?.isWorking === true
     ? healthPeriod.sinceMs + provenMs
     : null
 }
 
 /** Begins to watch a stuck op, unless its release has never run. Returns whether it does. */
 export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
-  const { failedRollback: earlier, pointer, isDaemon } = step.state
+  const { lastFailedRollback: earlier, pointer, isDaemon } = step.state
   // The launcher has its own order of daemons to fall back to.
   if (isDaemon) return false
   const { release, reason } = op
@@ -105,14 +111,14 @@ export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
   const counts = { switches: 0, exits: 0, hasFailed: false }
-  step.set({ failedRollback: { release, dueMs, isRepeat, ...counts } })
+  step.failure({ kind: 'rollback-failed', release, dueMs, isRepeat, ...counts })
   return true
 }
 
 /** Notes an event of the live slot. Returns true if nothing else may react to it. */
 export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   const { op, slots, live } = step.state
-  const failed = current(step.state)
+  const failed = failedRollbackOf(step.state)
   if (op === null || failed === null || 'isPlanned' in event) return false
   if (op.next !== null) return true
   const isOtherServing = slots[otherSlot(live)]?.status === 'healthy'
@@ -140,12 +146,12 @@ export function nextStuckStep(
   state: CutoverState
 ): { readonly action: 'switch' | 'trial'; readonly atMs: number } | null {
   const { op, group } = state
-  const failed = current(state)
+  const failed = failedRollbackOf(state)
   if (op === null || failed === null || op.next !== null) return null
   const { status, isServing } = versionHealth(state)
   const atMs = failed.dueMs
-  const isBlamed = op.deadline === null && op.reason !== 'baseline-bad'
-  if (status === 'working' && hasReturned(state) && !isBlamed && !failed.isRepeat)
+  const isFinal = isBlamed(op) && op.reason !== 'baseline-bad'
+  if (status === 'working' && hasReturned(state) && !isFinal && !failed.isRepeat)
     return { action: 'trial', atMs }
   const isWanted = isServing
     ? // The rollback is repeated if that causes no downtime, or if it failed during an outage.
@@ -160,8 +166,8 @@ function mayStopUnready(state: CutoverState): boolean {
 }
 
 /** Whether the first return is under way, or about to be. */
-export function isReturning(state: CutoverState): boolean {
-  const failed = current(state)
+export function isSwitchingBack(state: CutoverState): boolean {
+  const failed = failedRollbackOf(state)
   const { status } = versionHealth(state)
   if (failed === null || failed.switches > 1) return false
   if (hasReturned(state)) return status === 'starting' || status === 'stopped'
@@ -171,7 +177,9 @@ export function isReturning(state: CutoverState): boolean {
 /** Whether a pointer is being written, or the version that is not installed still serves. */
 export function isSwitchingVersions(state: CutoverState): boolean {
   const { op, slots, live } = state
-  return current(state) !== null && (op?.next !== null || isUp(slots[otherSlot(live)]?.status))
+  return (
+    failedRollbackOf(state) !== null && (op?.next !== null || isUp(slots[otherSlot(live)]?.status))
+  )
 }
 
 /** Writes the pointer of the other version. */
@@ -190,14 +198,14 @@ export function switchVersion(step: StepBuilder, op: Op): void {
 
 /** The pointer is on disk, so its version takes the place of the live process. */
 export function onVersionSwitched(step: StepBuilder, op: Op): void {
-  const { slots, live, group, failedRollback } = step.state
+  const { slots, live, group } = step.state
   const { release, reason: why, next: pointer } = op
   const isReturn = pointer?.release === release
   const isFleet = isReturn && (why === 'halted' || why === 'aborted')
   const scheduledRollback = isFleet ? { release, atMs: null, why } : null
   step.set({ pointer, scheduledRollback, group: group && { ...group, verdict: 'open' } })
   step.edge('rollbackFailed', { ...op, next: null })
-  const switches = (failedRollback?.switches ?? 0) + Number(isReturn)
+  const switches = (failedRollbackOf(step.state)?.switches ?? 0) + Number(isReturn)
   const dueMs = step.nowMs + (isReturn ? backoffMs(switches, switchBackoff) : 0)
   update(step, { switches, dueMs, exits: 0, hasFailed: false })
   if (isReturn) step.command({ tag: 'alarm', what: 'returned', release })
@@ -235,13 +243,13 @@ function overlaps(state: CutoverState, op: Op): boolean {
   return (op.handover ?? state.handover) === 'overlap'
 }
 
-function current(state: CutoverState): FailedRollback | null {
-  const { op, pointer, failedRollback } = state
-  if (op?.state !== 'stuck' || failedRollback?.release !== op.release) return null
-  return pointer?.release !== op.release || hasReturned(state) ? failedRollback : null
+/** The node has settled on a version, so a later rollback begins anew. */
+export function forgetFailedRollback(step: StepBuilder): void {
+  if (failedRollbackOf(step.state) !== null) step.failure(null)
+  step.set({ lastFailedRollback: null })
 }
 
 function update(step: StepBuilder, changes: Partial<FailedRollback>): void {
-  const { failedRollback } = step.state
-  if (failedRollback !== null) step.set({ failedRollback: { ...failedRollback, ...changes } })
+  const failed = failedRollbackOf(step.state)
+  if (failed !== null) step.failure({ ...failed, ...changes })
 }

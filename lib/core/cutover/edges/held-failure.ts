@@ -19,7 +19,7 @@ export function failTrial(step: StepBuilder, reason: Reason, { isRunning = false
   const isHeld = needsTurn || row.action === 'wait'
   if (op === null || group === null || !isHeld)
     return beginRollback(step, 'rollBackOnFailure', reason)
-  step.set({ heldFailure: { op: op.op, reason } })
+  step.failure({ kind: 'held', reason })
   resetStartCount(step)
 }
 
@@ -44,7 +44,8 @@ export function rollBackHeldTrial(step: StepBuilder): boolean {
 export function endHeldFailure(step: StepBuilder): void {
   const { op, group } = step.state
   if (group === null || versionHealth(step.state).status !== 'working') return
-  if (op !== null && heldReason(step.state) !== null)
-    step.set({ op: { ...op, deadline: step.nowMs + op.warmMs + (op.warm ? 0 : op.observeMs) } })
-  step.set({ heldFailure: null, group: { ...group, verdict: 'open' } })
+  step.set({ group: { ...group, verdict: 'open' } })
+  if (op === null || heldReason(step.state) === null) return
+  step.set({ op: { ...op, deadline: step.nowMs + op.warmMs + (op.warm ? 0 : op.observeMs) } })
+  step.failure(null)
 }

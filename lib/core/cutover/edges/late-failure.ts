@@ -10,7 +10,7 @@ import { lateReportRows, lateRetryRows, lateTestRows, trafficRows } from '../../
 import type { SlotEvent } from '../events.ts'
 import { quarantineKind } from '../failure-reasons.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
-import type { CutoverState, LateFailure } from '../state.ts'
+import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { failureReason } from './failure-reason.ts'
 import { isBefore } from './operation.ts'
@@ -28,6 +28,7 @@ import { rollBackCommitted } from './rollback-requests.ts'
 import { findRollbackTarget, type RollbackTarget } from './rollback.ts'
 import { blameFailure, bootMs, isCompleted, whereItWorked } from '../failure-blame.ts'
 import { commit } from './trial.ts'
+import { lateFailureOf, type LateFailure } from '../failure-state.ts'
 
 /** Bad health must last this long, beyond the release's own `badFor`. */
 const badHealthMs = 30 * SECOND
@@ -37,7 +38,8 @@ const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 
 /** Records a failure or recovery of the installed release's process. */
 export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
-  const { lateFailure: known, slots, live } = step.state
+  const { slots, live } = step.state
+  const known = lateFailureOf(step.state)
   const isRetry = known?.phase === 'retrying'
   if (event.tag === 'healthy') {
     const healthyMs = known?.healthyMs ?? step.nowMs
@@ -57,9 +59,9 @@ export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   const { nowMs } = step
   const cycleMs = loops ? nowMs - (exits.at(-2) ?? nowMs) : 0
   const begun = { sinceMs: nowMs, phase: 'observing', phaseMs: nowMs, sharedFailures: 0 } as const
-  const base = known ?? { ...begun, excuse: null }
+  const base = known ?? { kind: 'late' as const, ...begun, excuse: null }
   const failure = { ...base, reason, cycleMs, isCrashLoop: loops, healthyMs: null }
-  step.set({ lateFailure: failure })
+  step.failure(failure)
   const row = blameFailure(step.state, { tag: 'late-event', failure, event })
   const excuse = row.action === 'wait' ? excuses[row.name] : undefined
   if (excuse !== undefined) {
@@ -77,7 +79,8 @@ const excuses: Readonly<Record<string, LateFailure['excuse']>> = {
 
 /** Begins the test that the release has just been stopped for. False if there is none. */
 export function testInsteadOfRestart(step: StepBuilder): boolean {
-  const { lateFailure, op } = step.state
+  const { op } = step.state
+  const lateFailure = lateFailureOf(step.state)
   if (lateFailure?.phase !== 'stopping') return false
   const target = findRollbackTarget(step, lateFailure.reason)
   const mayTest = target !== null && isSupervising(step.state) && op?.turn !== 'upgrade'
@@ -87,7 +90,7 @@ export function testInsteadOfRestart(step: StepBuilder): boolean {
 }
 
 export function lateFailureDeadlineMs(state: CutoverState): number | null {
-  const { lateFailure } = state
+  const lateFailure = lateFailureOf(state)
   if (lateFailure === null || !isSupervising(state)) return null
   const { phase, phaseMs, healthyMs, sharedFailures } = lateFailure
   if (healthyMs !== null) return healthyMs + recoveryMs
@@ -115,7 +118,7 @@ function confirmationMs(state: CutoverState, failure: LateFailure): number {
 }
 
 export function onLateFailureDeadline(step: StepBuilder): void {
-  const { lateFailure } = step.state
+  const lateFailure = lateFailureOf(step.state)
   if (lateFailure === null) return
   const { reason, phase, healthyMs } = lateFailure
   const target = findRollbackTarget(step, reason)
@@ -193,10 +196,10 @@ function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: Late
 
 /** Whether failed requests say nothing about the release, because of a reboot or an outage. */
 export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
-  const { lateFailure, recoveredMs, isRebooted } = state
+  const { recoveredMs, isRebooted } = state
   const { action } = decide(trafficRows, {
     isCompleted: isCompleted(state),
-    isExcused: lateFailure?.phase === 'waiting',
+    isExcused: lateFailureOf(state)?.phase === 'waiting',
     sharesOutage: state.group?.sharesOutage === true,
     followsBoot: isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
   })
@@ -211,5 +214,5 @@ function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState)
 
 function clear(step: StepBuilder): void {
   stopTest(step)
-  step.set({ lateFailure: null })
+  step.failure(null)
 }

@@ -6,9 +6,10 @@ import { decide } from '../../blame/blame.ts'
 import { lateTestFailedRows } from '../../blame/other-rows.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
-import type { CutoverState, LateFailure } from '../state.ts'
+import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { failureReason } from './failure-reason.ts'
+import { lateFailureOf, type LateFailure } from '../failure-state.ts'
 
 /**
  * Whether both versions can run at once and be probed separately. Above integration level 0, the
@@ -27,7 +28,7 @@ export function beginTest(step: StepBuilder, previous: Pair): void {
 
 /** Handles an event of the previous version while it is being tested. */
 export function onPreviousVersionEvent(step: StepBuilder, event: SlotEvent): void {
-  const { lateFailure } = step.state
+  const lateFailure = lateFailureOf(step.state)
   if (lateFailure === null || !isTesting(step.state) || 'isPlanned' in event) return
   if (event.tag === 'healthy') {
     if (lateFailure.phase === 'testing') enterPhase(step, 'confirming')
@@ -49,7 +50,7 @@ export function retryRelease(step: StepBuilder): void {
 
 /** Stops the previous version if it is being tested. */
 export function stopTest(step: StepBuilder): void {
-  if (!isTesting(step.state) && step.state.lateFailure?.phase !== 'stopping') return
+  if (!isTesting(step.state) && lateFailureOf(step.state)?.phase !== 'stopping') return
   endPreviousVersion(step)
   enterPhase(step, 'observing')
 }
@@ -77,12 +78,12 @@ export function enterPhase(step: StepBuilder, phase: LateFailure['phase']): void
 }
 
 export function updateLateFailure(step: StepBuilder, changes: Partial<LateFailure>): void {
-  const { lateFailure } = step.state
-  if (lateFailure !== null) step.set({ lateFailure: { ...lateFailure, ...changes } })
+  const lateFailure = lateFailureOf(step.state)
+  if (lateFailure !== null) step.failure({ ...lateFailure, ...changes })
 }
 
 function isTesting(state: CutoverState): boolean {
-  const phase = state.lateFailure?.phase
+  const phase = lateFailureOf(state)?.phase
   const isBesideRetry = (phase === 'retrying' || phase === 'confirmed') && canOverlap(state)
   return phase === 'testing' || phase === 'confirming' || isBesideRetry
 }

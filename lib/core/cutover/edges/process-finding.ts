@@ -7,13 +7,14 @@ import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
 import { blameFailure } from '../failure-blame.ts'
 import { runsOutageFix } from '../guard/member-failure.ts'
+import { lateFailureOf } from '../failure-state.ts'
 
 /** In a rollback, a healthy main process serves until the old version is back. */
 export function onProcessFinding(
   step: StepBuilder,
   { live, release, finding, facts }: Extract<Event, { tag: 'process-finding' }>
 ): boolean {
-  const { fault, slots, lateFailure } = step.state
+  const { fault, slots } = step.state
   const slot = slots[live]
   if (live !== step.state.live || slot?.release !== release) return false
   step.slot(live, { ...slot, finding })
@@ -35,6 +36,7 @@ export function onProcessFinding(
       step.state.group !== null && (finding.status === 'unready' || runsOutageFix(step.state))
     if (action !== 'wait' || isHeld || op.from === null)
       failTrial(step, reason, { isRunning: true })
-  } else if (action !== 'wait' && lateFailure === null) rollBackCommitted(step, reason)
+  } else if (action !== 'wait' && lateFailureOf(step.state) === null)
+    rollBackCommitted(step, reason)
   return true
 }

@@ -12,7 +12,8 @@ import { isBefore, opDefaults } from './operation.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { type StepBuilder, slotHolding } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
-import { openSuspicion } from './suspected-failure.ts'
+import { forgetFailedRollback } from './failed-rollback.ts'
+import { forgetAttempt, openSuspicion } from './suspected-failure.ts'
 
 /** Schedules the rollback of a halted or aborted release. */
 export function scheduleRollback(
@@ -69,7 +70,8 @@ export function releaseToRetry(
 /** Makes the node's own rollback final. */
 function rejectRelease(step: StepBuilder, release: ReleaseName): void {
   const { op } = step.state
-  step.set({ suspected: null, failedRollback: null })
+  forgetAttempt(step)
+  forgetFailedRollback(step)
   if (op?.state === 'back' || op?.state === 'stuck') {
     step.edge('updateOp', { ...op, reason: 'operator', deadline: null })
     const slot = slotHolding(step.state, release)

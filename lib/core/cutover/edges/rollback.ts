@@ -4,17 +4,24 @@ import type { Pair, Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
 import type { Op, Slot, SlotName } from '../state.ts'
-import { hasStayed, onStuckSlotEvent, trackFailedRollback, mayReturnTo } from './failed-rollback.ts'
+import {
+  forgetFailedRollback,
+  isBlamed,
+  neverLeftRelease,
+  onStuckSlotEvent,
+  trackFailedRollback,
+  mayReturnTo
+} from './failed-rollback.ts'
 import { restartPointer } from './handover.ts'
 import { isRestartOp } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
 import { blameFailure, isProcessFailure, type Observation } from '../failure-blame.ts'
-import { suspectRelease, testOldVersion } from './suspected-failure.ts'
+import { forgetAttempt, suspectRelease, testOldVersion } from './suspected-failure.ts'
 import { isWorking } from '../version-health.ts'
 
-/** A stuck op has a deadline for as long as its release is not blamed. It is renewed this often. */
+/** How often the node asks again whether a stuck op's release is to blame. */
 const unblamedMs = { bothFail: 10 * MINUTE, withoutTest: MINUTE }
 
 /** The release and generation to roll back to, and how the app's state is handled. */
@@ -213,10 +220,12 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
     step.set({ restartAt: step.nowMs })
     return
   }
-  const isRepeat = step.state.failedRollback?.release === op.release
+  const isRepeat = step.state.lastFailedRollback?.release === op.release
   step.set({ live: otherSlot(slot) })
   markStuck(step, 'rollbackFailed', { tag: 'rollback-failed', op, isRepeat })
   const mayReturn = trackFailedRollback(step, op)
+  // The release has run at an earlier attempt, whose counters still apply.
+  if (!mayReturn && isRepeat) step.failure(step.state.lastFailedRollback)
   // In a handover that overlaps, the new version serves on until the old one does.
   if (!mayReturn || step.state.slots[slot]?.status !== 'healthy') step.end(slot, false)
   onStuckSlotEvent(step, event)
@@ -226,7 +235,7 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
 export function onOutageDeadline(step: StepBuilder, op: Op): void {
   const { state } = step
   // A new daemon does not know whether the release had worked.
-  const isLasting = hasStayed(state, op) && !isWorking(state) && state.recoveredMs === null
+  const isLasting = neverLeftRelease(state, op) && !isWorking(state) && state.recoveredMs === null
   const seen = { tag: 'rollback-impossible', op, isLasting } as const
   if (isLasting && step.follow(blameFailure(state, seen)).fault === 'release') {
     step.edge('updateOp', { ...op, deadline: null })
@@ -235,23 +244,23 @@ export function onOutageDeadline(step: StepBuilder, op: Op): void {
 }
 
 function outageDeadlineMs({ state, nowMs }: StepBuilder, op: Op): number {
-  return nowMs + unblamedMs[hasStayed(state, op) ? 'withoutTest' : 'bothFail']
+  return nowMs + unblamedMs[neverLeftRelease(state, op) ? 'withoutTest' : 'bothFail']
 }
 
 /** The old version is serving, or (`isKept`) an operator has chosen to keep it. */
 export function finishRollback(step: StepBuilder, slot: SlotName, { isKept = false } = {}): void {
   const { op } = step.state
   assert(op !== null, 'finishing a rollback requires an op')
-  const isReported = op.state === 'stuck' && op.deadline === null
+  const isReported = op.state === 'stuck' && isBlamed(op)
   const outgoing = step.state.slots[otherSlot(slot)]
   step.set({
     live: slot,
-    failedRollback: null,
     ...(isRestartOp(op) ? {} : { scheduledRollback: null })
   })
+  forgetFailedRollback(step)
   const cause = isKept && !isReported ? 'baseline-bad' : (op.reason ?? 'operator')
   const isFinal = isKept || (isReported && cause !== 'baseline-bad')
-  if (isFinal) step.set({ suspected: null })
+  if (isFinal) forgetAttempt(step)
   const reason = isFinal ? cause : testOldVersion(step, op, cause)
   step.route(slot)
   step.edge('finishRollback', null)

@@ -18,13 +18,18 @@ import {
 } from '../failure-blame.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { isFailing } from '../guard/member-failure.ts'
-import { workingSinceMs } from '../health-period.ts'
 import { firstFailureLine, hasFailedBefore, isQuarantined, lifted } from '../quarantine.ts'
 import { recentExits } from '../restart-backoff.ts'
-import type { CutoverState, Op, SuspectedFailure } from '../state.ts'
+import type { CutoverState, Op } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
+import {
+  installedFailureOf,
+  lateFailureOf,
+  oldVersionCheckOf,
+  type FailedAttempt
+} from '../failure-state.ts'
 
 /** A failing probe is reported only after `badFor`, which is 15 seconds by default. */
 const observationMs = { afterExit: 10 * SECOND, afterProbe: 20 * SECOND, most: 5 * MINUTE }
@@ -40,7 +45,7 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
   const { state, nowMs } = step
   const { release, verdicts } = op
   const isTestable = isProcessFailure(reason) || reason === 'baseline-bad'
-  if (!isTestable || state.isDaemon || state.pointer === null) return step.set({ suspected: null })
+  if (!isTestable || state.isDaemon || state.pointer === null) return forgetAttempt(step)
   const isInstalled = state.pointer.release === release
   const { finding, exits = [] } = (isInstalled ? state.slots[state.live] : null) ?? {}
   const failed = finding?.status === 'starting' ? undefined : finding
@@ -50,19 +55,16 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     signalOf(reason) === 'exit' || reason === 'crash-loop'
       ? observationMs.afterExit
       : observationMs.afterProbe
-  step.set({
-    suspected: {
-      release,
-      reason,
-      process,
-      verdicts,
-      phase: 'rolling-back',
-      phaseMs: nowMs,
-      attempts: (state.suspected?.release === release ? state.suspected.attempts : 0) + 1,
-      hasOldVersionFailed: false,
-      observeMs: Math.min(observationMs.most, leastMs + Math.ceil(runMargin * runMs)),
-      ageMs: isInstalled ? nowMs - (state.healthPeriod?.installedMs ?? nowMs) : 0
-    }
+  const earlier = state.failedAttempt?.release === release ? state.failedAttempt.attempts : 0
+  endCheck(step, {
+    release,
+    reason,
+    process,
+    verdicts,
+    isRollbackOver: false,
+    attempts: earlier + 1,
+    observeMs: Math.min(observationMs.most, leastMs + Math.ceil(runMargin * runMs)),
+    ageMs: isInstalled ? nowMs - (state.healthPeriod?.installedMs ?? nowMs) : 0
   })
 }
 
@@ -72,35 +74,41 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
  */
 export function testOldVersion(step: StepBuilder, op: Op, reason: Reason): Reason {
   if (isRestartOp(op)) return reason
-  const known = step.state.suspected
-  if (known?.release !== op.release || known.phase !== 'rolling-back' || known.reason !== reason)
+  const known = step.state.failedAttempt
+  if (known?.release !== op.release || known.isRollbackOver || known.reason !== reason)
     suspectRelease(step, op, reason)
-  const { suspected, slots, live, lateFailure } = step.state
-  if (suspected === null) return reason
+  const { failedAttempt: attempt, slots, live } = step.state
+  if (attempt === null) return reason
+  const oldVersionFailure = installedFailureOf(step.state)
   const hasOldVersionFailed =
     op.state === 'stuck' ||
     slots[live]?.status === 'bad' ||
-    (op.state === 'cutover' && lateFailure !== null) ||
+    (op.state === 'cutover' && oldVersionFailure !== null) ||
     recentExits(slots[live]?.exits ?? [], step.nowMs).length > 0
-  const failure = {
-    ...suspected,
-    phase: 'testing',
-    phaseMs: step.nowMs,
-    hasOldVersionFailed
-  } as const
-  step.set({ suspected: failure })
+  step.set({
+    failedAttempt: { ...attempt, isRollbackOver: true },
+    failure: {
+      kind: 'checking-old-version',
+      sinceMs: step.nowMs,
+      hasOldVersionFailed,
+      oldVersionFailure
+    }
+  })
   if (reason === 'baseline-bad') return reason
-  if (needsObservation(step, failure) || judge(step, failure).fault !== 'release')
+  if (
+    needsObservation(step, attempt) ||
+    judge(step, attempt, hasOldVersionFailed).fault !== 'release'
+  )
     return 'suspected-failure'
-  step.set({ suspected: null })
+  forgetAttempt(step)
   return reason
 }
 
 /** Whether a passed probe says too little about the old version. */
-function needsObservation(step: StepBuilder, { release, process }: SuspectedFailure): boolean {
+function needsObservation(step: StepBuilder, { release, process }: FailedAttempt): boolean {
   const { state } = step
   const row = decide(oldVersionBackRows, {
-    wasTested: state.lateFailure?.phase === 'confirmed',
+    wasTested: lateFailureOf(state)?.phase === 'confirmed',
     process,
     hasWorked: whereItWorked(state, release) !== 'nowhere',
     hasServed: state.lastServed === release,
@@ -109,58 +117,62 @@ function needsObservation(step: StepBuilder, { release, process }: SuspectedFail
   return step.follow(row).action === 'observe'
 }
 
-function judge(step: StepBuilder, failure: SuspectedFailure): ProcessRow {
-  return step.follow(blameFailure(step.state, { tag: 'old-version-observed', failure }))
+function judge(step: StepBuilder, failure: FailedAttempt, hasFailed: boolean): ProcessRow {
+  return step.follow(blameFailure(step.state, { tag: 'old-version-observed', failure, hasFailed }))
 }
 
 /** Call it after each event. A single crash of the old version only prolongs its observation. */
 export function watchOldVersion(step: StepBuilder): void {
-  const { suspected, op, lateFailure } = step.state
-  if (suspected === null) return
+  const { failedAttempt: attempt, op } = step.state
+  if (attempt === null) return
+  const check = oldVersionCheckOf(step.state)
   const isUpgrading = op !== null && !isRestartOp(op) && !isBefore(op.state, 'cutover')
-  if (isUpgrading && op.release !== suspected.release) return step.set({ suspected: null })
-  if (isUpgrading && op.state !== 'back' && op.state !== 'stuck' && suspected.phase !== 'retrying')
-    return step.set({ suspected: { ...suspected, phase: 'retrying', ageMs: 0 } })
-  if (suspected.phase !== 'testing' || suspected.hasOldVersionFailed) return
+  if (isUpgrading && op.release !== attempt.release) return forgetAttempt(step)
+  const hasStartedAgain = isUpgrading && op.state !== 'back' && op.state !== 'stuck'
+  if (hasStartedAgain && (check !== null || !attempt.isRollbackOver))
+    return allowRetry(step, attempt)
+  if (check === null || check.hasOldVersionFailed) return
   const { status, isServing } = versionHealth(step.state)
-  if (lateFailure !== null || (isServing && isFailing(status)))
-    step.set({ suspected: { ...suspected, hasOldVersionFailed: true } })
+  if (lateFailureOf(step.state) !== null || (isServing && isFailing(status)))
+    step.set({ failure: { ...check, hasOldVersionFailed: true } })
 }
 
 export function suspicionDeadlineMs(state: CutoverState): number | null {
-  const { suspected, healthPeriod: period, op } = state
-  if (suspected === null || suspected.phase === 'rolling-back') return null
-  const { release, phase, phaseMs, observeMs, ageMs, attempts } = suspected
-  const observedMs = Math.max(phaseMs, workingSinceMs(state)) + observeMs
-  if (phase === 'testing') {
-    if (period?.isWorking === true) return observedMs
-    return suspected.reason === 'baseline-bad' ? null : phaseMs + backoffMs(attempts, outageBackoff)
+  const { failedAttempt: attempt, healthPeriod: period, op } = state
+  if (attempt?.isRollbackOver !== true) return null
+  const { release, reason, observeMs, ageMs, attempts } = attempt
+  const check = oldVersionCheckOf(state)
+  if (check !== null) {
+    if (period?.isWorking === true) return Math.max(check.sinceMs, period.sinceMs) + observeMs
+    return reason === 'baseline-bad' ? null : check.sinceMs + backoffMs(attempts, outageBackoff)
   }
   if (period?.release !== release || !period.isWorking || op?.state === 'back' || ageMs === 0)
     return null
   return period.installedMs + Math.min(secondAttemptMaxMs, Math.ceil(runMargin * ageMs))
 }
 
+/** Ends the check of the old version, or the time in which a second attempt is in doubt. */
 export function onSuspicionDeadline(step: StepBuilder): void {
-  const { suspected, lastOp, op, healthPeriod } = step.state
-  if (suspected === null) return
-  const { release, reason, verdicts, attempts } = suspected
-  const retrying = { ...suspected, phase: 'retrying', ageMs: 0 } as const
-  step.set({ suspected: retrying })
-  if (suspected.phase === 'retrying') return
+  const { failedAttempt: attempt, lastOp, op, healthPeriod } = step.state
+  if (attempt === null) return
+  const { release, reason, verdicts, attempts } = attempt
+  const check = oldVersionCheckOf(step.state)
+  allowRetry(step, attempt)
+  if (check === null) return
   if (reason === 'baseline-bad') {
     // The release was quarantined because the old version was failing, and that has ended.
     if (attempts < attemptsMax) step.lines(lifted(step.state, release, 'host', 'retry'))
     return
   }
-  const hasOldVersionFailed = suspected.hasOldVersionFailed || healthPeriod?.isWorking !== true
-  const { action, fault } = judge(step, { ...suspected, hasOldVersionFailed })
+  const hasOldVersionFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
+  const { action, fault } = judge(step, attempt, hasOldVersionFailed)
   if (action === 'retry') {
     if (fault === 'outage') return
-    step.set({ suspected: { ...retrying, ageMs: suspected.ageMs } })
+    // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
+    step.set({ failedAttempt: attempt })
     return step.line(firstFailureLine(release, reason))
   }
-  step.set({ suspected: null })
+  forgetAttempt(step)
   const recorded = fault === 'release' ? reason : 'baseline-bad'
   if (op?.release === release) step.drop('superseded', 'superseded')
   step.quarantine(release, recorded)
@@ -169,17 +181,30 @@ export function onSuspicionDeadline(step: StepBuilder): void {
 
 /** An operator who applies the release does not wait for the old version to recover. */
 export function endOldVersionTest(step: StepBuilder, release: string): boolean {
-  const suspected = openSuspicion(step.state)
-  if (suspected?.release !== release || suspected.phase !== 'testing') return false
-  step.set({ suspected: { ...suspected, phase: 'retrying', ageMs: 0 } })
+  const attempt = openSuspicion(step.state)
+  if (attempt?.release !== release || oldVersionCheckOf(step.state) === null) return false
+  allowRetry(step, attempt)
   return true
 }
 
 /** The failure whose cause is open, until a second attempt has outlived the first. */
-export function openSuspicion(state: CutoverState): SuspectedFailure | null {
-  const { suspected, pointer } = state
-  if (suspected === null || isQuarantined(state, suspected.release)) return null
-  const { release, reason, phase, ageMs } = suspected
-  const isOver = phase === 'retrying' && ageMs === 0 && pointer?.release === release
-  return isOver || reason === 'baseline-bad' ? null : suspected
+export function openSuspicion(state: CutoverState): FailedAttempt | null {
+  const { failedAttempt: attempt, pointer } = state
+  if (attempt === null || isQuarantined(state, attempt.release)) return null
+  const { release, reason, isRollbackOver, ageMs } = attempt
+  const isOver = isRollbackOver && ageMs === 0 && pointer?.release === release
+  return isOver || reason === 'baseline-bad' ? null : attempt
+}
+
+export function forgetAttempt(step: StepBuilder): void {
+  endCheck(step, null)
+}
+
+function allowRetry(step: StepBuilder, attempt: FailedAttempt): void {
+  endCheck(step, { ...attempt, isRollbackOver: true, ageMs: 0 })
+}
+
+/** Ends the check of the old version, if there is one, and sets what is remembered. */
+function endCheck(step: StepBuilder, failedAttempt: FailedAttempt | null): void {
+  step.set({ failedAttempt, failure: installedFailureOf(step.state) })
 }

@@ -1,10 +1,11 @@
 /** Tells from the cutover state whether the app serves, and whether a step would stop it. */
 import { mainProcess } from '../../records/ota-json/process-names.ts'
-import { isReturning } from '../edges/failed-rollback.ts'
+import { isSwitchingBack } from '../edges/failed-rollback.ts'
 import type { Event } from '../events.ts'
 import type { CutoverState, Op } from '../state.ts'
 import { versionHealth } from '../version-health.ts'
 import { isFailing } from './member-failure.ts'
+import { lateFailureOf } from '../failure-state.ts'
 
 /**
  * `starting`: it has not passed a probe yet, but may be serving, as after a restart of the daemon.
@@ -13,11 +14,11 @@ import { isFailing } from './member-failure.ts'
 export type AppState = 'serving' | 'starting' | 'switching' | 'failing'
 
 export function appState(state: CutoverState): AppState {
-  const { op, pointer, slots, live, lateFailure } = state
-  if (isSwitching(state) || isReturning(state)) return 'switching'
+  const { op, pointer, slots, live } = state
+  if (isSwitching(state) || isSwitchingBack(state)) return 'switching'
   const { status, isServing } = versionHealth(state)
   if (isServing) return 'serving'
-  const isKnownToFail = lateFailure !== null || op?.state === 'stuck' || isFailing(status)
+  const isKnownToFail = lateFailureOf(state) !== null || op?.state === 'stuck' || isFailing(status)
   return isKnownToFail || pointer === null || slots[live] === null ? 'failing' : 'starting'
 }
 

@@ -3,14 +3,16 @@ import { isRestartOp } from '../edges/operation.ts'
 import type { Reason } from '../failure-reasons.ts'
 import type { CutoverState } from '../state.ts'
 import type { VersionHealth } from '../version-health.ts'
+import { installedFailureOf } from '../failure-state.ts'
 
 export function isFailing(status: VersionHealth['status']): boolean {
   return status === 'unready' || status === 'crashing'
 }
 
 /** The reason of the trial's held failure, or null. */
-export function heldReason({ op, heldFailure }: CutoverState): Reason | null {
-  return op?.state === 'trial' && heldFailure?.op === op.op ? heldFailure.reason : null
+export function heldReason(state: CutoverState): Reason | null {
+  const failure = installedFailureOf(state)
+  return failure?.kind === 'held' ? failure.reason : null
 }
 
 /** Whether the installed release was taken while the group was down, and so does not go back. */

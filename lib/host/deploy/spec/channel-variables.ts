@@ -3,6 +3,7 @@ import type { VariablesMemory } from '../../../core/variables/state.ts'
 import { haveSameValues, withoutOverridden, type Variable } from '../../../core/variables/values.ts'
 import type { LocalApp } from './runspec.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
+import { lateFailureOf } from '../../../core/cutover/failure-state.ts'
 
 export interface AssignedVariables {
   /** The installed release, which may be trying values, or keep some that the fleet has replaced. */
@@ -47,9 +48,9 @@ export class ChannelVariables {
   /** A test of the previous version after a late failure would tell nothing if it had other values. */
   for(
     release: string,
-    state: Pick<CutoverState, 'pointer' | 'lateFailure'> | null
+    state: Pick<CutoverState, 'pointer' | 'failure'> | null
   ): readonly Variable[] {
-    return this.#of((state?.lateFailure && state.pointer?.release) ?? release)
+    return this.#of((state && lateFailureOf(state) && state.pointer?.release) ?? release)
   }
 
   #of(release: string | null): readonly Variable[] {

@@ -200,7 +200,7 @@ test('a completed release that fails later is compared with the previous', slow,
   await node.install(b)
   node.daemon.dispatch({ tag: 'completed', release: b })
   service.broken.add('b')
-  await node.daemon.until(({ lateFailure }) => lateFailure !== null)
+  await node.daemon.until(({ failure }) => failure?.kind === 'late')
   Date.now = () => now() + 30_000
   node.daemon.dispatch({ tag: 'tick' })
   await service.untilServing(a)

@@ -23,6 +23,7 @@ import {
   SimulatedHost
 } from '../../../support/core/cutover/simulated-host.ts'
 import { Server, type Worker } from '../../../support/core/judged-server.ts'
+import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
 
 const exclusive = { handover: 'exclusive' } as const
 const oneWay = { ...exclusive, transition: true, back: 'none' } as const
@@ -315,7 +316,7 @@ const scenarios: readonly Scenario[] = [
     () => {
       const sim = upgraded(12, {})
       sim.dispatch({ tag: 'group', group: member({ outageFixes: [releaseB] }).state.group })
-      return crash(sim, releaseA, releaseB).state.lateFailure?.phase
+      return lateFailureOf(crash(sim, releaseA, releaseB).state)?.phase
     }
   ],
   ['group-may-be-down', 'new', () => outcome(failProbe(member({})))],

@@ -12,6 +12,7 @@ import {
   installed,
   upgrade
 } from '../../../support/core/cutover/simulated-host.ts'
+import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
 
 type Outcome = 'exit' | 'timeout'
 
@@ -57,7 +58,7 @@ function repair(sim: SimulatedHost): void {
 function outcomeOf({ serving, pointer, state, procs }: SimulatedHost): readonly unknown[] {
   const running = [procs.a, procs.b].filter((proc) => proc !== null && proc.role !== 'down')
   const quarantines = state.quarantine.filter(({ active }) => active).length
-  return [serving, pointer?.release, quarantines, state.lateFailure, running.length]
+  return [serving, pointer?.release, quarantines, lateFailureOf(state), running.length]
 }
 
 const unchanged = [releaseB, releaseB, 0, null, 1]
@@ -142,7 +143,7 @@ test('a previous version that passes its probes and then exits proves nothing', 
     const sim = completed(plan)
     fail(sim, 'exit', releaseB)
     sim.advance(4 * SECOND)
-    t.is(sim.state.lateFailure?.phase, 'confirming')
+    t.is(lateFailureOf(sim.state)?.phase, 'confirming')
     sim.exit(sim.procs.a?.release === releaseA ? 'a' : 'b')
     sim.advance(MINUTE)
     repair(sim)

@@ -11,6 +11,7 @@ import {
   installed,
   upgrade
 } from '../../../support/core/cutover/simulated-host.ts'
+import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
 
 /** `releaseB` has passed its trial. */
 function committed(rules: HostBehavior = {}): SimulatedHost {
@@ -59,9 +60,9 @@ test('an operator can apply a release while the old version is being tested', (t
   const sim = committed({ plan: { handover: 'exclusive' } })
   crash(sim, releaseB)
   sim.advance(5 * SECOND)
-  t.is(sim.state.suspected?.phase, 'testing')
+  t.is(sim.state.failure?.kind, 'checking-old-version')
   sim.dispatch({ tag: 'apply', release: releaseB })
-  t.is(sim.state.suspected?.phase, 'retrying')
+  t.alike([sim.state.failure, sim.state.failedAttempt?.isRollbackOver], [null, true])
 })
 
 test('a single exit or a short spell of bad health changes nothing', (t) => {
@@ -72,7 +73,7 @@ test('a single exit or a short spell of bad health changes nothing', (t) => {
   sim.advance(20 * SECOND)
   sim.dispatch({ tag: 'healthy', slot: sim.state.live })
   sim.advance(HOUR)
-  t.alike([sim.serving, sim.state.lateFailure, quarantines(sim)], [releaseB, null, []])
+  t.alike([sim.serving, lateFailureOf(sim.state), quarantines(sim)], [releaseB, null, []])
 })
 
 test('without a lossless rollback the release stays and an alarm is raised', (t) => {
@@ -113,7 +114,10 @@ test('while both versions fail, the release is not blamed', (t) => {
   t.ok(lateFailureAlarm(overlap.state)?.text.includes('the previous version fails too'))
   overlap.rules = {}
   overlap.advance(5 * MINUTE)
-  t.alike([overlap.serving, overlap.state.lateFailure, quarantines(overlap)], [releaseB, null, []])
+  t.alike(
+    [overlap.serving, lateFailureOf(overlap.state), quarantines(overlap)],
+    [releaseB, null, []]
+  )
 
   const exclusive = committed({ plan: { handover: 'exclusive' } })
   crash(exclusive, releaseA, releaseB)

@@ -134,7 +134,7 @@ test("a member's failed probe is held, in its trial and afterwards", (t) => {
     tell(sim, { verdict: 'own' })
     sim.dispatch({ tag: 'roll-back-trial' })
     sim.advance(SECOND)
-    t.alike([sim.serving, sim.state.suspected?.reason], [releaseA, 'health'])
+    t.alike([sim.serving, sim.state.failedAttempt?.reason], [releaseA, 'health'])
   }
 })
 

@@ -14,6 +14,7 @@ import {
   checkFinalState,
   upgradeScenarios
 } from '../../../support/core/cutover/upgrade-scenarios.ts'
+import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
 
 const goodUpgrades = upgradeScenarios.filter(({ plot }) => plot === 'good')
 
@@ -41,7 +42,7 @@ test('planned exits never fail a release, in any kind of handover', (t) => {
       for (const endMs = sim.nowMs + 15 * MINUTE; sim.nowMs < endMs;) {
         if (!recycle(sim, runMs)) fault ??= 'was not restarted'
         const health = appHealth(sim.state)
-        if (health?.loopedMs || health?.restartedMs || sim.state.lateFailure) fault ??= 'failed'
+        if (health?.loopedMs || health?.restartedMs || lateFailureOf(sim.state)) fault ??= 'failed'
       }
       t.is(fault ?? checkFinalState(sim, scenario), null, `${scenario.name}, ${runMs} ms`)
     }
@@ -79,7 +80,7 @@ test('a crash loop is over once the worker has only planned exits', (t) => {
     sim.exit(sim.state.live)
     sim.advance(5 * SECOND)
   }
-  t.is(sim.state.lateFailure?.isCrashLoop, true)
+  t.is(lateFailureOf(sim.state)?.isCrashLoop, true)
   for (let count = 0; count < 6; count++) recycle(sim, 10 * SECOND)
-  t.is(sim.state.lateFailure, null)
+  t.is(lateFailureOf(sim.state), null)
 })

@@ -112,7 +112,7 @@ test('after the warm period a crash loop rolls back, but a single exit does not'
   sim.advance(4_000)
   sim.exit('b')
   t.is(sim.serving, releaseA)
-  t.is(sim.state.suspected?.reason, 'crash-loop')
+  t.is(sim.state.failedAttempt?.reason, 'crash-loop')
 })
 
 test('files that never verify are not downloaded without end', (t) => {

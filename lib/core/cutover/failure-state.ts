@@ -1,0 +1,143 @@
+/**
+ * What a node is doing about a failure. It is in at most one of these states, each of which carries
+ * its own times and counters. spec/failures.md has the diagram.
+ */
+import { mapTimes, type TimeMap } from '../base/map-times.ts'
+import type { ReleaseName } from '../records/current-pointer.ts'
+import type { Reason } from './failure-reasons.ts'
+import type { CutoverState, Verdicts } from './state.ts'
+
+export type Failure = InstalledFailure | OldVersionCheck
+
+/** The installed version fails. The state of the op determines which of these it can be. */
+export type InstalledFailure = HeldFailure | LateFailure | FailedRollback
+
+/** A failure in a trial that awaits the group's verdict. */
+export interface HeldFailure {
+  readonly kind: 'held'
+  readonly reason: Reason
+}
+
+/** A crash loop or bad health of a committed release. */
+export interface LateFailure {
+  readonly kind: 'late'
+  /** `crash-loop`, `health`, or the host fault behind either. */
+  readonly reason: Reason
+  readonly isCrashLoop: boolean
+  readonly sinceMs: number
+  /**
+   * `observing`: it may still recover; `testing`: the previous version is starting; `confirming`:
+   * that version is healthy; `both-fail`: it failed too; `no-target`: a rollback is impossible.
+   *
+   * `stopping`: the release makes room for the test; `retrying`: it starts once more after the test;
+   * `confirmed`: that start failed; `waiting`: the release is not to blame.
+   */
+  readonly phase:
+    | 'observing'
+    | 'stopping'
+    | 'testing'
+    | 'confirming'
+    | 'retrying'
+    | 'confirmed'
+    | 'both-fail'
+    | 'no-target'
+    | 'waiting'
+  readonly phaseMs: number
+  /** Why a completed release is not rolled back; null while a rollback is possible. */
+  readonly excuse: 'restart' | 'dependency' | 'host' | 'both-fail' | 'untestable' | null
+  /** The time between its last two exits; 0 without a crash loop. */
+  readonly cycleMs: number
+  /** How often the previous version has failed too. */
+  readonly sharedFailures: number
+  /** Since when a crash-looping app has been healthy; null while it is not. */
+  readonly healthyMs: number | null
+}
+
+/** A rollback whose old version does not serve. The op is `stuck` for as long as this lasts. */
+export interface FailedRollback {
+  readonly kind: 'rollback-failed'
+  /** The release that was to be rolled back. */
+  readonly release: ReleaseName
+  /** An earlier rollback of the release has failed too, so it gets no further trial. */
+  readonly isRepeat: boolean
+  /** How often the node has returned to the release. */
+  readonly switches: number
+  /** The earliest time of the next switch or trial. */
+  readonly dueMs: number
+  /** The exits of the installed version since it was last healthy. */
+  readonly exits: number
+  /** The installed version has exited or failed its probe since the last switch. */
+  readonly hasFailed: boolean
+}
+
+/** The node has rolled back, and observes the old version before it judges `failedAttempt`. */
+export interface OldVersionCheck {
+  readonly kind: 'checking-old-version'
+  readonly sinceMs: number
+  readonly hasOldVersionFailed: boolean
+  /** The old version is installed, so the node handles its failures as it does at any other time. */
+  readonly oldVersionFailure: InstalledFailure | null
+}
+
+/** How the last attempt of a release failed. It is kept until the release is blamed or replaced. */
+export interface FailedAttempt {
+  readonly release: ReleaseName
+  readonly reason: Reason
+  readonly process: 'web' | 'worker'
+  /** False from the failure until the old version is back, or the release has started again. */
+  readonly isRollbackOver: boolean
+  /** The attempts that have failed in this way. */
+  readonly attempts: number
+  /** How long the old version must work. */
+  readonly observeMs: number
+  /** How long the release had been installed. The next attempt must last longer. */
+  readonly ageMs: number
+  /** The results of the pre-install check, for the report. */
+  readonly verdicts: Verdicts | null
+}
+
+type State = Pick<CutoverState, 'failure'>
+
+export function installedFailureOf({ failure }: State): InstalledFailure | null {
+  return failure?.kind === 'checking-old-version' ? failure.oldVersionFailure : failure
+}
+
+export function lateFailureOf(state: State): LateFailure | null {
+  const failure = installedFailureOf(state)
+  return failure?.kind === 'late' ? failure : null
+}
+
+export function failedRollbackOf(state: State): FailedRollback | null {
+  const failure = installedFailureOf(state)
+  return failure?.kind === 'rollback-failed' ? failure : null
+}
+
+export function oldVersionCheckOf({ failure }: State): OldVersionCheck | null {
+  return failure?.kind === 'checking-old-version' ? failure : null
+}
+
+/** Replaces the installed version's failure. A check of the old version goes on. */
+export function withInstalledFailure(state: State, failure: InstalledFailure | null): State {
+  const check = oldVersionCheckOf(state)
+  return { failure: check === null ? failure : { ...check, oldVersionFailure: failure } }
+}
+
+/** Applies `past` to each time that has passed, and `due` to each deadline. */
+export function mapFailureTimes(
+  state: CutoverState,
+  past: TimeMap,
+  due: TimeMap
+): Pick<CutoverState, 'failure' | 'lastFailedRollback'> {
+  const mapRollback = (one: FailedRollback): FailedRollback => ({ ...one, dueMs: due(one.dueMs) })
+  const mapInstalled = (one: InstalledFailure): InstalledFailure => {
+    if (one.kind === 'held') return one
+    if (one.kind === 'rollback-failed') return mapRollback(one)
+    return mapTimes(one, past, ['sinceMs', 'phaseMs', 'healthyMs'])
+  }
+  const [check, installed] = [oldVersionCheckOf(state), installedFailureOf(state)]
+  const failure = mapTimes(check, past, ['sinceMs'])
+  return {
+    ...withInstalledFailure({ failure }, installed && mapInstalled(installed)),
+    lastFailedRollback: state.lastFailedRollback && mapRollback(state.lastFailedRollback)
+  }
+}
