@@ -2,6 +2,8 @@
 import { readFlags } from '../../support/flags.ts'
 import { drawClusterHistory } from '../../support/histories/cluster-history.ts'
 import { drawHistoryIn, networkKinds } from '../../support/histories/hardships.ts'
+import { drawFormatHistory } from '../../support/histories/format-history.ts'
+import { playFormats } from '../../support/histories/format-world.ts'
 import { describeHistory, shrink } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
 import { hashDecisions } from './decision-hash.ts'
@@ -17,6 +19,7 @@ const { values } = readFlags({
     times: { type: 'boolean', default: false },
     variables: { type: 'boolean', default: false },
     clusters: { type: 'boolean', default: false },
+    formats: { type: 'boolean', default: false },
     private: { type: 'boolean', default: false },
     public: { type: 'boolean', default: false },
     open: { type: 'boolean', default: false },
@@ -25,9 +28,10 @@ const { values } = readFlags({
   }
 })
 const fullRuns = 400
-/** One seed in this many also plays a history of variables, and one of updaters. */
+/** One seed in this many also plays a history of variables, one of updaters and one of formats. */
 const variablesEvery = 10
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
+const formatStates = ['intermediate release', 'no path', 'fix for broken members']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 
 type Kind = (typeof networkKinds)[number]
@@ -47,6 +51,11 @@ const isMixed = (seed: number): boolean =>
   seed % variablesEvery === 0 && !values.hashes && onlyKind === undefined
 
 async function replay(seed: number): Promise<number> {
+  if (values.formats) {
+    const { violation, trace } = await playFormats(drawFormatHistory(seed))
+    print([...trace, violation ?? 'no violation'].join('\n'))
+    return violation === null ? 0 : 1
+  }
   if (values.variables || values.updaters) {
     const { violation, trace } = await (values.updaters ? playUpdaters : playVariables)(seed)
     print([...trace, violation ?? 'no violation'].join('\n'))
@@ -67,7 +76,19 @@ async function search(from: number, runs: number): Promise<number> {
   const seedsByState = new Map<string, number>()
   const hashOf = values.hashes ? hashDecisions() : null
   let failed = 0
+  const note = (reached: ReadonlyMap<string, number>): void => {
+    for (const state of reached.keys()) seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
+  }
   for (let seed = from; seed < from + runs; seed++) {
+    if (values.formats || (isMixed(seed) && !values.variables && !values.updaters)) {
+      const own = values.formats ? seed : seed / variablesEvery
+      const { violation, reached, trace } = await playFormats(drawFormatHistory(own))
+      if (hashOf !== null) print(`--formats --seed ${own}: ${hashOf(trace)}`)
+      if (violation !== null) print(`--formats --seed ${own}: ${violation}`)
+      failed += Number(violation !== null)
+      note(reached)
+      if (values.formats) continue
+    }
     if (values.updaters || (isMixed(seed) && !values.variables)) {
       // Consecutive seeds, because their parity chooses the kind of network.
       const own = values.updaters ? seed : seed / variablesEvery
@@ -90,8 +111,7 @@ async function search(from: number, runs: number): Promise<number> {
       if (values.times)
         print(`seed ${seed}: ${((process.cpuUsage().user - user) / 1e6).toFixed(1)} CPU s`)
       if (hashOf !== null) print(`seed ${seed}: ${hashOf(trace)}`)
-      for (const state of reached.keys())
-        seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
+      note(reached)
       if (violation === null) continue
       failed++
       print(`${kind === 'private' ? '' : `--${kind} `}--seed ${seed}: ${violation.message}`)
@@ -103,7 +123,7 @@ async function search(from: number, runs: number): Promise<number> {
   const missed =
     runs < fullRuns || values.variables || values.updaters || values.open || values.clusters
       ? []
-      : requiredStates.filter((state) => !seedsByState.has(state))
+      : (values.formats ? formatStates : requiredStates).filter((state) => !seedsByState.has(state))
   for (const state of missed) print(`no history reached: ${state}`)
   print(`${runs - failed} passed, ${failed} failed`)
   return failed + missed.length === 0 ? 0 : 1
