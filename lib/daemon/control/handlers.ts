@@ -215,7 +215,7 @@ async function explain(
   const view = withNames(await node.why(release), deps)
   const running = node.runs()
   const machine = await deps.machine({ running, next: view.release })
-  const { shadow, refusedVariables, finding, failures: all = [] } = machine
+  const { shadow, refusedVariables, checkFailures, finding, failures: all = [] } = machine
   const current = release ? [] : currentFailures(all, await node.status())
   const failures = all.filter((entry) => entry.release === view.release || current.includes(entry))
   const params = await deps.params(view.release, running)
@@ -228,7 +228,8 @@ async function explain(
     shadow,
     failures,
     ...(finding?.release === (view.release ?? running) && { finding }),
-    ...(!release && refusedVariables && { refusedVariables })
+    ...(!release && refusedVariables && { refusedVariables }),
+    ...(checkFailures && { checkFailures })
   }
 }
 

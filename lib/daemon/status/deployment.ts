@@ -11,6 +11,7 @@ import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/l
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { readShadowReport, formatShadowReport } from '../../host/deploy/shadow/report.ts'
 import { readActiveParams, type ActiveParams } from './app-params.ts'
+import { checkFailures } from './broken-checks.ts'
 import { detailLines, type ShownFailure } from './failure-details.ts'
 import { localProcesses } from './local-processes.ts'
 import type { LocalProcess } from '../../core/rollout/analysis/coverage.ts'
@@ -47,6 +48,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly shadow: readonly string[]
   /** Recent failures on this machine, oldest first. */
   readonly failures?: readonly Failure[]
+  /** The last failures of readings and of `verify.peer`. Absent if there are none. */
+  readonly checkFailures?: readonly ShownFailure[]
   /** The active parameters, or null if the app has none. */
   readonly params: ActiveParams | null
   /** Some of what the app wrote outside its persistent paths, relative to the home. Absent if none. */
@@ -102,6 +105,7 @@ export async function readDeploymentView(
   if (unenforced !== null) warnings.push(`${unenforced.text}; ${unenforced.remedy}`)
   if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
     warnings.push(ignoredArgumentsText)
+  const failedChecks = checkFailures(deployer, running)
   return {
     ...added,
     ...(spec?.args && hasProgram(spec) && { ownArguments: spec.args.length }),
@@ -130,6 +134,7 @@ export async function readDeploymentView(
           ),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: deployer.failures.shown,
+    ...(failedChecks.length > 0 && { checkFailures: failedChecks }),
     params: await readActiveParams(disk, home, running),
     ...deployer.services.status()
   }

@@ -32,6 +32,7 @@ export interface NodeWhy extends WhyView {
   readonly failures?: readonly Failure[]
   readonly finding?: ShownFailure
   readonly refusedVariables?: ShownFailure
+  readonly checkFailures?: readonly ShownFailure[]
   /** Present if the request names a release. */
   readonly details?: ReleaseDetails
   /** Set in a public or open network, whose operators have no keys. */
@@ -63,7 +64,8 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
   const failures = [
     ...(view.failures ?? []),
     ...(view.finding ? [view.finding] : []),
-    ...(view.refusedVariables ? [view.refusedVariables] : [])
+    ...(view.refusedVariables ? [view.refusedVariables] : []),
+    ...(view.checkFailures ?? [])
   ]
   const causes = [...shadow, ...formatTable(failureRows(failures))]
   if (long) return [...head, ...formatConditions(conditions), ...formatPosition(view), ...causes]

@@ -6,6 +6,7 @@ import { describeExit } from '../../system/run-bounded.ts'
 import type { CommandBounds } from '../runner/runner.ts'
 import { isSelected } from '../spec/processes.ts'
 import { readOtaJson } from '../spec/runspec.ts'
+import { PeerTestRecord } from './peer-test-record.ts'
 import { TestRunner, type TestRunnerDeps } from './test-runner.ts'
 
 /** `failure` says how the command failed, and is null for a pass. */
@@ -20,11 +21,13 @@ interface Outcome {
  * such command, its app did not serve from start to end, or `signal` has aborted.
  */
 export class PeerCommands {
+  readonly record: PeerTestRecord
   readonly #deps: TestRunnerDeps
   readonly #runner: TestRunner
 
   constructor(deps: TestRunnerDeps) {
     this.#deps = deps
+    this.record = new PeerTestRecord(deps)
     this.#runner = new TestRunner(deps)
   }
 
@@ -43,16 +46,29 @@ export class PeerCommands {
       if (printed.length <= 2 * addressBytesMax) printed += text
     }
     const outcome = await this.#run(release, 'address', { signal, onStdout })
+    if (outcome === null) return null
     const address = printed.replaceAll('\r\n', '\n').trim()
     const fault = addressFault(address)
-    if (outcome === null) return null
     const failure = outcome.failure ?? (fault && `printed ${fault}`)
-    return { address, failure, ...(failure !== null && { output: outcome.output }) }
+    if (failure === null) return { address, failure }
+    const { output } = outcome
+    const message = `verify.peer.address ${failure}`
+    await this.record.addFailure({ release, command: 'address', message, output })
+    return { address, failure, output }
   }
 
-  async test(release: string, address: string, signal: AbortSignal): Promise<Outcome | null> {
+  /** `target` says whose address it is, for the record of a failure. */
+  async test(
+    release: string,
+    address: string,
+    signal: AbortSignal,
+    target = 'another node'
+  ): Promise<Outcome | null> {
     const outcome = await this.#run(release, 'run', { signal, variables: { OTA_PEER: address } })
-    return outcome?.failure === null ? { failure: null } : outcome
+    if (outcome === null || outcome.failure === null) return outcome && { failure: null }
+    const message = `verify.peer.run against ${target} ${outcome.failure}`
+    await this.record.addFailure({ release, command: 'run', message, output: outcome.output })
+    return outcome
   }
 
   async #run(

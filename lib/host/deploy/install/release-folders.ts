@@ -52,6 +52,7 @@ export class ReleaseFolders {
 
   async open(): Promise<void> {
     await this.#deps.files.open()
+    await this.peerCommands.record.load()
     new TestRunner(this.#deps).endLeftovers()
     this.written.watch(firstCheckMs)
     this.assets.sync().catch(inBackground)

@@ -25,6 +25,7 @@ import type { MetricScraper, Reading } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import { isSelected } from '../spec/processes.ts'
+import { ReadingFaults } from './reading-faults.ts'
 import { measureWorker, workerNames } from './worker-measurements.ts'
 import { readInstallation, type HomeContext } from '../spec/installation.ts'
 
@@ -53,6 +54,7 @@ const unmeasuredApp = {
 
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
+  readonly faults: ReadingFaults
   readonly #deps: MeasurementDeps
   /** Part of every series, because CPU and metric totals do not survive the daemon. */
   readonly #startedMs: number
@@ -67,6 +69,7 @@ export class AppMeasurements implements TrafficPort {
 
   constructor(deps: MeasurementDeps) {
     this.#deps = deps
+    this.faults = new ReadingFaults(deps.clock)
     this.#startedMs = deps.clock.wallMs()
   }
 
@@ -85,6 +88,7 @@ export class AppMeasurements implements TrafficPort {
     const series = [this.#startedMs, 'external', ++this.#externalCount, release].join(':')
     const measurement = { slot, release, series, ...unmeasuredApp }
     this.#metrics.delete(release)
+    this.faults.onStart(release)
     this.#external.add(measurement)
     signal.addEventListener('abort', () => this.#external.delete(measurement))
     this.#scrapeExternal(app, signal).catch((error: unknown) => this.#onScrapeError(slot, error))
@@ -161,6 +165,7 @@ export class AppMeasurements implements TrafficPort {
     const { MetricScraper, locateProcess } = await import('./metric-scraper.ts')
     if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
     this.#scrapers.get(slot)?.scraper.stop()
+    this.faults.onStart(release)
     const entry = app.spec.listen.find(({ name }) => name === endpoint.listen)
     const locate = async () => locateProcess(await this.#view(), { slot, pid }, entry)
     const run: RunCommand = async (argv, { timeMs, ...bounds }) => {
@@ -186,6 +191,7 @@ export class AppMeasurements implements TrafficPort {
   }
 
   #addReadings(release: string, readings: readonly Reading[]): void {
+    this.faults.record(release, readings)
     for (const { metric, value } of readings)
       if (value !== null) this.addMetric({ release, name: metric.name, value })
   }

@@ -41,7 +41,7 @@ interface PageLocation {
 type ScrapeTarget = PageLocation | 'unknown' | 'shared' | 'gone'
 
 /** Why a reading could not be taken. */
-interface ReadFailure {
+export interface ReadFailure {
   /** It may leave the machine, so it has neither addresses nor output. */
   readonly cause: string
   /** The last lines of a command. */

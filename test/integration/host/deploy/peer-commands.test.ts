@@ -2,6 +2,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { PeerTestRecord } from '../../../../lib/host/deploy/health/peer-test-record.ts'
+import { realClock } from '../../../../lib/host/system/clock.ts'
+import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { local, newHome, TestHost } from '../../../support/host/test-host.ts'
 
 const release = 'a'.repeat(52)
@@ -46,7 +50,23 @@ test('the address is limited text from stdout, and reaches the test unchanged', 
   writeFileSync(script, `printf %s "$OTA_PEER" >${root}/seen`)
   t.alike(await peerCommands.test(release, address, never), { failure: null })
   t.is(readFileSync(join(root, 'seen'), 'utf8'), address)
+  writeFileSync(script, 'echo connecting; missing-tool')
+  await peerCommands.test(release, 'a', never)
+  const broken = { release, command: 'run', cause: 'failed' } as const
+  await peerCommands.record.setBroken(broken)
   writeFileSync(script, 'sleep 600')
+  const reloaded = new PeerTestRecord({
+    home: host.daemon.deployer.home,
+    clock: realClock(),
+    disk: realDisk(),
+    log: noop
+  })
+  await reloaded.load()
+  const [printed, tested] = reloaded.failures
+  t.alike([printed?.message, printed?.output], ['verify.peer.address exited with code 3', 'host\n'])
+  t.is(tested?.message, 'verify.peer.run against another node exited with code 127')
+  t.ok(/^connecting\n.*missing-tool/.test(tested!.output), 'a later daemon has the last lines')
+  t.alike(reloaded.broken, broken)
   t.ok((await peerCommands.test(release, 'a', never))?.failure, 'a test that hangs has failed')
   t.is(await peerCommands.test(release, 'a', AbortSignal.timeout(100)), null)
   t.is(await peerCommands.test('b'.repeat(52), 'a', never), null)

@@ -1,0 +1,48 @@
+import { evictOldest } from '../../../core/base/collections.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Reading, ReadFailure } from './metric-scraper.ts'
+
+/** A reading that failed when it was last taken. */
+export interface ReadingFault extends ReadFailure {
+  readonly name: string
+  /** Whether it has `bad`. */
+  readonly isCompared: boolean
+  readonly atMs: number
+  /** It has failed for longer than an app usually needs to offer its metrics after a start. */
+  readonly isLasting: boolean
+}
+
+const lastingMs = 30 * SECOND
+const releasesMax = 4
+
+/** The readings that the latest process of each recent release does not give. */
+export class ReadingFaults {
+  readonly #clock: Clock
+  readonly #faults = new Map<string, readonly (ReadingFault & { readonly sinceMs: number })[]>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  of(release: string): readonly ReadingFault[] {
+    return this.#faults.get(release) ?? []
+  }
+
+  onStart(release: string): void {
+    this.#faults.delete(release)
+  }
+
+  record(release: string, readings: readonly Reading[]): void {
+    const [nowMs, atMs] = [this.#clock.steadyMs(), this.#clock.wallMs()]
+    const before = this.#faults.get(release) ?? []
+    const faults = readings.flatMap(({ metric: { name, bad }, failure }) => {
+      if (failure === null) return []
+      const sinceMs = before.find((fault) => fault.name === name)?.sinceMs ?? nowMs
+      const isLasting = nowMs - sinceMs >= lastingMs
+      return { ...failure, name, isCompared: bad !== undefined, atMs, sinceMs, isLasting }
+    })
+    this.#faults.delete(release)
+    evictOldest(this.#faults.set(release, faults), releasesMax)
+  }
+}
