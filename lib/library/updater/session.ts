@@ -119,7 +119,10 @@ export class Session extends Resource implements OnlineSession {
       const hasNewStatus = await components.gossip.status.flush()
       if (progress() === before && !hasNewStatus) break
     }
-    return await this.#share(result)
+    const refusal = result === offline ? components.gossip.whyNoPeers() : null
+    return await this.#share(
+      refusal?.cause === 'refused' ? { ...offline, reason: refusal.text } : result
+    )
   }
 
   /** The background step. Decides again if the network or the shared state has changed. */

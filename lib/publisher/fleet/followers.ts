@@ -1,6 +1,10 @@
 /** Sums up a public network's followers. There may be thousands, and their reports decide nothing. */
 import { pluralize } from '../../core/base/format-text.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import { describeReason } from '../../core/records/status-report.ts'
+import { countSpreadMs, followersDurationMs } from '../../core/rollout/plan/follower-spread.ts'
+import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import type { FollowerSummary, NodeList, NodeRow } from './types.ts'
 
 const versionsMax = 4
@@ -15,16 +19,28 @@ export function monitoredNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
   return nodes.filter(({ follower, channel }) => follower !== true || !withMembers.has(channel))
 }
 
+/** The followers that have not said that they shut down. One that is offline may return. */
+export function runningFollowers({ nodes }: NodeList): readonly NodeRow[] {
+  return nodes.filter(({ follower, departure }) => follower === true && departure !== 'stopped')
+}
+
+/** The number of followers that each listed one stands for. A sample that has any has every member. */
+export function followerScale({ nodes, sample, total }: NodeList): number {
+  const listed = nodes.filter(({ follower }) => follower === true).length
+  return sample && listed > 0 ? 1 + (total - nodes.length) / listed : 1
+}
+
 /** The followers of a channel, and their failures of its current release. Null if there are none. */
 export function summarizeFollowers(
   list: NodeList,
-  current: { readonly channel: string; readonly release: string; readonly label: string }
+  current: { readonly channel: string; readonly release: string; readonly label: string },
+  completed: Pick<ReleaseFacts, 'rollout' | 'isRollback'> | null = null
 ): FollowerSummary | null {
-  const all = list.nodes.filter(({ follower }) => follower === true)
-  const rows = all.filter(({ channel }) => channel === current.channel)
+  const rows = list.nodes.filter(
+    ({ follower, channel }) => follower === true && channel === current.channel
+  )
   if (rows.length === 0) return null
-  // A sample that has room for followers contains every member.
-  const scale = list.sample ? 1 + (list.total - list.nodes.length) / all.length : 1
+  const scale = followerScale(list)
   const scaled = (count: number): number => Math.round(count * scale)
   const failures = rows.filter(
     ({ state, lastState = state, target }) => lastState === 'failed' && target === current.release
@@ -37,14 +53,26 @@ export function summarizeFollowers(
     offline: scaled(rows.filter(({ state }) => state === 'offline').length),
     failed: scaled(failures.length)
   }
+  const isAwaited = completed !== null && rows.some(({ release }) => release !== current.release)
   const about = list.sample ? 'about ' : ''
   const [cause] = tally(failures.flatMap(({ reason }) => (reason ? describeReason(reason) : [])))
   const hint = `${current.label} failed on ${about}${pluralize(counts.failed, 'follower')}, which does not affect the rollout${cause ? `: ${cause[0]}` : ''}`
   return {
     ...counts,
-    text: about + describeVersions(counts),
+    text:
+      about + describeVersions(counts) + (isAwaited ? describeSpread(completed, counts.total) : ''),
     hint: counts.failed > 0 ? hint : null
   }
+}
+
+/** Explains why followers still lack a release that has completed. */
+function describeSpread(
+  { rollout: { policy, rules }, isRollback }: Pick<ReleaseFacts, 'rollout' | 'isRollback'>,
+  total: number
+): string {
+  if (!rules.spreadsFollowers || isRollback) return ''
+  if (followerSpreadOf(policy) + countSpreadMs(total) === 0) return ''
+  return `; they upgrade within ${formatDuration(followersDurationMs(policy, total))} after the members`
 }
 
 function describeVersions({
@@ -61,7 +89,7 @@ function describeVersions({
 }
 
 /** Each value with its count, the most frequent first. */
-function tally<T>(values: readonly T[]): readonly (readonly [T, number])[] {
+export function tally<T>(values: readonly T[]): readonly (readonly [T, number])[] {
   const counts = new Map<T, number>()
   for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1)
   return [...counts].toSorted(([, a], [, b]) => b - a)

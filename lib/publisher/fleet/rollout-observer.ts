@@ -261,7 +261,8 @@ export class RolloutObserver {
     const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
     const channelFacts = this.#channelFacts(observed, facts, inService?.release)
     const problems = listProblems({ channels: [channelFacts] })
-    const followers = summarizeFollowers(list, { ...observed, channel })
+    const isSpreading = state === 'completed' && !facts.first && facts.widenTo === 0
+    const followers = summarizeFollowers(list, { ...observed, channel }, isSpreading ? facts : null)
     const progress = {
       ...describeProgress({ ...observed, problems }, evaluated, state, this.#ratesOf(observed)),
       ...(followers && { followers }),

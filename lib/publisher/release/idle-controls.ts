@@ -1,6 +1,10 @@
 /** Tells when a `widen`, a `resume` or an `abort` would have no effect. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { hostFaultPrefix, type StatusReport } from '../../core/records/status-report.ts'
+import {
+  followerSpreadOf,
+  followerWaitText
+} from '../../core/records/authority/follower-extension.ts'
 import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
@@ -95,12 +99,16 @@ export function whyWidenMovesNothing(
   const outcome = facts.first ? 'completed' : outcomeOf('known', fleet, facts)
   const lacking = lackingNodes(fleet, facts)
   const isWaiting = lacking.some(waitsToRetry)
-  if (outcome === 'completed' && !isWaiting) return 'the rollout has completed'
+  // Any widen ends the plan's `followerSpread`, and `--all` also the spread by their number.
+  const movesFollowers =
+    (target === 'all' || followerSpreadOf(facts.rollout.policy) > 0) &&
+    lacking.some(({ reason }) => reason?.text.startsWith(followerWaitText) === true)
+  if (outcome === 'completed' && !isWaiting && !movesFollowers) return 'the rollout has completed'
   if (outcome === 'halted') return `the rollout is halted; to try it again, ${run('resume')}`
   if (facts.paused) return `the rollout is paused; to continue it, ${run('resume')}`
   if (fleet.pool.brakes(facts.hex, fleet.nowMs).live.length > 0)
     return `a brake blocks the rollout; to lift it, ${run('resume')}`
-  if (isWaiting && target === 'all') return null
+  if ((isWaiting && target === 'all') || (movesFollowers && outcome === 'completed')) return null
   if (
     lacking.length > 0 &&
     lacking.every(({ state }) => state === 'held') &&

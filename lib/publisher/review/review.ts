@@ -29,6 +29,7 @@ import {
   type FileChanges
 } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
+import type { FollowerReview } from './follower-review.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'
 import type { EarlierReleases } from './earlier-releases.ts'
@@ -93,6 +94,7 @@ export interface ReleaseReview extends EarlierReleases {
   readonly traffic?: readonly number[] | null
   /** The rules that set the rollout's pace. By default, those among members. */
   readonly network?: NetworkRules
+  readonly followers?: FollowerReview
   readonly release: Release
   /** Null if there is no source or its recipe is not cached. */
   readonly recipe: Recipe | null

@@ -4,6 +4,7 @@ import { HOUR } from '../../../lib/core/base/units.ts'
 import { networkRules } from '../../../lib/core/evidence/modes.ts'
 import { withLastingHold } from '../../../lib/core/records/authority/pace-extension.ts'
 import { durationMs } from '../../../lib/core/rollout/plan/duration.ts'
+import { followersDurationMs } from '../../../lib/core/rollout/plan/follower-spread.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import type { SimulationOptions } from '../../../lib/publisher/sim/options.ts'
 import type { SimulationResult } from '../../../lib/publisher/sim/result.ts'
@@ -31,6 +32,19 @@ test('of 100 members and 10,000 followers, a few members upgrade first', longTim
   t.ok(second.exposed >= 1 && second.exposed <= 12, `${second.exposed} members in the first stage`)
   t.ok(followers!.firstMs! >= Math.max(HOUR, second.atMs), 'no follower starts during its bake')
   t.is(followers?.upgraded, 10_000)
+  t.ok(followers!.peakPerMinute <= 500, `${followers?.peakPerMinute} began in one minute`)
+})
+
+test('of 10,000 followers of 6 members, under 5 % begin in any minute', longTimeout, (t) => {
+  const { ending, endedMs, followers } = simulate(6, { followers: 10_000 })
+  t.alike([ending, followers?.upgraded], ['completed', 10_000], replay(seed))
+  t.ok(followers!.peakPerMinute <= 500, `${followers?.peakPerMinute} began in one minute`)
+  const promisedMs = followersDurationMs(compilePlan('auto', { nodes: 6 }), 10_000)
+  const ratio = (followers!.lastMs! - endedMs) / promisedMs
+  t.ok(
+    ratio > 0.95 && ratio < 1.01,
+    `the last began after ${ratio.toFixed(2)} of the review's time`
+  )
 })
 
 test(

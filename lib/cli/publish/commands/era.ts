@@ -29,9 +29,13 @@ import type { SyncRequest } from '../sync-request.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView, type SyncedView } from '../synced-view.ts'
 import { continueDraft } from '../cosigning/continue-draft.ts'
+import { askFollowers, printSupport } from '../era-followers.ts'
+import type { FollowerSupport } from '../../../publisher/fleet/follower-eras.ts'
 
 /** Longer than for `watch`, since the date affects the whole fleet. */
 const CENSUS_TIMEOUT_MS = MINUTE
+
+const downloading = { mayDownload: true }
 
 /**
  * `era announce`: drafts an announcement, after which nodes report whether they support the era.
@@ -58,14 +62,18 @@ export async function eraDate(context: CommandContext): Promise<CommandResult> {
   }
   const publisher = createPublisherContext(context)
   const date = readEraDate(context, publisher.clock.wallMs())
+  let followers: FollowerSupport | null = null
   const drafter: Drafter = async (trustState, name, drafting, view) => {
     const plan = eraPlans(trustState).find((candidate) => candidate.name === name)
     const reports = await collectCensuses(context, view)
     const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, reports)
+    if (plan !== undefined) followers = (await askFollowers(context, view, downloading))(plan)
+    printSupport(context, followers)
     return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
   }
   // Only peers can tell how many nodes support the era, so `--alone` only skips the delivery.
-  return await writeEraDraft(context, drafter, { isOnline: true, ignoresAlone: true })
+  const reach = { isOnline: true, ignoresAlone: true }
+  return await writeEraDraft(context, drafter, reach, () => followers)
 }
 
 /** `era cancel`: drafts the cancellation of an era that has not begun. */
@@ -82,21 +90,29 @@ export async function eraShow(context: CommandContext): Promise<CommandResult> {
   const home = await openHome(context)
   const readPlans = () => eraPlans(home.authority.trustState)
   const request = { subject: 'eras', isOnline: readPlans().length > 0 } as const
-  const reports = await withSyncedView(context, home, request, async (view) =>
-    readPlans().length === 0 ? null : await collectCensuses(context, view)
-  )
-  if (reports === null) {
+  const fleet = await withSyncedView(context, home, request, async (view) => {
+    if (readPlans().length === 0) return null
+    const reports = await collectCensuses(context, view)
+    return { reports, supportOf: await askFollowers(context, view, downloading) }
+  })
+  if (fleet === null) {
     out.note('no era is announced')
     return { data: { eras: 0 } }
   }
+  const { reports, supportOf } = fleet
   const plans = readPlans()
   const nowMs = home.publisher.clock.wallMs()
   const rows = plans.map((plan) => {
     const readiness = eraReadiness(plan, reports)
-    out.result('era', eraData(plan, readiness, nowMs), null)
+    const followers = supportOf(plan)
+    out.result('era', { ...eraData(plan, readiness, nowMs), ...(followers && { followers }) }, null)
     return eraRow(plan, readiness, nowMs)
   })
   if (!out.options.json) for (const line of formatTable(rows)) out.result('era', {}, line)
+  const followerLines = plans.flatMap((plan) =>
+    plan.status === 'cancelled' || out.options.json ? [] : (supportOf(plan)?.text ?? [])
+  )
+  for (const line of followerLines) out.result('era', {}, escapeText(line))
   if (reports.now.length > 0)
     out.note(`support as of ${formatAge(nowMs - (reports.asOfMs ?? nowMs))}`)
   return { data: { eras: plans.length } }
@@ -112,7 +128,8 @@ type Drafter = (
 async function writeEraDraft(
   context: CommandContext,
   drafter: Drafter,
-  reach: Pick<SyncRequest, 'isOnline' | 'ignoresAlone'> = {}
+  reach: Pick<SyncRequest, 'isOnline' | 'ignoresAlone'> = {},
+  countedFollowers: () => FollowerSupport | null = () => null
 ): Promise<CommandResult> {
   const [name = ''] = context.args
   const home = await openHome(context)
@@ -129,7 +146,8 @@ async function writeEraDraft(
   const draft = await continueDraft(context, home, fresh, stable)
   if (draft.body.tag !== 'era') throw new Error('expected an era draft')
   const { action, seq, bit } = draft.body.era
-  const data = { era: name, action, seq, bit, statement: draft.id }
+  const followers = countedFollowers()
+  const data = { era: name, action, seq, bit, statement: draft.id, ...(followers && { followers }) }
   const change = `${action} ${escapeText(name)}`
   return await decide(context, publisher, {
     draft,

@@ -35,6 +35,8 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { openHome } from '../home.ts'
 import { writeLine, wroteMessage } from '../io.ts'
 import { requestData } from '../output/tally.ts'
+import { askFollowers, printSupport } from '../era-followers.ts'
+import { countFollowers } from '../../../publisher/fleet/follower-count.ts'
 import { showReview, type ReviewResult } from '../review/show-review.ts'
 import { checkBeforeSigning, confirmSigning } from '../signing-helpers.ts'
 import { planSigning, signJobs, type SigningJob } from '../signing-jobs.ts'
@@ -124,11 +126,12 @@ export async function answerRequest(
 
 async function reviewRequest(
   context: CommandContext,
-  { session, peer, observer }: SyncedView,
+  view: SyncedView,
   { client, sighting, request }: FoundRequest,
   loaded: LoadedDraft
 ): Promise<ReviewResult> {
   const { out } = context
+  const { session, peer, observer } = view
   const { trustState } = session.authority
   const { id, body } = request.draft
   const count = describeCount(progressOf(trustState, request))
@@ -142,8 +145,11 @@ async function reviewRequest(
     publisher,
     pool: peer.pool,
     hasOlderNodes: olderNodesCheck(trustState, observer.nodes.read(), statuses),
-    traffic: body.tag === 'release' ? channelTraffic(session, body.release.channel) : null
+    traffic: body.tag === 'release' ? channelTraffic(session, body.release.channel) : null,
+    followers: body.tag === 'release' ? countFollowers(session, body.release.channel) : null
   })
+  if (body.tag === 'era' && body.era.action === 'date')
+    printSupport(context, (await askFollowers(context, view, { mayDownload: false }))(body.era))
   for (const artifact of reviewed.unbuilt ?? []) await requireReviewable(publisher, artifact)
   const lastId = reviewed.data['last']
   const last = lastId instanceof Uint8Array ? findHeldRelease(trustState, lastId) : null

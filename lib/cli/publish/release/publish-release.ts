@@ -83,6 +83,7 @@ import { keepReaderKey, openReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
 import type { ChannelCount } from '../../../publisher/members/fleet-size.ts'
 import type { OwnBuild } from '../../../publisher/review/review.ts'
+import { countFollowers } from '../../../publisher/fleet/follower-count.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
 import {
@@ -417,6 +418,7 @@ async function collectSignatures(
     draft: signed(),
     hasOlderNodes: () => (older === null ? null : older > 0),
     traffic: channelTraffic(session, channel),
+    followers: countFollowers(session, channel),
     pool: session.peer.pool
   }
   const { sentence } = await showReview(context, input, builds)

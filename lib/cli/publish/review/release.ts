@@ -154,7 +154,7 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
 }
 
 function planRows(review: ReleaseReview): readonly Row[] {
-  const { release, previous, last, artifacts, traffic } = review
+  const { release, previous, last, artifacts, traffic, followers } = review
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
@@ -166,6 +166,8 @@ function planRows(review: ReleaseReview): readonly Row[] {
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
+    ...(followers?.text ? [main('followers', followers.text)] : []),
+    ...(followers?.warnings ?? []).map(warning),
     ...(planRules(policy).shortensTimers
       ? [warning('plan fast catches only failures that show within seconds')]
       : []),

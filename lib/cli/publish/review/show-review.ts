@@ -50,6 +50,14 @@ import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
 import { policyTags } from '../../../core/records/authority/statement-body.ts'
 import { entriesOf, isMerged, mergedRevokeTags } from '../../../core/trust/merged-revokes.ts'
 import { networkRules, planRules, trustRules } from '../../../core/evidence/modes.ts'
+import { hasFilesOf } from '../../../core/rollout/state/release-facts.ts'
+import { admittedReleases, compareOrder } from '../../../core/trust/state/release-order.ts'
+import {
+  canHaveFollowers,
+  rememberedFollowers,
+  type FollowerCount
+} from '../../../publisher/members/known-followers.ts'
+import { reviewFollowers, type FollowerReview } from '../../../publisher/review/follower-review.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -64,6 +72,8 @@ export interface ReviewInput extends LoadedDraft {
   readonly hasOlderNodes?: OlderNodesCheck
   /** The successful requests a second of each node of the channel, if they are known. */
   readonly traffic?: readonly number[] | null
+  /** The channel's followers, if peers were asked. Otherwise those that the home remembers count. */
+  readonly followers?: FollowerCount | null
   /** The fleet's evidence, if peers have supplied it. */
   readonly pool?: PoolView
 }
@@ -189,19 +199,45 @@ async function showRelease(
     trust === null
       ? networkRules({ isOpen: planRules(release.policy).holdsForSigners })
       : trustRules(trust)
+  const followers = await reviewKnownFollowers(input, review)
   const withFleet = {
     ...review,
     areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes),
     traffic,
-    network
+    network,
+    followers
   }
   return {
-    data: releaseData(draft, review),
+    data: { ...releaseData(draft, review), ...followerData(followers) },
     lines: releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
     unbuilt: review.artifacts.filter((one) => one.ownBuild === null).map((one) => one.artifact),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
   }
+}
+
+async function reviewKnownFollowers(
+  { publisher, trust, trustState, followers = null }: ReviewInput,
+  { release, previous, last, artifacts }: ReleaseReview
+): Promise<FollowerReview> {
+  const { policy, channel, fixes, supersedes, seq } = release
+  const earlier = trustState === null ? [] : admittedReleases(trustState, channel)
+  const isPublic = trust === null ? !isPrivate(release) : canHaveFollowers(trust)
+  return reviewFollowers({
+    policy,
+    count: isPublic ? (followers ?? (await rememberedFollowers(publisher, channel))) : null,
+    isFirst: previous === null && last === null && seq === 1,
+    isRollback:
+      (fixes ?? supersedes) !== null &&
+      earlier.some(
+        (known) => compareOrder(known.body, release) < 0 && hasFilesOf({ body: release }, known)
+      ),
+    hasStopLimit: artifacts.some(({ otaJson }) => otaJson?.handover.maxUnavailable !== undefined)
+  })
+}
+
+function followerData({ total, durationMs }: FollowerReview) {
+  return durationMs === null ? {} : { followers: { total, durationMs } }
 }
 
 /** An unknown fleet gets the warning once: with the release that raises the required version. */

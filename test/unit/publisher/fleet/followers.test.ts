@@ -4,6 +4,7 @@ import { statusLines } from '../../../../lib/cli/publish/commands/status.ts'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { lostServers } from '../../../../lib/core/problems/silence.ts'
+import { followerSupport } from '../../../../lib/publisher/fleet/follower-eras.ts'
 import { summarizeFollowers } from '../../../../lib/publisher/fleet/followers.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 import { sampleScale } from '../../../../lib/publisher/fleet/rollout-state.ts'
@@ -36,6 +37,31 @@ test('status counts followers by version, and gives their failures as one hint',
   t.ok(text.includes('2.0.0 failed on 300 followers, which does not affect the rollout: it exited'))
   t.ok(/^nodes +2 nodes: 2 \w+$/m.test(text))
   t.absent(text.includes('stranger') || text.includes('\u001B'))
+})
+
+test('followers without an era are counted, apart from members and those that have left', (t) => {
+  const rows = [
+    makeRow('member', { version: '1.0.0' }),
+    ...followers(5, { version: '2.0.0' }),
+    ...followers(2),
+    ...followers(1, { state: 'offline' }),
+    ...followers(4, { state: 'offline', departure: 'stopped' }),
+    ...followers(1, { release: null, version: null }),
+    ...followers(2, { version: '0.9.0' })
+  ]
+  const eras: Record<string, boolean> = { '2.0.0': true, '1.0.0': false }
+  const support = (nodes: readonly NodeRow[], list: Partial<NodeList> = {}) =>
+    followerSupport(
+      { ...makeFleet('completed', nodes), ...list },
+      'mesh-2',
+      ({ version }) => eras[version!] ?? null
+    )
+  const { text, ...counts } = support(rows)!
+  t.alike(counts, { total: 10, lacking: 3, unknown: 2 })
+  t.ok(text.startsWith('3 of 10 followers run a release without mesh-2 (1.0.0); for 2 of 10'), text)
+  t.is(support(rows.slice(0, 6))?.text, '5 of 5 followers support mesh-2')
+  t.is(support(rows.slice(0, 1)), null)
+  t.is(support(rows.slice(0, 8), { sample: true, total: 7_001 })?.lacking, 2_000)
 })
 
 test('made-up versions do not lengthen the line', (t) => {

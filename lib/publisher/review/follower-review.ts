@@ -1,0 +1,65 @@
+/** Says what a release means for the followers, who are in no other figure of its review. */
+import { pluralize } from '../../core/base/format-text.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { planRules } from '../../core/evidence/modes.ts'
+import {
+  followerSpreadOf,
+  followerSpreadSince
+} from '../../core/records/authority/follower-extension.ts'
+import type { Policy } from '../../core/records/authority/policy.ts'
+import {
+  countSpreadMs,
+  fewFollowersMax,
+  followersDurationMs
+} from '../../core/rollout/plan/follower-spread.ts'
+
+export interface FollowerFacts {
+  readonly policy: Policy
+  /** Null if the network can have no followers. `older` is null if their versions are unknown. */
+  readonly count: { readonly total: number; readonly older: number | null } | null
+  readonly isFirst: boolean
+  readonly isRollback: boolean
+  readonly hasStopLimit: boolean
+}
+
+export interface FollowerReview {
+  readonly total: number
+  /** From the completion until the last follower begins. Null if there is nothing to time. */
+  readonly durationMs: number | null
+  readonly text: string | null
+  readonly warnings: readonly string[]
+}
+
+export function reviewFollowers(facts: FollowerFacts): FollowerReview {
+  const { policy, count, isFirst, isRollback } = facts
+  const isPlanned = followerSpreadOf(policy) > 0
+  const total = count?.total ?? 0
+  const untimed = { total, durationMs: null, text: null }
+  if (count === null) {
+    const text = 'followerSpread has no effect: only a public network has followers'
+    return { ...untimed, warnings: isPlanned ? [text] : [] }
+  }
+  const warnings = facts.hasStopLimit && total > 0 ? [uncoveredText(total)] : []
+  if (isFirst || (total === 0 && !isPlanned)) return { ...untimed, warnings }
+  const durationMs = followersDurationMs(policy, total, { isRollback })
+  const isSpread =
+    planRules(policy).spreadsFollowers && !isRollback && (isPlanned || countSpreadMs(total) > 0)
+  const who = total === 0 ? 'none known here; any' : `${total} known, which`
+  const text = `${who} ${total === 1 ? 'upgrades' : 'upgrade'} within ${formatDuration(durationMs)} after the members`
+  if (!isSpread && total > fewFollowersMax)
+    warnings.push(
+      `this release is not spread, so ${total} followers restart at nearly the same time`
+    )
+  // By their number alone, older followers are no news to a signer who cannot count them.
+  if (isSpread && (count.older ?? Number(isPlanned)) > 0) warnings.push(olderText(count.older))
+  return { total, durationMs, text, warnings }
+}
+
+function uncoveredText(total: number): string {
+  return `handover.maxUnavailable does not cover ${pluralize(total, 'node')} without an invite: followers take no turns, and can be down together; invite those that belong to the cluster`
+}
+
+function olderText(older: number | null): string {
+  const count = older === null ? '' : ` (${older} known)`
+  return `followers before Upswell ${followerSpreadSince}${count} are not spread, and upgrade within minutes after the members`
+}
