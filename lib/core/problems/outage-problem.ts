@@ -6,6 +6,7 @@ import { operatorRollbackText } from './rollback-problems.ts'
 import type { Problem } from './types.ts'
 
 const namedMax = 3
+const failingStates = new Set(['crashing', 'unstable', 'unhealthy'])
 
 interface Outage {
   readonly affected: readonly Subject[]
@@ -38,8 +39,11 @@ export function withOutage(nodes: readonly NodeProblems[]): readonly Problem[] {
 }
 
 /** Whether an outage could cause it. A node that has blamed a release has ruled that out. */
-function isSymptom({ node }: Subject, { kind, severity, process, release }: Problem): boolean {
-  if (kind === 'process') return process !== undefined && severity === 'critical'
+function isSymptom({ node }: Subject, { kind, process, release }: Problem): boolean {
+  if (kind === 'process') {
+    const fault = node.faults?.processes?.find(({ name }) => name === process)
+    return failingStates.has(fault?.state ?? '')
+  }
   if (node.reason?.text === operatorRollbackText) return false
   if (kind === 'failed') return node.reason?.code === 'TAKE_BACK_FAILED'
   if (kind === 'regression') return release !== null

@@ -25,7 +25,7 @@ interface ServiceErrorDeps {
 }
 
 const searchedBytes = 64 * KIB
-const recentMs = 2 * MINUTE
+const recentMs = MINUTE
 const intervalMs = 5 * SECOND
 const lineMax = 120
 /** As in `127.0.0.1:5432`, `db:5432` or libpq's `port 5432`, but not in a time or a source location. */

@@ -428,8 +428,8 @@ function describeProgress(
   const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)
   const delay = delayOf(observed, state)
-  // Nobody can say when a rollout goes on that waits for the second attempt of a canary.
-  const isWaiting = rolledBack.length > 0 && (view.small || view.good === 0)
+  // Nobody can say when a rollout goes on that waits for an outage or a canary's second attempt.
+  const isWaiting = delay === 'outage' || (rolledBack.length > 0 && (view.small || view.good === 0))
   return {
     channel: known.body.channel,
     release,

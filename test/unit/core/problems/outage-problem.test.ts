@@ -27,7 +27,10 @@ const refused = { release: '', error: 'ECONNREFUSED, port 5432' }
 const errors = { outcome: 'failed', count: 90, requests: 100, spanMs: MINUTE, usualPpm: 0 }
 const worker = { name: 'worker', state: 'crashing', dueMs: null, exit: '' }
 const failing = (name: string, release = 'one', outage = refused) =>
-  makeRow(name, { release, faults: { errors, processes: [worker], outage } })
+  makeRow(name, {
+    release,
+    faults: { errors, processes: [worker, { ...worker, name: 'mail', state: 'unstable' }], outage }
+  })
 
 test('an outage during a rollout is one problem, with the error and what follows', (t) => {
   const stuck = makeRow('a', {
