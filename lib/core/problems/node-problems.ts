@@ -1,4 +1,5 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
+import { followerWaitText } from '../records/authority/follower-extension.ts'
 import { isVerifyFinding } from '../rollout/analysis/verification.ts'
 import { isOutputFinding } from '../rollout/analysis/view.ts'
 import { formatShare } from '../base/quantities.ts'
@@ -285,6 +286,8 @@ function behind(subject: Subject): Finding | null {
   if (text === null || channel.inService === null || node.kind === 'library') return null
   // Its operator has chosen that delay, and it ends by itself.
   if (node.reason?.code === 'age') return null
+  // Followers are spread on purpose.
+  if (node.reason?.text.startsWith(followerWaitText) === true) return null
   const { release, forMs } = channel.inService
   const known = node.faults?.behind
   const isOverdue = known ? known.forMs >= graceMs : forMs >= graceMs && !isUpgrading(node)
