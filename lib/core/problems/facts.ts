@@ -2,6 +2,7 @@
 import { SECOND } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import type { StatusReason } from '../records/status-report.ts'
+import { convertedSchema } from '../trust/queries/conversions.ts'
 import { refusals, widenedTo } from '../trust/queries/release-permission.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import { toZ32 } from '../trust/z32.ts'
@@ -42,6 +43,8 @@ interface ReleaseFacts {
   readonly hasSelector: boolean
   readonly isAborted?: boolean
   readonly isWidened?: boolean
+  /** It converts the data one way, so that its nodes cannot go back. */
+  readonly isConversion?: true
   /** For a rollback, the release that it rejects. */
   readonly rollsBack?: string | undefined
 }
@@ -57,6 +60,7 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
       hasSelector: body.policy.targeting.selector !== '',
       isAborted: refusals(trustState, id).aborted.length > 0,
       isWidened: widenedTo(trustState, id) !== null,
+      ...(convertedSchema(trustState, body) !== null && { isConversion: true as const }),
       ...(rejected && { rollsBack: toZ32(rejected) })
     }
   })

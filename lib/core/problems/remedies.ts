@@ -47,6 +47,12 @@ export function goForward({ channel }: Subject, release: string): Remedy | null 
   return { purpose: `to go forward to ${labelOf(channel, rollsBack)} again`, command }
 }
 
+export function publishFix({ channel }: Subject): Remedy {
+  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
+  const purpose = 'to publish a fix, which goes first to the members that need it'
+  return { purpose, command: `ota-publish release DIR${flag}` }
+}
+
 export function resume(release: string): Remedy {
   return { purpose: 'if an outage caused it', command: `ota-publish resume ${shortId(release)}` }
 }
@@ -66,6 +72,9 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   if (node.release === null) return []
   const forward = goForward(subject, node.release)
   if (forward !== null && node.release === releases[0]?.release) return [forward]
+  const isConverted = releases.some((one) => one.release === node.release && one.isConversion)
+  const isOpen = rollout?.release === node.release && rollout.outcome === null
+  if (isConverted && !isOpen) return [publishFix(subject)]
   if (rollout !== null && rollout.outcome !== 'completed') {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]

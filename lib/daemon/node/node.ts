@@ -345,10 +345,13 @@ export class Node extends Resource {
     const facts = {
       canMigrateDown:
         pointer?.prev?.back !== 'snapshot' || (await this.#services.canMigrateDown?.(pointer)),
-      underAnalysis: this.#controller.analysis.releaseToRetry
+      underAnalysis: this.#controller.analysis.releaseToRetry,
+      isConverted: this.#controller.isConverted
     }
-    const run = () =>
+    const back = () =>
       rollBack(this.#executor, { ...options, to: to && this.#idOf(to, [previous]) }, facts)
+    const isWaived = facts.isConverted && options.acceptLoss === true
+    const run = isWaived ? () => this.#controller.ignoringConversion(back) : back
     return await (force ? this.overridingGuard(previous, run) : run())
   }
 
@@ -470,6 +473,7 @@ export class Node extends Resource {
       persisted,
       overrides: this.#operator.overrides,
       unfit: [...this.#operator.unfit, ...this.#eras.unfit],
+      isConverted: this.#controller.isConverted,
       eras: this.#eras.view,
       analysis: this.#controller.analysis.view,
       decision: this.#controller.decision,

@@ -94,6 +94,7 @@ export class RolloutController {
   #memory: RolloutMemory
   #decision: Decision | null = null
   #isOpen = false
+  #ignoresConversion = false
   #isReconcileDue = false
   #cancelTimer: () => void = () => undefined
   #cancelReconcile: (() => void) | null = null
@@ -129,6 +130,24 @@ export class RolloutController {
   /** Descriptions of disk space shortfalls, by release id. */
   get shortfalls(): ReadonlyMap<string, string> {
     return this.#diskSpace.shortfalls
+  }
+
+  /** Whether the installed release has converted the data, so that the previous one cannot read it. */
+  get isConverted(): boolean {
+    return this.#formats.preventsRollback(this.#deps.executor.state)
+  }
+
+  /** Runs the rollback of an operator who has accepted that, and will restore the data. */
+  async ignoringConversion<T>(command: () => Promise<T>): Promise<T> {
+    this.#ignoresConversion = true
+    try {
+      this.scheduleReconcile()
+      await this.flush()
+      return await command()
+    } finally {
+      this.#ignoresConversion = false
+      this.scheduleReconcile()
+    }
   }
 
   /** Whether the latest decision found the release halted or aborted. */
@@ -240,7 +259,7 @@ export class RolloutController {
     const installed = {
       running: pointer?.release ?? null,
       previous: pointer?.prev?.release ?? null,
-      isConverted: this.#formats.preventsRollback(executor.state),
+      isConverted: this.isConverted,
       failure: firstInstallAlarm(executor.state) ?? lateFailureAlarm(executor.state)
     }
     if (executor.state.op?.state !== 'stuck') events.clearAlarm('TAKE_BACK_FAILED')
@@ -264,7 +283,7 @@ export class RolloutController {
     this.#decision = decision
     if (input.node.stopWait && input.node.staged)
       this.#deps.stops?.probe({ isTurn: awaitsOnlyGroup(decision) })
-    const isConverted = this.#formats.preventsRollback(executor.state)
+    const isConverted = this.isConverted && !this.#ignoresConversion
     const pending = cutoverEvents(decision, executor.state, trustState, isConverted).filter(
       (event) => !this.#waitsForVariables(event)
     )

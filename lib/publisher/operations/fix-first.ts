@@ -1,15 +1,15 @@
-/** Lets a release start on the members that need it, and says which of them it cannot help. */
+/** Lets a release start on the members that need it. */
+import { equal } from '../../core/base/bytes.ts'
 import { listFirst } from '../../core/base/format-text.ts'
 import { showHidden } from '../../core/base/user-text.ts'
-import { dataFormatOf, oneWaySince } from '../../core/records/authority/data-format.ts'
+import { oneWaySince } from '../../core/records/authority/data-format.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { canMigrateSchema } from '../../core/rollout/eligibility/upgrade-path.ts'
 import { excludesOlderNodes } from '../../core/rollout/progress/broken-nodes.ts'
 import type { Operation } from '../context.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { countOlderNodes } from '../fleet/node-versions.ts'
 import type { PeerSession } from '../network/peer-session.ts'
-import { asFix, findBrokenMembers, type BrokenMember } from '../release/broken-members.ts'
+import { asFix, findBrokenMembers } from '../release/broken-members.ts'
 import { releaseName } from '../release/select.ts'
 import { knowledgeOf } from './settle-clash.ts'
 
@@ -28,22 +28,18 @@ export async function startOnBrokenMembers(
     !excludesOlderNodes(release) &&
     (await countOlderNodes(operation, session, release.channel, oneWaySince)) !== 0
   const fix = await asFix(release, { ...fleet, broken, hasOlderNodes })
-  for (const { known } of new Set(broken.map((member) => member.release))) {
-    const members = broken.filter((member) => member.release.known === known)
-    const format = dataFormatOf(known.body)
-    const subject = `${releaseName(known)} has left ${namesOf(members)} in need of a fix`
-    if (format?.isOneWay === true && !canMigrateSchema(release, format.schema))
-      operation.out.warn(`${subject}, but this release cannot read data of schema ${format.schema}`)
-    else if (fix !== release) operation.out.note(`${subject}, so this release starts there`)
+  const named = broken.filter((member) => fix.fixes !== null && equal(member.release.id, fix.fixes))
+  if (fix !== release && named[0] !== undefined) {
+    const names = showHidden(
+      listFirst(
+        named.map(({ name }) => name),
+        namedMax
+      )
+    )
+    const bad = releaseName(named[0].release.known)
+    operation.out.note(
+      `this release goes first to the members that ${bad} has left broken: ${names}`
+    )
   }
   return fix
-}
-
-function namesOf(members: readonly BrokenMember[]): string {
-  return showHidden(
-    listFirst(
-      members.map(({ name }) => name),
-      namedMax
-    )
-  )
 }

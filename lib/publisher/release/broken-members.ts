@@ -3,12 +3,12 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import { dataFormatOf } from '../../core/records/authority/data-format.ts'
 import { treesKey, type Release } from '../../core/records/authority/release.ts'
-import { canMigrateSchema } from '../../core/rollout/eligibility/upgrade-path.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { withFixes } from '../../core/rollout/plan/presets.ts'
 import { findBadReleases } from '../../core/rollout/progress/broken-nodes.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
+import { readsSchema } from '../../core/trust/queries/conversions.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { NodeRow } from '../fleet/types.ts'
@@ -57,9 +57,10 @@ export async function asFix(
   }
 ): Promise<Release> {
   const { policy, channel, artifacts } = release
-  const helped = fleet.broken.filter(({ release: { known } }) =>
-    canMigrateSchema(release, dataFormatOf(known.body)?.schema)
-  )
+  const helped = fleet.broken.filter(({ release: { known } }) => {
+    const format = dataFormatOf(known.body)
+    return format?.isOneWay !== true || readsSchema(release, format.schema)
+  })
   const earlier = admittedReleases(fleet.trustState, channel)
   const fixes: Bytes | undefined = earlier.find((known) =>
     helped.some((member) => member.release.known === known)

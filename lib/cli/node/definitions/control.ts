@@ -160,7 +160,8 @@ the tally.`,
       to: option('RELEASE', 'fail unless RELEASE is the previous version'),
       'accept-loss':
         toggle(`if the previous version cannot read the app's current data, return to the data from
-        before the migration; the newer data stays on disk, unused`),
+        before the migration; the newer data stays on disk, unused. If the app has converted its own
+        data, only the program goes back, and you must restore a backup`),
       force: overrideGuard
     },
     args: ({ flags }) => ({

@@ -35,6 +35,7 @@ import {
   whyWidenMovesNothing
 } from '../../../publisher/release/idle-controls.ts'
 import { hasOpenQuestion, isStoppedByOutput } from '../../../publisher/release/stopped-by-output.ts'
+import { abortWithoutRollback } from '../../../publisher/review/one-way.ts'
 import { draftRetirement } from '../../../publisher/drafts/retire.ts'
 import { readKnownNodes, retentionMs } from '../../../publisher/members/known-nodes.ts'
 import { retirementSince } from '../../../core/records/authority/control.ts'
@@ -170,7 +171,8 @@ async function control(
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
   const isForAll = action === 'widen' && request.stage === 'all'
   const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
-  const effect = EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
+  const stays = action === 'abort' ? abortWithoutRollback({ ...found, trustState }, release) : null
+  const effect = stays ?? EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
   const isFinishing = action === 'resume' && isWidenedToAll(trustState, release.id)
   const pace = isFinishing ? `; widen --all still applies, so ${EFFECTS.all}` : ''
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${effect}${pace}`

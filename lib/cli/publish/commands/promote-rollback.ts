@@ -27,6 +27,7 @@ import { countChannel } from '../../../publisher/release/sync-fleet.ts'
 import { draftFromStatement } from '../../../publisher/drafts/request.ts'
 import { publishedContent } from '../../../publisher/operations/published-trees.ts'
 import { stateIncompatibilities } from '../../../core/records/ota-json/state-compatibility.ts'
+import { namesOn, type KnownFleet } from '../../../publisher/review/one-way.ts'
 import { formatAge } from '../../../core/base/quantities.ts'
 import { readFailure } from '../../../publisher/home/failure-records.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
@@ -114,7 +115,10 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       async prepare() {
         const content = await publishedContent(context, session, target)
         const before = await replacedOtaJson(context, session, channel, content)
-        if (before !== null && !flags.has('force')) refuseNewerState(before, content, current)
+        const { trustState } = session.authority
+        const fleet = { trustState, statuses: session.peer.gossip?.names.list() }
+        if (before !== null && !flags.has('force'))
+          refuseNewerState(before, content, current, fleet)
         return content
       }
     })
@@ -172,12 +176,23 @@ function refuseObjection(
 function refuseNewerState(
   { state }: OtaJson,
   { packs }: ReleaseContent,
-  current: KnownRelease
+  current: KnownRelease,
+  fleet: KnownFleet
 ): void {
   const [problem] = packs.flatMap(({ otaJson }) =>
     stateIncompatibilities({ schema: state.schema, rules: state }, otaJson.state)
   )
   if (problem === undefined) return
+  if (state.oneWay === true && packs.some(({ otaJson }) => otaJson.state.schema !== state.schema)) {
+    const nodes = `nodes that have started ${releaseName(current)}${namesOn(fleet, current.id)}`
+    throw new OtaError(
+      'ROLLBACK_REFUSED',
+      `${nodes} cannot go back: their data has schema ${state.schema}`,
+      {
+        hint: `publish a fix that reads it; to keep other nodes from converting theirs, run: ota-publish abort ${toShortZ32(current.id)}`
+      }
+    )
+  }
   throw new OtaError(
     'ROLLBACK_REFUSED',
     `the earlier release cannot take over the app's state: ${problem}`,

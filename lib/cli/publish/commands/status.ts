@@ -96,6 +96,8 @@ function channelRows(
   const advice = endingAdvice(shownState, rollout)
   if (advice !== null && !rollout.summary.includes('ota-publish abort'))
     rows.push(['', `${advice}: ota-publish abort ${rollout.release.slice(0, 8)}`])
+  if (shownState === 'halted' && all.some((one) => one.member && one.release === rollout.release))
+    rows.push(['', 'the next release goes first to the members that are left on this one'])
   const { processes = [] } = rollout
   for (const [index, one] of processes.entries())
     rows.push([

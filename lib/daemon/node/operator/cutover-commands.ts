@@ -37,13 +37,15 @@ interface RollbackFacts {
   /** The release that the canary analysis has rolled back, and may try again. */
   readonly underAnalysis?: string | null
   readonly canMigrateDown?: boolean | undefined
+  /** The installed release has converted the data one way. */
+  readonly isConverted?: boolean
 }
 
 /** Rolls back to the previous version, or throws an error explaining why it cannot. */
 export async function rollBack(
   executor: Executor,
   { to = null, acceptLoss = false }: RollbackOptions,
-  { underAnalysis = null, canMigrateDown = true }: RollbackFacts = {}
+  { underAnalysis = null, canMigrateDown = true, isConverted = false }: RollbackFacts = {}
 ): Promise<RollbackResult> {
   const { pointer, noRollbackTo, suspended } = executor.state
   const prev = pointer?.prev ?? null
@@ -62,6 +64,11 @@ export async function rollBack(
   if (suspended.includes(prev.release)) {
     const text = 'the previous version does not support an era that is in force'
     throw new OtaError('ERA_UNSUPPORTED', text)
+  }
+  if (isConverted && !acceptLoss) {
+    const text = 'the running version has converted the data, which the previous one cannot read'
+    const hint = 'wait for a fix, or pass --accept-loss and then restore a backup of the data'
+    throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
   if (noRollbackTo.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')

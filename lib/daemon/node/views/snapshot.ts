@@ -19,6 +19,8 @@ export interface NodeSnapshot {
   readonly state: CutoverState
   readonly persisted: PersistedState
   readonly overrides: OperatorOverrides
+  /** The installed release has converted the data one way. */
+  readonly isConverted?: boolean
   readonly unfit: readonly IneligibleRelease[]
   readonly decision: Decision | null
   readonly launcher: LauncherView

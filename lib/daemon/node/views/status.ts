@@ -61,7 +61,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     fetch: snapshot.download.progress,
     gen: pointer?.gen ?? null,
     stateDigest: snapshot.stateDigest ?? null,
-    wayBack: pointer?.prev?.back ?? null,
+    wayBack: snapshot.isConverted === true ? 'none' : (pointer?.prev?.back ?? null),
     rehearsal: verdictsLine(op),
     app: appView(launcher, state, authorityInput.nowMs),
     treatment: ownUpgradeView(persisted),

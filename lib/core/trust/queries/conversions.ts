@@ -1,0 +1,34 @@
+/** Tells from the statements alone which releases convert the app's data one way. For display. */
+import { equal } from '../../base/bytes.ts'
+import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import type { Release } from '../../records/authority/release.ts'
+import { admittedReleases, compareOrder } from '../state/release-order.ts'
+import type { TrustState } from '../state/trust-state.ts'
+import { refusals } from './release-permission.ts'
+
+/**
+ * The schema to which the release converts the data of the release that was in service before it.
+ * Null if a node can go back to that release.
+ */
+export function convertedSchema(trustState: TrustState | null, release: Release): number | null {
+  const format = dataFormatOf(release)
+  const { schemas } = release.policy.targeting.requires
+  if (format?.isOneWay !== true || schemas.every((one) => one === format.schema)) return null
+  if (trustState === null) return format.schema
+  const earlier = admittedReleases(trustState, release.channel).filter(
+    ({ id, body }) =>
+      compareOrder(body, release) < 0 && refusals(trustState, id).aborted.length === 0
+  )
+  const { completed } = inServiceOf(release)
+  const before = earlier.find(({ id }) => completed.some((one) => equal(one, id))) ?? earlier[0]
+  return before !== undefined && preventsReturn(format, dataFormatOf(before.body))
+    ? format.schema
+    : null
+}
+
+/** Whether the release can take over data of this schema. One that states no format has schema 0. */
+export function readsSchema(release: Release, schema: number): boolean {
+  const own = dataFormatOf(release)?.schema ?? 0
+  return own === schema || release.policy.targeting.requires.schemas.includes(schema)
+}

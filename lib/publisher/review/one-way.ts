@@ -1,0 +1,84 @@
+/** Says what a one-way change of data means for a release, an abort or a rollback. Safe for a terminal. */
+import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { escapeText, listFirst } from '../../core/base/format-text.ts'
+import { dataFormatOf, oneWaySince } from '../../core/records/authority/data-format.ts'
+import { inServiceOf } from '../../core/records/authority/in-service-extension.ts'
+import type { Release } from '../../core/records/authority/release.ts'
+import { convertedSchema, readsSchema } from '../../core/trust/queries/conversions.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
+import { isNewEnough } from '../fleet/node-versions.ts'
+
+/** What a signer knows. `statuses` is absent if the nodes were not asked. */
+export interface KnownFleet {
+  readonly trustState: TrustState | null
+  readonly statuses?: readonly Pick<KnownStatus, 'key' | 'report'>[] | undefined
+}
+
+const namedMax = 10
+
+/** The warnings for the review of a release. */
+export function oneWayWarnings(fleet: KnownFleet, release: Release): readonly string[] {
+  const schema = convertedSchema(fleet.trustState, release)
+  const conversion = `one-way: a node that starts it converts its data to schema ${schema}, and cannot go back after a halt or an abort`
+  return [
+    ...(schema === null ? [] : [conversion]),
+    ...tooOldNodes(fleet, release),
+    ...strandedNodes(fleet, release)
+  ]
+}
+
+/** What an abort does in place of a rollback, or null if the nodes go back. */
+export function abortWithoutRollback(fleet: KnownFleet, { id, body }: KnownRelease): string | null {
+  const schema = convertedSchema(fleet.trustState, body)
+  if (schema === null) return null
+  return `the rollout ends permanently, but nodes that have started it cannot go back${namesOn(fleet, id)}; they keep it until a fix reads their data, of schema ${schema}`
+}
+
+/** Names the nodes that run a release, in parentheses. Empty if none is known. */
+export function namesOn({ statuses = [] }: KnownFleet, release: Bytes): string {
+  const names = namesOf(
+    statuses.filter(({ report }) => report.running && equal(report.running, release))
+  )
+  return names === '' ? '' : ` (${names})`
+}
+
+function tooOldNodes(
+  { trustState, statuses = [] }: KnownFleet,
+  release: Release
+): readonly string[] {
+  if (trustState === null || dataFormatOf(release)?.isOneWay !== true) return []
+  const older = statuses.filter(
+    ({ report }) =>
+      report.channel === release.channel && !isNewEnough(trustState, report, oneWaySince)
+  )
+  if (older.length === 0) return []
+  return [
+    `too old for state.oneWay, and will keep their release until they have Upswell ${oneWaySince}: ${namesOf(older)}`
+  ]
+}
+
+/** The conversions since the release in service, which this release cannot follow. */
+function strandedNodes(fleet: KnownFleet, release: Release): readonly string[] {
+  const { trustState } = fleet
+  if (trustState === null) return []
+  const earlier = admittedReleases(trustState, release.channel).filter(
+    ({ body }) => compareOrder(body, release) < 0
+  )
+  const { completed } = inServiceOf(release)
+  const served = earlier.findIndex(({ id }) => completed.some((one) => equal(one, id)))
+  return earlier.slice(0, Math.max(0, served) + 1).flatMap(({ id, body }) => {
+    const schema = convertedSchema(trustState, body)
+    if (schema === null || readsSchema(release, schema)) return []
+    const name = escapeText(body.label) || toShortZ32(id)
+    return `nodes that have started ${name}${namesOn(fleet, id)} cannot take this release: it does not read their data, of schema ${schema}`
+  })
+}
+
+function namesOf(statuses: NonNullable<KnownFleet['statuses']>): string {
+  const names = statuses.map(({ key, report }) => escapeText(report.name) || toShortZ32(key))
+  return listFirst(names.toSorted(), namedMax)
+}
