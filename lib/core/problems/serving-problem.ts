@@ -3,6 +3,7 @@ import { analysisCodes } from '../records/status-report.ts'
 import {
   abort,
   acceptResources,
+  goForward,
   labelOf,
   onNode,
   replaceVersion,
@@ -25,7 +26,11 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
     release,
     text: `${labelOf(channel, release)} measures worse: ${found}`,
     figure: null,
-    remedies: [facts?.isAborted === true ? showFailure(subject) : abort(subject, release)]
+    remedies: [
+      facts?.isAborted === true
+        ? showFailure(subject)
+        : (goForward(subject, release) ?? abort(subject, release))
+    ]
   }
   if (finding?.state === 'regressed')
     return { ...problem, kind: 'regression', severity: 'critical' }

@@ -3,6 +3,7 @@ import { playWorker } from '../../support/core/workers.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
+import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -12,6 +13,7 @@ export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   followers: async (seed: number) => playFollowerSpread(seed),
+  incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),
