@@ -17,6 +17,7 @@ export const problemKinds = [
   'settings',
   'clock',
   'parts',
+  'check',
   'resources',
   'behind',
   'trust'

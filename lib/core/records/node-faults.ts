@@ -15,6 +15,16 @@ export function probeFault(parts: readonly PartFault[] = []): PartFault | undefi
   return parts.find(({ part }) => part === 'probe')
 }
 
+/** Checks of `ota.json` that cannot run, for one cause. */
+export type BrokenCheck = {
+  /** `metric` or `verify.peer`. */
+  readonly kind: string
+  /** The readings, or the command: `address` or `run`. */
+  readonly names: readonly string[]
+  /** Written by Upswell, without the output of the app or the command. */
+  readonly cause: string
+}
+
 /**
  * What a node finds wrong with itself, whatever its state. It is for display only. The browser code
  * shares this file, so it has no imports.
@@ -38,6 +48,7 @@ export type NodeFaults = {
     readonly freeBytes: number | null
   }
   readonly parts?: readonly PartFault[]
+  readonly brokenChecks?: readonly BrokenCheck[]
   /** The system clock is wrong by this much. Not sent: a reader compares it with its own clock. */
   readonly clock?: { readonly aheadMs: number }
   /** The node has no healthy app. */

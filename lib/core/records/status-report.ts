@@ -31,6 +31,8 @@ const runningProcessesTag = 180
 const runningProcessesMax = 32
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
+/** A report names this many causes of checks that cannot run. */
+const brokenChecksMax = 4
 /** A report names this many members that its node waits for. */
 export const awaitedMembersMax = 8
 /** A node names this many of the newest changes of variables that its app has. */
@@ -182,6 +184,12 @@ function firstOf<T>(max: number, item: Codec<T>): Codec<readonly T[]> {
 const awaitedMembers = inOrder(awaitedMembersMax, struct({ key: clipped(8), state: clipped(16) }))
 const parts = firstOf(partFaultsMax, struct({ part: clipped(16), number: uint, code: clipped(24) }))
 
+const brokenCheck = struct({
+  kind: clipped(16),
+  names: firstOf(16, clipped(64)),
+  cause: clipped(128)
+})
+
 /** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
 const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
   errors: [
@@ -199,6 +207,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   unexplained: [179, struct({ release: clipped(52) })],
   outage: [189, struct({ release: clipped(52), error: clipped(64) })],
   parts: [148, parts],
+  brokenChecks: [197, firstOf(brokenChecksMax, brokenCheck)],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
 }
@@ -256,6 +265,16 @@ function* runningFields({ runningProcesses: all }: StatusReport): Generator<Ext>
   }
 }
 
+/** The checks that cannot run, and then ever fewer of them. */
+function brokenCheckFields(all: NodeFaults['brokenChecks'] = []): readonly Ext[] {
+  return all.flatMap((_, omitted) => {
+    const kept = all.slice(0, all.length - omitted)
+    return encodeFault('brokenChecks', kept).filter(
+      ({ bytes }) => bytes.byteLength <= statusBodyBytesMax
+    )
+  })
+}
+
 function checksFields({ checks = [] }: StatusReport): readonly Ext[] {
   if (checks.length === 0) return []
   return [{ tag: checksTag, bytes: encodeWhole(processChecks, checks, 'status') }]
@@ -284,8 +303,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     })
   if (value.responsibility !== undefined)
     flags.push({ tag: responsibilityTag, bytes: encodeWhole(u8, value.responsibility, 'status') })
-  // The cause of an outage is only shown, so it must not displace a field that other nodes act on.
-  const { outage, ...faults }: NodeFaults = value.faults ?? {}
+  // The causes of an outage and of broken checks are only shown, so they must not displace a field that other nodes act on.
+  const { outage, brokenChecks, ...faults }: NodeFaults = value.faults ?? {}
   flags.push(...faultNames.flatMap((name) => encodeFault(name, (faults as NodeFaults)[name])))
   if (value.group !== undefined)
     flags.push({ tag: groupTag, bytes: encodeWhole(nodeGroup, value.group, 'status') })
@@ -296,7 +315,12 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     flags.length < extensionsMax &&
     encodeWhole(report, { ...value, labels, ext: [...flags, field] }, 'status').byteLength <=
       statusBodyBytesMax
-  const optional = [encodeFault('outage', outage), [...runningFields(value)], checksFields(value)]
+  const optional = [
+    encodeFault('outage', outage),
+    brokenCheckFields(brokenChecks),
+    [...runningFields(value)],
+    checksFields(value)
+  ]
   for (const choices of optional) {
     const field = choices.find(fits)
     if (field !== undefined) flags.push(field)

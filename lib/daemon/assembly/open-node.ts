@@ -47,6 +47,7 @@ import { readKills } from '../../host/launcher/kill-log.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from '../context/context.ts'
 import type { SelfUpdateView } from '../status/self-update-view.ts'
 import { findInviteCopies } from '../membership/invite-copies.ts'
+import { checksFault } from '../status/broken-checks.ts'
 import { createDiskCheck } from '../status/disk-check.ts'
 import { noticeReleases } from './release-notices.ts'
 import { publishStatus, sharesFailures } from '../status/publish-status.ts'
@@ -117,7 +118,11 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ownEvidence,
       readings,
       ...deployerDeps(deployer),
-      processFaults: () => ({ ...processes.faults, ...deployer.folders.command.fault }),
+      processFaults: () => ({
+        ...processes.faults,
+        ...deployer.folders.command.fault,
+        ...checksFault(deployer, authority.trustState, node.runs())
+      }),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
       findServiceError: createServiceErrorSearch({
@@ -324,7 +329,12 @@ function memberPorts(
   const exchange = context.config.policy.peerTests === 'on' ? gossip.remote.peerTests : null
   return {
     group: createGroupPort(context, gossip, deployer),
-    peers: { random: context.random, exchange, commands: deployer.folders.peerCommands }
+    peers: {
+      random: context.random,
+      exchange,
+      commands: deployer.folders.peerCommands,
+      unread: (release) => deployer.traffic.faults.of(release)
+    }
   }
 }
 

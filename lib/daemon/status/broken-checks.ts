@@ -1,8 +1,37 @@
 /** The checks of `ota.json` that cannot run on this node, for its status and its failure reports. */
+import type { NodeFaults } from '../../core/records/node-faults.ts'
+import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { ShownFailure } from './failure-details.ts'
 
 type Sources = Pick<Deployer, 'traffic' | 'folders'>
+
+/** Checks with the same cause are one entry. A reading is a check if it has `bad`, or the plan names it. */
+export function checksFault(
+  { traffic, folders }: Sources,
+  trustState: TrustState,
+  running: string | null
+): Pick<NodeFaults, 'brokenChecks'> {
+  if (running === null) return {}
+  const lasting = traffic.faults.of(running).filter(({ isLasting }) => isLasting)
+  const policy = lasting.length > 0 && findHeldRelease(trustState, fromZ32(running))?.body.policy
+  const planned = policy ? analysisSettings(policy).metrics.map(({ name }) => name) : []
+  const faults = lasting.filter(({ name, isCompared }) => isCompared || planned.includes(name))
+  const readings = [...new Set(faults.map(({ cause }) => cause))].map((cause) => ({
+    kind: 'metric',
+    names: faults.filter((fault) => fault.cause === cause).map(({ name }) => name),
+    cause
+  }))
+  const { broken } = folders.peerCommands.record
+  const peers = broken
+    ? [{ kind: 'verify.peer', names: [broken.command], cause: broken.cause }]
+    : []
+  const brokenChecks = [...peers, ...readings]
+  return brokenChecks.length === 0 ? {} : { brokenChecks }
+}
 
 /** The last failure of each reading and of each command of `verify.peer`, with its output. */
 export function checkFailures(

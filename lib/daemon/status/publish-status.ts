@@ -28,6 +28,8 @@ import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import type { Node } from '../node/node.ts'
 import type { ProcessCoordinator } from '../processes/process-coordinator.ts'
 import type { DaemonContext } from '../context/context.ts'
+import { checkFailures } from './broken-checks.ts'
+import type { ShownFailure } from './failure-details.ts'
 import { countNodesAhead, findOtherCommands, withCommandPhase } from './first-install-order.ts'
 import { findInviteCopies } from '../membership/invite-copies.ts'
 import type { StatusView, WhyView } from '../node/views/views.ts'
@@ -52,13 +54,14 @@ export function publishStatus(
   gossip: GossipNetwork,
   deployer: Pick<
     Deployer,
-    'failures' | 'folders' | 'services' | 'mask' | 'furtherProcesses' | 'responsibility'
+    'failures' | 'traffic' | 'folders' | 'services' | 'mask' | 'furtherProcesses' | 'responsibility'
   >
 ): Closable {
   const { failures, services } = deployer
   const { command } = deployer.folders
   const { authority, config, identity, pool } = context
-  shareFailures(context, gossip, deployer)
+  const checks = (): readonly ShownFailure[] => checkFailures(deployer, node.runs())
+  shareFailures(context, gossip, { failures, mask: deployer.mask, checks })
   const responsibility = new ReportedResponsibility(
     context.clock,
     () => deployer.responsibility,
@@ -332,8 +335,9 @@ function idleState({ status, why }: FleetReportInput, target: string | null): Re
 function shareFailures(
   { authority, config, disk, home, identity: { pair }, random }: DaemonContext,
   gossip: Pick<GossipNetwork, 'failures'>,
-  { failures: store, mask }: Pick<Deployer, 'failures' | 'mask'>
+  deployer: Pick<Deployer, 'failures' | 'mask'> & { readonly checks: () => readonly ShownFailure[] }
 ): void {
+  const { failures: store, mask, checks } = deployer
   gossip.failures.serve({
     pair,
     async read() {
@@ -342,7 +346,7 @@ function shareFailures(
       const regressions = await readLastRegressions(disk, home)
       const failures = [
         ...reportedFailures(store.all.map((failure) => mask.hideInFailure(failure))),
-        ...regressions.map((regression) => mask.hideInReport(regression))
+        ...[...regressions, ...reportedFailures(checks())].map((one) => mask.hideInReport(one))
       ]
       const note = config.app.args.length > 0 ? argumentsNote : ''
       const newestFirst = failures
@@ -365,11 +369,11 @@ export function sharesFailures(
 }
 
 /** Leaves out a failure whose release id was damaged on disk. */
-export function reportedFailures(failures: readonly Failure[]): readonly ReportedFailure[] {
+export function reportedFailures(failures: readonly ShownFailure[]): readonly ReportedFailure[] {
   return failures.flatMap((failure) => orNull(() => toReported(failure), 'USAGE') ?? [])
 }
 
-function toReported(failure: Failure): ReportedFailure {
+function toReported(failure: ShownFailure): ReportedFailure {
   const { release, atMs, source, message, errno, probe, fault = null, output } = failure
   return {
     release: fromZ32(release),

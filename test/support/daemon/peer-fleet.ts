@@ -18,6 +18,7 @@ import {
   noMovements,
   type Movements
 } from '../../../lib/core/rollout/analysis/declared/movement.ts'
+import type { UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { defaultContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
@@ -30,6 +31,7 @@ import type { KeyPair } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { PeerChecks } from '../../../lib/daemon/node/peers/peer-checks.ts'
 import type { PeerPort } from '../../../lib/daemon/node/peers/peer-port.ts'
+import type { BrokenPeerTest } from '../../../lib/host/deploy/health/peer-test-record.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../clocks.ts'
 import { pairOf } from '../net/test-network.ts'
@@ -68,6 +70,8 @@ export interface World {
   /** `ms` is the time since the rollout began. Null: the app does not offer the reading. */
   readonly reading?: (node: Member, ms: number) => number | null
   readonly passes?: (tester: Member, canary: Member, ms: number) => boolean
+  /** Why the old or the new version gives no reading. */
+  readonly unread?: (isNew: boolean) => readonly UnreadMetric[]
   readonly hasAddress?: (node: Member) => boolean
   /** Whether a request for this member is lost. */
   readonly isCutOff?: (node: Member) => boolean
@@ -85,6 +89,11 @@ export class Member {
   readonly index: number
   readonly pair: KeyPair
   readonly store = { canary: driver.emptyCanary, save: async (): Promise<void> => {} }
+  readonly record = {
+    broken: null as BrokenPeerTest | null,
+    setBroken: async (broken: BrokenPeerTest | null): Promise<void> =>
+      void (this.record.broken = broken)
+  }
   isNew = false
   /** The time since its app started. */
   uptimeMs = HOUR
@@ -143,6 +152,7 @@ export class Member {
       answer: (answer) => fleet.routes.get(toHex(answer.id))?.(answer)
     }
     const commands: PeerPort['commands'] = {
+      record: this.record,
       declaredBy: async (release) => (release === newRelease ? newKeys : keys),
       address: async () => ({
         address: `peer.test:${this.index}`,
@@ -157,6 +167,7 @@ export class Member {
     return {
       random: fleet.random,
       commands,
+      unread: (release) => fleet.world.unread?.(release === newRelease) ?? [],
       exchange: declines?.includes(this.index) ? null : exchange
     }
   }

@@ -69,9 +69,9 @@ export class PeerAsker {
     this.#deps = deps
   }
 
-  /** Finds up to three members whose test of the running version passes. */
-  async findTesters(subject: Subject, { isUrgent = false } = {}): Promise<readonly string[]> {
-    if (!networkRules(this.#deps.pool).knowsMembers) return []
+  /** Has members test the running version. Up to three of them are in `passed`. */
+  async findTesters(subject: Subject, { isUrgent = false } = {}): Promise<PeerRound> {
+    if (!networkRules(this.#deps.pool).knowsMembers) return emptyRound
     const replies = await this.#ask(subject, {
       purpose: 'find-testers',
       oneIn: this.#oneIn(subject),
@@ -79,16 +79,18 @@ export class PeerAsker {
     })
     const candidates = this.#inRandomOrder([...replies.keys()])
     const testers: string[] = []
+    const failures = new Set<string>()
     for (let left = isUrgent ? 1 : selectionRounds; left > 0; left--) {
       const asked = candidates.splice(0, testersMax)
       if (asked.length === 0 || testers.length >= testersMax) break
-      const { passed, addressFailure } = await this.test(subject, asked)
-      if (addressFailure !== null) break
+      const { passed, failed, addressFailure } = await this.test(subject, asked)
+      if (addressFailure !== null) return { passed: testers, failed: [], addressFailure }
+      for (const key of failed) failures.add(key)
       testers.push(...passed)
       // One tester can fail no release, so the others get another chance.
       if (testers.length === 1) candidates.push(...asked.filter((key) => !passed.includes(key)))
     }
-    return testers.slice(0, testersMax)
+    return { passed: testers.slice(0, testersMax), failed: [...failures], addressFailure: null }
   }
 
   /** Each tester gets an address of its own, which can therefore name data that only this node has. */

@@ -9,6 +9,8 @@ import type { TrafficPort } from '../../../core/records/measurement.ts'
 import {
   declarationOf,
   declaredReadings,
+  peerSignal,
+  type CheckFault,
   type Declaration
 } from '../../../core/rollout/analysis/declared/checks.ts'
 import { noMovements } from '../../../core/rollout/analysis/declared/movement.ts'
@@ -32,6 +34,7 @@ import type { AnalysisStore } from '../analysis/analysis-store.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import { PeerAsker, promptAnswersMs, type Subject } from './peer-asker.ts'
 import type { PeerPort } from './peer-port.ts'
+import { PeerTestHealth } from './peer-test-health.ts'
 import { PeerResponder } from './peer-responder.ts'
 import { progressAnswer, progressReply } from './progress-reply.ts'
 
@@ -75,6 +78,7 @@ export class PeerChecks {
   readonly #declared = new Map<string, Declared>()
   readonly #deps: PeerChecksDeps
   readonly #asker: PeerAsker
+  readonly #health: PeerTestHealth
   readonly #closing = new AbortController()
   #selection: { readonly key: string; untilMs: number | null } | null = null
   #inquiry: Inquiry | null = null
@@ -82,6 +86,7 @@ export class PeerChecks {
   constructor(deps: PeerChecksDeps) {
     this.#deps = deps
     this.#asker = new PeerAsker(deps)
+    this.#health = new PeerTestHealth(deps)
     this.#responder = new PeerResponder({
       ...deps,
       signal: this.#closing.signal,
@@ -100,7 +105,9 @@ export class PeerChecks {
     if (previous === '' || this.#isRollback(release)) return null
     const [ota, old] = [await this.#declaredBy(release), await this.#declaredBy(previous)]
     const { testers } = this.#deps.store.canary
-    return ota && declarationOf(ota, old, testers?.release === release ? testers.keys : [])
+    const keys = testers?.release === release ? testers.keys : []
+    const declaration = ota && declarationOf(ota, old, keys)
+    return declaration && { ...declaration, faults: this.#faultsOf(previous) }
   }
 
   /** Whether an upgrade must wait, because members are still testing the running version. */
@@ -119,7 +126,12 @@ export class PeerChecks {
     const policy = this.#admitted(release)?.policy
     const isUrgent = policy !== undefined && !planRules(policy).awaitsAnalysis
     const subject = { release, previous: running, running, signal: this.#closing.signal }
-    this.#inBackground(this.#asker.findTesters(subject, { isUrgent }), [], (keys) => {
+    const select = async (): Promise<readonly string[]> => {
+      const round = await this.#asker.findTesters(subject, { isUrgent })
+      await this.#health.onSelection(running, round)
+      return round.passed
+    }
+    this.#inBackground(select(), [], (keys) => {
       if (this.#selection !== selection || subject.signal.aborted) return
       store.canary = { ...store.canary, testers: { release, keys } }
       selection.untilMs = clock.steadyMs() + selectionLastsMs
@@ -130,6 +142,8 @@ export class PeerChecks {
 
   /** Asks what the attempt needs to know, and abandons any other question. */
   follow(attempt: Attempt | null): void {
+    if (!this.#closing.signal.aborted)
+      this.#health.recheck(this.#deps.settledRelease(), this.#closing.signal)
     const key = attempt?.analysis.declared
       ? [attempt.id, attempt.release, observedRelease(attempt)].join()
       : ''
@@ -163,7 +177,7 @@ export class PeerChecks {
    * print errors or use more resources, so the window then says nothing about those.
    */
   takeWindow(): Pick<TrafficWindow, 'answers' | 'usage'> {
-    const { pool, clock, options } = this.#deps
+    const { pool, port, clock, options } = this.#deps
     const { round = null, trends = null } = this.#inquiry ?? {}
     if (this.#inquiry !== null && round !== 'asked') this.#inquiry.round = null
     const answers = {
@@ -171,6 +185,7 @@ export class PeerChecks {
       trends: trends !== null && clock.steadyMs() < trends.untilMs ? trends.answers : null,
       progress: progressAnswers(this.#inquiry?.requests ?? [], clock.steadyMs()),
       isFollower: pool.memberOf(options.pair.key) === null,
+      unread: port.unread?.(this.#deps.store.canary.attempt?.release ?? '') ?? [],
       areTrusted: networkRules(pool).trustsMeasurements
     }
     return { answers, ...(this.#responder.takeHasTested() && { usage: new Map() }) }
@@ -192,6 +207,21 @@ export class PeerChecks {
       inquiry.trends = { answers, untilMs: clock.steadyMs() + 3 * forMs }
       inquiry.isAskingTrends = false
     })
+  }
+
+  /** Why checks could not run on the old version. */
+  #faultsOf(previous: string): readonly CheckFault[] {
+    const { unread, commands } = this.#deps.port
+    const { broken } = commands.record ?? {}
+    const readings = (unread?.(previous) ?? []).map(({ name, cause }) => ({
+      signal: `metric ${name}`,
+      cause: `on the old version, ${cause}`
+    }))
+    if (broken?.release !== previous) return readings
+    return [
+      ...readings,
+      { signal: peerSignal, cause: `verify.peer.${broken.command} ${broken.cause}` }
+    ]
   }
 
   /** An error on this machine counts as no answer. */

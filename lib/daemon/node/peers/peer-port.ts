@@ -1,6 +1,7 @@
 /** What tests by peers need from the network and the host. */
 import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
 import type { Random } from '../../../core/base/ports.ts'
+import type { UnreadMetric } from '../../../core/rollout/analysis/declared/checks.ts'
 import type { PeerCommands } from '../../../host/deploy/health/peer-commands.ts'
 import type { PeerTestExchange } from '../../../net/gossip/status/peer-test-exchange.ts'
 
@@ -8,7 +9,11 @@ export interface PeerPort {
   readonly random: Random
   /** Null if the operator has declined to take part. */
   readonly exchange: Pick<PeerTestExchange, 'serveAs' | 'request' | 'answer'> | null
-  readonly commands: Pick<PeerCommands, 'declaredBy' | 'address' | 'test'>
+  readonly commands: Pick<PeerCommands, 'declaredBy' | 'address' | 'test'> & {
+    readonly record?: Pick<PeerCommands['record'], 'broken' | 'setBroken'>
+  }
+  /** The readings that the latest process of a release does not give. */
+  readonly unread?: (release: string) => readonly UnreadMetric[]
 }
 
 /** Ties the box of an address to its request. */

@@ -11,6 +11,21 @@ import type { Direction } from './usual-readings.ts'
 
 export const peerSignal = 'peer test'
 
+/** Why a check cannot run. */
+export interface CheckFault {
+  /** `metric NAME`, or `peerSignal`. */
+  readonly signal: string
+  readonly cause: string
+}
+
+/** A reading that could not be taken. */
+export interface UnreadMetric {
+  readonly name: string
+  readonly cause: string
+  /** The app offers it, but on a page that is too large for the node. */
+  readonly exceedsLimit?: true
+}
+
 /** What an attempt is to check. */
 export interface Declaration {
   readonly readings: readonly DeclaredReading[]
@@ -18,6 +33,7 @@ export interface Declaration {
   readonly removed: readonly string[]
   /** Those whose test passed before the upgrade. Null without `verify.peer`. */
   readonly testers: readonly string[] | null
+  readonly faults?: readonly CheckFault[]
 }
 
 export interface DeclaredChecks {
@@ -27,6 +43,8 @@ export interface DeclaredChecks {
   readonly removed: readonly string[]
   /** The readings of which the old version has no steady value. */
   readonly uncompared: readonly string[]
+  /** They explain entries of `uncompared`, and a lack of testers. */
+  readonly faults: readonly CheckFault[]
   readonly peers: PeerCheck | null
   /** The regression in words, while it is one of these checks that has found it. */
   readonly finding: string | null
@@ -80,7 +98,7 @@ export interface OldVersion {
 
 /** `retried` are the checks of an attempt that this one repeats. */
 export function beginDeclared(
-  { readings: wanted, removed, testers }: Declaration,
+  { readings: wanted, removed, testers, faults = [] }: Declaration,
   old: OldVersion,
   retried: DeclaredChecks | null,
   settings: AnalysisSettings
@@ -111,6 +129,7 @@ export function beginDeclared(
     progress,
     removed,
     uncompared: wanted.map(({ name }) => name).filter((name) => !compared.has(name)),
+    faults,
     peers: testers && beginPeerCheck(testers, graceMs),
     finding: null,
     unconfirmed: null,

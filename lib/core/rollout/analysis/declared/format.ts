@@ -99,6 +99,10 @@ export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   progress: json.withDefault(json.array(progress), []),
   removed: strings,
   uncompared: strings,
+  faults: json.withDefault(
+    json.array(json.struct({ signal: json.string, cause: json.string })),
+    []
+  ),
   peers: json.nullable(peers),
   finding: json.nullable(json.string),
   unconfirmed: json.withDefault(json.nullable(json.string), null),

@@ -13,7 +13,8 @@ import {
   hasOpenPause,
   peerSignal,
   withoutMeaninglessLevels,
-  type DeclaredChecks
+  type DeclaredChecks,
+  type UnreadMetric
 } from './checks.ts'
 import { beginPeerCheck, isRoundDue, observeRound, type PeerRound } from './peer-test.ts'
 import {
@@ -39,6 +40,8 @@ export interface PeerAnswers
   extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<ProgressWindow, 'progress'> {
   /** A round of `verify.peer` that has ended since the last window. */
   readonly round: PeerRound | null
+  /** The readings that the new version does not give at present. */
+  readonly unread?: readonly UnreadMetric[]
   /** A follower cannot ask the members. */
   readonly isFollower: boolean
 }
@@ -126,7 +129,10 @@ export function checkDeclared(
 ): Analysis {
   if (before.declared === null || before.signal !== null) return before
   const declared = {
-    ...observe({ ...before, declared: before.declared }, window, settings),
+    ...withoutUnreadable(
+      observe({ ...before, declared: before.declared }, window, settings),
+      window
+    ),
     ...(isIgnored('metric', context) && { readings: [], progress: [] }),
     ...(isIgnored('peer-test', context) && { peers: null })
   }
@@ -143,6 +149,24 @@ export function checkDeclared(
   return { ...analysis, decidedBy: row.name, declared: { ...declared, unconfirmed } }
 }
 
+/** A page that is too large for the node says nothing about the release, so its readings are not compared. */
+function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswers): DeclaredChecks {
+  const { readings, progress, uncompared, faults } = declared
+  const lost = unread.filter(
+    ({ name, exceedsLimit }) =>
+      exceedsLimit === true &&
+      [...readings, ...progress].some((check) => check.name === name && check.state === 'failed')
+  )
+  const isKept = ({ name }: { readonly name: string }) => !lost.some((one) => one.name === name)
+  return {
+    ...declared,
+    readings: readings.filter(isKept),
+    progress: progress.filter(isKept),
+    uncompared: [...uncompared, ...lost.map(({ name }) => name)],
+    faults: [...lost.map((one) => ({ signal: signalOf(one), cause: one.cause })), ...faults]
+  }
+}
+
 function findRegression(
   analysis: Analysis & { readonly declared: DeclaredChecks },
   window: DeclaredWindow,
@@ -150,9 +174,13 @@ function findRegression(
 ): Regression | null {
   const { readings, progress } = analysis.declared
   const worse = readings.find((check) => hasRegressed(check, analysis, window, settings))
-  if (worse !== undefined) return { signal: signalOf(worse), finding: describeReading(worse) }
+  const regression = (check: { readonly name: string }, text: string): Regression => {
+    const cause = window.unread?.find(({ name }) => name === check.name)?.cause
+    return { signal: signalOf(check), finding: cause === undefined ? text : `${text}: ${cause}` }
+  }
+  if (worse !== undefined) return regression(worse, describeReading(worse))
   const stalled = progress.find(({ state }) => state === 'failed')
-  return stalled ? { signal: signalOf(stalled), finding: describeProgress(stalled) } : null
+  return stalled ? regression(stalled, describeProgress(stalled)) : null
 }
 
 function hasRegressed(

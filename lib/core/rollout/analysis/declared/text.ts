@@ -3,7 +3,7 @@ import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import { figure } from '../resources.ts'
-import type { DeclaredChecks } from './checks.ts'
+import { peerSignal, type DeclaredChecks } from './checks.ts'
 import type { PeerCheck } from './peer-test.ts'
 import { wholePauseMs, type ProgressCheck } from './progress-check.ts'
 import { recentValue, type ReadingCheck } from './readings.ts'
@@ -70,16 +70,25 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
   if (declared === null) return []
   const { peers, readings, progress, removed, uncompared, unconfirmed } = declared
   const stopped = progress.filter(({ state }) => state === 'shared').map(({ name }) => name)
-  const doubt = peers?.last.failed.length === 1 ? " (one tester's failure does not count)" : ''
+  const causeOf = (signal: string) =>
+    declared.faults.find((fault) => fault.signal === signal)?.cause
+  const isDoubted = peers?.last.failed.length === 1
+  const untested = isDoubted ? "one tester's failure does not count" : causeOf(peerSignal)
+  const describeUncompared = (name: string): string => {
+    const cause = causeOf(`metric ${name}`)
+    return `metric ${name} ${cause === undefined ? 'has no steady baseline' : `was not read (${cause})`}`
+  }
   return [
-    ...(peers?.state === 'untested' ? [`not tested by peers${doubt}`] : []),
+    ...(peers?.state === 'untested'
+      ? [`not tested by peers${untested ? ` (${untested})` : ''}`]
+      : []),
     ...removed.map((name) => `metric ${name} is no longer declared`),
     ...(unconfirmed === null ? [] : [unconfirmed]),
     ...progress.flatMap(progressGap),
     ...readings
       .filter(({ state, name }) => state === 'shared' && !stopped.includes(name))
       .map(({ name, bad }) => `metric ${name} is ${bad} on other nodes too`),
-    ...uncompared.map((name) => `metric ${name} has no steady baseline`)
+    ...uncompared.map(describeUncompared)
   ]
 }
 
