@@ -63,6 +63,7 @@ export async function askDaemon<T = OutputValue>(
 
 /** A daemon has no settings to fall back to if its predecessor was older than 0.31.0. */
 async function blockedDaemonError(context: CommandContext, run: string): Promise<OtaError | null> {
+  if (!existsSync(join(run, 'launcher.pid'))) return null
   const { runningPid } = await import('../../host/launcher/pid-files.ts')
   if (runningPid(run, 'launcher.pid') === null) return null
   const { readConfig } = await import('../../host/config/read-config.ts')

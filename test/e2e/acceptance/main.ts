@@ -19,6 +19,7 @@ import { reservePort } from '../../support/ports.ts'
 import { Cluster } from './cluster.ts'
 import { Community } from './kubo/community.ts'
 import { followGuides } from './kubo/scenario.ts'
+import { followOperatorsGuide } from './operator.ts'
 import { kubo } from './peer-checks/kubo.ts'
 import { followChain } from './peer-checks/litecoind.ts'
 import { nebula } from './peer-checks/nebula.ts'
@@ -43,7 +44,8 @@ const communities: Record<string, typeof followGuides> = {
   kubo: followGuides,
   'kubo-checks': (community) => checkByPeers(community, kubo),
   'nebula-checks': (community) => checkByPeers(community, nebula),
-  litecoind: followChain
+  litecoind: followChain,
+  operator: followOperatorsGuide
 }
 const stacks = { ...queueStacks, ...streamingStacks }
 const isRoot = userInfo().uid === 0
