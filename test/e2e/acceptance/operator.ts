@@ -100,9 +100,10 @@ async function release({ community, maintainer }: Story, version: string): Promi
     `build/${script}`,
     read('start.sh').replace('"$@"', `-uacomment=${version} "$@"`)
   )
+  maintainer.write('notes.txt', `Notes of ${version}`)
   const plan = hasDefaultTimers ? '' : ' --plan fast'
   await maintainer.run(
-    `ota-publish release build --notes "Notes of ${version}" --wait --timeout 40m${plan}`
+    `ota-publish release build --notes notes.txt --wait --timeout 40m${plan}`
   )
 }
 

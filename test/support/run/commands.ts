@@ -51,6 +51,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--scenario kubo-checks --default-timers',
       '--scenario nebula-checks --default-timers',
       '--scenario litecoind --default-timers',
+      '--scenario operator --default-timers',
       '--scenario drills',
       '--scenario secrets,rollback'
     ]

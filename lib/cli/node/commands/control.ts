@@ -2,11 +2,6 @@
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { describeAlarm } from '../views/alarms.ts'
-import { formatPlainStatus } from '../views/plain-status.ts'
-import { forOperator, withoutSignersAdvice } from '../views/operator-hints.ts'
-import { formatReleaseDetails } from '../views/release-details.ts'
-import { formatStatus } from '../views/status.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { NodeWhy } from '../views/why.ts'
 import { askDaemon } from '../paths.ts'
@@ -15,6 +10,11 @@ import { MINUTE } from '../../../core/base/units.ts'
 /** `ota-node status`: exits with the code of the most severe condition. */
 export async function status(context: CommandContext): Promise<CommandResult> {
   const view = await askDaemon<NodeStatus & OutputValue>(context, '/status')
+  // Imported on demand, because the other commands of this file print only a message.
+  const { describeAlarm } = await import('../views/alarms.ts')
+  const { formatPlainStatus } = await import('../views/plain-status.ts')
+  const { forOperator, withoutSignersAdvice } = await import('../views/operator-hints.ts')
+  const { formatStatus } = await import('../views/status.ts')
   const format = context.out.options.long ? formatStatus : formatPlainStatus
   const advise = view.isPublic === true ? withoutSignersAdvice : String
   const lines = format(forOperator(view), Date.now()).map((line) => advise(line))
@@ -26,10 +26,11 @@ export async function status(context: CommandContext): Promise<CommandResult> {
 
 /** `ota-node why`. */
 export async function why(context: CommandContext): Promise<CommandResult> {
-  // Imported on demand, because verifying the rollout position loads the crypto code.
-  const { formatWhy } = await import('../views/why.ts')
   const path = `/why/${encodeURIComponent(context.args[0] ?? '')}`
   const view = await askDaemon<NodeWhy & OutputValue>(context, path)
+  // Imported on demand, because verifying the rollout position loads the crypto code.
+  const { formatWhy } = await import('../views/why.ts')
+  const { formatReleaseDetails } = await import('../views/release-details.ts')
   const { hint, details } = view
   const lines = formatWhy(view, context.out.options)
   const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')

@@ -93,3 +93,16 @@ test('a stored failure with a damaged release id does not hide the others', (t) 
     [1]
   )
 })
+
+test("a failure says that the node has its operator's arguments", async (t) => {
+  const { harness, node } = await setUp(t)
+  const reasonOf = async (hasOwnArguments: boolean) => {
+    const view = { status: await node.status(), why: await node.why(null) }
+    return buildFleetReport({ ...view, failures: [], name: null, hasOwnArguments }).reason?.text
+  }
+  t.is(await reasonOf(true), await reasonOf(false), 'a wait is no failure')
+  harness.deployer.broken.add(toZ32(idOfStatement(first)))
+  await node.attach()
+  await harness.run(2 * MINUTE)
+  t.is(await reasonOf(true), `${await reasonOf(false)}; it runs with its operator's own arguments`)
+})

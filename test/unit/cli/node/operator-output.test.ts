@@ -1,0 +1,108 @@
+// What the operator of a public network's node reads.
+import test from 'brittle'
+import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
+import { withKills } from '../../../../lib/cli/node/views/history.ts'
+import {
+  forOperator,
+  remedyForOperator,
+  withoutSignersAdvice
+} from '../../../../lib/cli/node/views/operator-hints.ts'
+import { formatReleaseDetails } from '../../../../lib/cli/node/views/release-details.ts'
+import { DAY } from '../../../../lib/core/base/units.ts'
+import type { Problem } from '../../../../lib/core/problems/types.ts'
+import { killWarnings } from '../../../../lib/daemon/status/local-notices.ts'
+import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
+import { listenNote } from '../../../../lib/host/deploy/diagnostics/listen-note.ts'
+
+const referral = "only the network's signers can change that"
+
+test('advice for signers is left out, and the diagnosis stays', (t) => {
+  const opened = [{ address: '7f000001', port: 5002, socket: '', uid: 0 }]
+  const port = listenNote(opened, [{ name: 'rpc', address: '127.0.0.1:5001', isAssigned: false }])
+  const cases = [
+    [
+      '1 failed; to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc',
+      /^1 failed; only/
+    ],
+    ['it waits for a recovery or for ota-publish widen --all', /or for the signers$/],
+    [
+      '2.0.0 is queued; publishers skip the queue with --supersedes abc',
+      /^2\.0\.0 is queued; only/
+    ],
+    [
+      'it exited; it cannot write db: list the file under "persist" in ota.json',
+      /cannot write db; only/
+    ],
+    [describeAlarm('NOT_PERSISTED'), /delete them if they are not needed; only/],
+    [port ?? '', /5002.*--listen rpc=tcp:HOST:PORT; only/]
+  ] as const
+  for (const [line, expected] of cases) {
+    const shown = withoutSignersAdvice(line)
+    t.ok(expected.test(shown) && !/ota-publish|ota\.json|supersedes/.test(shown), shown)
+  }
+  for (const line of ['   | done; now run ota-publish', 'it failed; the tree has no ota.json'])
+    t.is(withoutSignersAdvice(line), line)
+  t.is(
+    remedyForOperator('ask the signers to renew it: ota-publish trust propose'),
+    'ask the signers to renew it'
+  )
+  t.is(remedyForOperator('set handover.trustedProxies in ota.json to the ranges'), referral)
+  t.is(
+    remedyForOperator('check its address, or export it again: ota-publish export'),
+    "check its address, or ask the network's signers"
+  )
+})
+
+test("a problem's remedies are the operator's own, unless the network is private", (t) => {
+  const commandsFor = (facts: object): readonly string[] => {
+    const remedies = [{ purpose: 'to stop it', command: 'ota-publish abort new' }]
+    const problems = [{ release: 'new', remedies }] as unknown as Problem[]
+    const status = {
+      problems,
+      running: { release: 'new' },
+      previous: {},
+      wayBack: 'code',
+      ...facts
+    }
+    const [problem] = forOperator(status as unknown as NodeStatus).problems ?? []
+    return problem?.remedies.map(({ command }) => command) ?? []
+  }
+  t.alike(commandsFor({}), ['ota-publish abort new'])
+  t.alike(commandsFor({ isPublic: true }), ['ota-node rollback'])
+  t.alike(commandsFor({ isPublic: true, wayBack: 'none' }), ['ota-node why'])
+  t.alike(commandsFor({ isPublic: true, running: { release: 'old' } }), ['ota-node why'])
+})
+
+test('a kill is shown in its place in the history, and in status until more time is allowed', (t) => {
+  const kill = { atMs: 20, release: null, process: null, graceMs: 10_000 }
+  const rows = [10, 30].map((atMs) => ({ atMs, release: null, what: 'start', text: '' }))
+  t.alike(
+    withKills(rows, [kill]).map(({ what }) => what),
+    ['start', 'killed', 'start']
+  )
+  t.ok(/killed.* 10 s .*stopTimeout/.test(killWarnings([kill], { nowMs: DAY }).join()))
+  t.is(killWarnings([kill], { nowMs: DAY, stopTimeoutMs: 5_000 }).length, 1)
+  t.alike(killWarnings([kill], { nowMs: DAY, stopTimeoutMs: 60_000 }), [])
+  t.alike(killWarnings([kill], { nowMs: 8 * DAY }), [])
+})
+
+test("a release's notes and paths stay text, and a long list of files is cut", (t) => {
+  const files = Array.from({ length: 12 }, (_, n) => ({
+    path: `f\u001B${n}`,
+    change: 'added' as const
+  }))
+  const counts = { added: 12, removed: 0, changed: 0 }
+  const details = {
+    issuedMs: 0,
+    notes: 'one\n\u001B[2Jtwo',
+    signers: [{ label: null, key: 'k'.repeat(52) }],
+    folder: '/home/versions/x',
+    changes: { since: { release: '', label: '1.0.0' }, counts, files, settings: [] }
+  }
+  const text = formatReleaseDetails(details, false).join('\n')
+  t.absent(text.includes('\u001B'))
+  t.ok(/a former signer[^]*one\n.*two[^]*since 1\.0\.0.*12 added[^]*and 2 more/.test(text), text)
+  t.absent(formatReleaseDetails(details, true).join().includes('more'))
+  const absent = formatReleaseDetails({ ...details, folder: null, changes: null }, false)
+  t.ok(absent.at(-1)?.endsWith('not on this machine'))
+})

@@ -1,0 +1,51 @@
+// A node whose probes reach another instance reports no success, and nobody waits for it.
+import test from 'brittle'
+import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
+import { withdrawal } from '../../../../lib/core/evidence/reports/reporter.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { withProbeDoubt } from '../../../../lib/daemon/node/probe-doubt.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+
+const unprobed = withProbeDoubt(null, [{ part: 'probe', number: 5001, code: 'EADDRINUSE' }])
+
+function play(nodes: number, doubtful: number, { open = false, plan = 'small', bad = false } = {}) {
+  const { policy } = readPolicyFile({ plan }, { nodes })
+  // Where the probes are answered by another instance, a bad release looks good.
+  const fleet = new SimulatedFleet({
+    nodes,
+    open,
+    behaves: ({ index }) => (bad && index !== doubtful ? 'crash' : 'good')
+  })
+  fleet.installFirst(policy, 5 * SECOND)
+  fleet.nodes[doubtful]!.health = unprobed
+  const release = fleet.release(2, policy)
+  fleet.run(6 * HOUR, () => fleet.running(release) === nodes)
+  const successes = fleet.published.filter(
+    ({ node, draft: { body, seq } }) =>
+      node === doubtful &&
+      body.tag === 'outcome' &&
+      body.outcome.result === 'ok' &&
+      !(seq === withdrawal.seq && body.outcome.cause === withdrawal.cause)
+  )
+  return { successes: successes.length, running: fleet.running(release) }
+}
+
+test('whichever node it is, it vouches for nothing and a good release reaches all', (t) => {
+  for (const options of [{}, { open: true }, { plan: 'fast' }])
+    for (const doubtful of [0, 1, 2])
+      t.alike(play(3, doubtful, options), { successes: 0, running: 3 }, JSON.stringify(options))
+})
+
+test('it does not help a bad release to pass', (t) => {
+  for (const doubtful of [0, 1, 2])
+    t.alike(play(3, doubtful, { bad: true }), { successes: 0, running: 0 })
+})
+
+test('its own crashes and other faults are left as they are', (t) => {
+  const looping = { loopedMs: 1, isBad: false }
+  t.alike(withProbeDoubt(looping, [{ part: 'probe', number: 1, code: '' }]), {
+    ...looping,
+    isUnprobed: true
+  })
+  t.is(withProbeDoubt(null, [{ part: 'tcp', number: 1, code: 'EADDRINUSE' }]), null)
+})
