@@ -141,6 +141,40 @@ export const ownRollbackRows: Rows<OwnRollbackFacts, 'keep' | 'roll-back'> = [
   }
 ]
 
+export interface OutgoingFacts {
+  /** What the version's running web process does with its probe. `none`: it has no result, or no traffic. */
+  readonly probe: 'passes' | 'fails' | 'none'
+  /** The handover lets both versions run at once. */
+  readonly overlaps: boolean
+  /** The operator has rolled this version back, or the signers have aborted it. */
+  readonly isRejected: boolean
+  /** It has missed its watchdog, or is being killed for its memory. */
+  readonly isKilled: boolean
+}
+
+/** Does a version keep its traffic while the node starts the other version? */
+export const outgoingRows: Rows<OutgoingFacts, 'serve' | 'stop'> = [
+  {
+    name: 'serves-until-replaced',
+    when: { probe: 'passes' },
+    action: 'serve',
+    explanation: 'The version is healthy, so it serves for as long as the handover allows.'
+  },
+  {
+    name: 'answers-until-replaced',
+    when: { probe: 'fails', overlaps: true, isRejected: false, isKilled: false },
+    action: 'serve',
+    explanation:
+      'The version fails its probe but may answer other requests, so it serves until the other version is healthy.'
+  },
+  {
+    name: 'cannot-serve',
+    when: {},
+    action: 'stop',
+    explanation: 'The version cannot serve, so connections wait for the other version.'
+  }
+]
+
 export interface OldVersionBackFacts {
   /** The old version has just worked beside or instead of the release, which then failed again. */
   readonly wasTested: boolean
@@ -331,9 +365,11 @@ export const lateReportRows: Rows<LateReportFacts, 'ignore' | 'count'> = [
 export interface FailedRollbackFacts {
   /** An operator has rolled the release back. */
   readonly isByOperator: boolean
-  /** The old version has just exited, and its last output says that it cannot reach another service. */
+  /** The installed version is the old one, or the app is under `maxUnavailable`. */
+  readonly mayWaitForService: boolean
+  /** The installed version has just exited, and its last output says that it cannot reach another service. */
   readonly loggedConnectionError: boolean
-  /** The release still serves, or was serving when the rollback began. */
+  /** The other version still answers requests, or the release was serving when the rollback began. */
   readonly wasServing: boolean
 }
 
@@ -348,16 +384,22 @@ export const failedRollbackRows: Rows<FailedRollbackFacts, 'keep' | 'switch'> = 
   },
   {
     name: 'old-connection-error',
-    when: { isByOperator: false, loggedConnectionError: true, wasServing: false },
+    when: {
+      isByOperator: false,
+      mayWaitForService: true,
+      loggedConnectionError: true,
+      wasServing: false
+    },
     action: 'keep',
     explanation:
-      'The previous version cannot reach another service, so the node assumes an outage and keeps restarting it.'
+      'The app cannot reach another service, so the node assumes an outage and keeps restarting it.'
   },
   {
     name: 'old-cannot-start',
     when: {},
     action: 'switch',
-    explanation: 'The previous version cannot start, so the node returns to the release.'
+    explanation:
+      'The previous version does not become healthy either, so the node tries both versions in turn until one is.'
   }
 ]
 
@@ -372,12 +414,16 @@ export interface ReleaseCommandFacts {
   readonly mayBeLocked: boolean
   /** A later release may have migrated a shared database. */
   readonly mayBeBehind: boolean
+  /** The command's last output says that it cannot reach another service. */
+  readonly loggedConnectionError: boolean
+  /** The command first said so, or the installed version last failed, within the last two minutes. */
+  readonly mayBeOutage: boolean
 }
 
 /** What follows when the release command fails? */
 export const releaseCommandRows: Rows<
   ReleaseCommandFacts,
-  'retry-install' | 'skip' | 'repeat' | 'fail'
+  'retry-install' | 'skip' | 'await-service' | 'repeat' | 'fail'
 > = [
   {
     name: 'first-install-collision',
@@ -392,6 +438,14 @@ export const releaseCommandRows: Rows<
     action: 'skip',
     explanation:
       'A later release may have migrated the database, so the health check decides instead of the release command.'
+  },
+  // A migration that fails for its own reasons may be unsafe to repeat, and may have broken the old version.
+  {
+    name: 'release-command-in-outage',
+    when: { end: 'exit', isFirstInstall: false, loggedConnectionError: true, mayBeOutage: true },
+    action: 'await-service',
+    explanation:
+      'The release command cannot reach another service, so the node assumes an outage and repeats the command.'
   },
   {
     name: 'migration-lock',

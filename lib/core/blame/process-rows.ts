@@ -20,6 +20,8 @@ export interface ProcessFacts {
   readonly isLastAttempt: boolean
   /** An earlier attempt on this node has ended in an outage. */
   readonly followsOutage: boolean
+  /** The release's command has run here, and the old version served until then. */
+  readonly mayHaveBrokenOld: boolean
   /** The node has not committed the version yet. */
   readonly isInTrial: boolean
   /** The version is being installed on a node that had none. */
@@ -63,6 +65,14 @@ const withOldVersion: readonly ProcessRow[] = [
     fault: 'outage',
     explanation:
       'The previous version fails too, so the node assumes an outage and does not blame the release.'
+  },
+  {
+    name: 'old-may-be-migrated',
+    when: { oldVersion: 'fails', symptom: 'lasting', mayHaveBrokenOld: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The previous version keeps failing, perhaps because of the release command, so the node tries the release again every minute.'
   },
   // The old version recovers each time that the release is taken away.
   {

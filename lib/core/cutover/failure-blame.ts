@@ -79,6 +79,7 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
     ...comparison(state, seen),
     isLastAttempt: attempts >= attemptsMax,
     followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
+    mayHaveBrokenOld: mayHaveBrokenOld(state, release),
     isInTrial,
     isFirstInstall: isInTrial && op.from === null,
     hasWorked: whereItWorked(state, release),
@@ -174,6 +175,11 @@ export function whereItWorked(state: CutoverState, release: string): ProcessFact
   if (isDaemon || (op?.release === release && isRestartOp(op))) return 'nowhere'
   if (workedHere.includes(release)) return 'here'
   return workedElsewhere === release ? 'elsewhere' : 'nowhere'
+}
+
+/** Whether the release's command may be why the old version fails. */
+export function mayHaveBrokenOld({ migration }: CutoverState, release: string): boolean {
+  return migration?.release === release
 }
 
 /** Whether the installed release is an app whose rollout is complete. */

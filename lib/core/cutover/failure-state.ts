@@ -49,6 +49,8 @@ export interface LateFailure {
   readonly cycleMs: number
   /** How often the previous version has failed too. */
   readonly sharedFailures: number
+  /** A test has been ended for an upgrade, which the next test must not overtake. */
+  readonly hasYielded?: true
   /** Since when a crash-looping app has been healthy; null while it is not. */
   readonly healthyMs: number | null
 }
@@ -68,6 +70,8 @@ export interface FailedRollback {
   readonly exits: number
   /** The installed version has exited or failed its probe since the last switch. */
   readonly hasFailed: boolean
+  /** A person has asked for the release, so its trial is repeated as soon as it works. */
+  readonly isRequested: boolean
 }
 
 /** The node has rolled back, and observes the old version before it judges `failedAttempt`. */
@@ -86,6 +90,8 @@ export interface FailedAttempt {
   readonly process: 'web' | 'worker'
   /** False from the failure until the old version is back, or the release has started again. */
   readonly isRollbackOver: boolean
+  /** A person has asked for the release during its rollback, so no wait follows that. */
+  readonly isRequested?: boolean
   /** The attempts that have failed in this way. */
   readonly attempts: number
   /** How long the old version must work. */

@@ -33,6 +33,8 @@ export const emptyState: CutoverState = {
   failure: null,
   failedAttempt: null,
   lastFailedRollback: null,
+  migration: null,
+  lastDecision: null,
   group: null,
   healthPeriod: null,
   workedHere: [],

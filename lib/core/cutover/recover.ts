@@ -4,13 +4,19 @@ import { stopForDownMigration, beginRollback } from './edges/rollback.ts'
 import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
-import { hasReturned, trackFailedRollback } from './edges/failed-rollback.ts'
+import {
+  hasReturned,
+  isOtherServing,
+  overlaps,
+  trackFailedRollback
+} from './edges/failed-rollback.ts'
 import { isRestartOp, isBefore, interruptedChecksMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { restartLiveSlot } from './edges/previous-version-test.ts'
 import { commit, finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, SlotName, CutoverState } from './state.ts'
 import { isUp, otherSlot, StepBuilder, type Step, slotHolding } from './step-builder.ts'
+import { failedRollbackOf } from './failure-state.ts'
 import { isCompleted } from './failure-blame.ts'
 
 /** The stored state and running processes found at daemon startup. */
@@ -152,6 +158,12 @@ function recoverStuck(step: StepBuilder, op: Op): void {
     hasReturned(step.state) ? (op.from?.release ?? '') : op.release
   )
   if (other === null || slotHolding(step.state, pointer?.release ?? '') !== null) return
+  if (
+    other === step.state.routed &&
+    overlaps(step.state, op) &&
+    isUp(step.state.slots[other]?.status)
+  )
+    return step.set({ live: otherSlot(other) })
   step.set({ live: other })
   restartLiveSlot(step)
 }
@@ -303,7 +315,9 @@ function stopStrayProcesses(step: StepBuilder): void {
   }
   // No later edge stops the second process, and the last daemon's command may not have arrived.
   const isOver = op === null || op.state === 'committed' || op.state === 'stuck'
-  if (isOver) step.end(otherSlot(step.state.live), true)
+  // After a failed rollback, the other version may be the only one that answers requests.
+  const isNeeded = failedRollbackOf(step.state) !== null && isOtherServing(step.state)
+  if (isOver && !isNeeded) step.end(otherSlot(step.state.live), true)
 }
 
 function isWarm(step: StepBuilder, op: Op): boolean {

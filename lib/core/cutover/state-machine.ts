@@ -19,7 +19,7 @@ import {
   onSealed,
   beginUpgrade
 } from './edges/staging.ts'
-import { continueRollback } from './edges/rollback.ts'
+import { continueRollback, finishIfRecovered } from './edges/rollback.ts'
 import { applySettings, retryWithNewSettings } from './edges/new-settings.ts'
 import { onSwitchFailed, onVersionSwitched } from './edges/failed-rollback.ts'
 import { onGroupEvent } from './edges/group-events.ts'
@@ -44,7 +44,8 @@ import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
 import type { UnquarantineLine } from '../records/journal-line.ts'
 import { onProcessFinding } from './edges/process-finding.ts'
 import { trackHealth } from './health-period.ts'
-import { watchOldVersion, endOldVersionTest } from './edges/suspected-failure.ts'
+import { endRequestedWaits, endWaitsFor, endWaitsOnAbort } from './edges/end-waits.ts'
+import { watchOldVersion } from './edges/suspected-failure.ts'
 
 /**
  * The cutover state machine's pure transition function. Returns the new state, the journal lines to
@@ -57,6 +58,7 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
   if (!handle(builder, event)) return { ...builder.result(true), state }
   trackHealth(builder)
   watchOldVersion(builder)
+  endRequestedWaits(builder)
   return builder.result(false)
 }
 
@@ -155,8 +157,10 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
   // Never append to an unusable journal. `floor` is allowed because it is not journaled.
   if (builder.state.fault !== null && event.tag !== 'floor') return false
   switch (event.tag) {
-    case 'halted':
-      return onHalted(builder, event.release, event.why)
+    case 'halted': {
+      const isStopped = onHalted(builder, event.release, event.why)
+      return (event.why === 'aborted' && endWaitsOnAbort(builder, event.release)) || isStopped
+    }
     case 'fleet-rollback':
       return scheduleRollback(builder, event)
     case 'resume':
@@ -192,8 +196,8 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'apply': {
       // The operator is assumed to have fixed the cause of a `host` quarantine.
       const isLifted = lift(builder, lifted(builder.state, event.release, 'host', 'operator'))
-      const isTestEnded = endOldVersionTest(builder, event.release)
-      return preInstall.unblock(builder, event.release) || isLifted || isTestEnded
+      const isWaitEnded = endWaitsFor(builder, event.release)
+      return preInstall.unblock(builder, event.release) || isLifted || isWaitEnded
     }
     case 'retry': {
       // A repair, such as freed disk space, lifts a `host` quarantine before its scheduled retry.
@@ -223,8 +227,10 @@ function onFlipped(builder: StepBuilder, seq: number): boolean {
   if (op?.next?.seq !== seq) return false
   if (op.state === 'cutover') (op.restarts ? beginTrial : beginParamsTrial)(builder)
   else if (op.state === 'committed') finishCommit(builder)
-  else if (op.state === 'stuck') onVersionSwitched(builder, op)
-  else {
+  else if (op.state === 'stuck') {
+    onVersionSwitched(builder, op)
+    finishIfRecovered(builder)
+  } else {
     assert(op.state === 'back', 'only a handover, commit or rollback writes a pointer')
     builder.set({ pointer: op.next, op: { ...op, next: null, deadline: null } })
     if (!restoreParams(builder)) continueRollback(builder)

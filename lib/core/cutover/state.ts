@@ -8,6 +8,7 @@
  * - A flip replaces the pointer atomically, like the commit of a transaction. Before the flip, an
  *   op can simply be dropped. After the flip, the op must finish its trial or roll back.
  */
+import type { Decision } from '../blame/blame.ts'
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { FailedAttempt, FailedRollback, Failure } from './failure-state.ts'
@@ -191,6 +192,12 @@ export interface HealthPeriod {
   readonly sinceMs: number
 }
 
+/** A row of the table of blame, and the release that it was about. */
+export interface ReleaseDecision {
+  readonly release: ReleaseName
+  readonly row: Decision
+}
+
 /** The complete, immutable state; `step` returns a new one. */
 export interface CutoverState {
   readonly pointer: Pointer | null
@@ -232,6 +239,10 @@ export interface CutoverState {
   readonly failedAttempt: FailedAttempt | null
   /** How the last failed rollback ended, until a version is committed or back. Not journaled. */
   readonly lastFailedRollback: FailedRollback | null
+  /** The last release whose command began while the old version served. Not journaled. */
+  readonly migration: { readonly release: ReleaseName; readonly isDone: boolean } | null
+  /** The last row of the table of blame that was carried out, until the app works. Not journaled. */
+  readonly lastDecision: ReleaseDecision | null
   /** Null unless the app is under `maxUnavailable`. Not journaled; set after each start. */
   readonly group: GroupFacts | null
   /** Not journaled. */

@@ -3,12 +3,17 @@ import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import { edgeNumbers, type EdgeName } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
-import { isRestartOp, isSettingsHandover, needsPreInstallCheck } from './edges/operation.ts'
+import {
+  isBefore,
+  isRestartOp,
+  isSettingsHandover,
+  needsPreInstallCheck
+} from './edges/operation.ts'
 import type { Decision } from '../blame/blame.ts'
 import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
-import type { Op, Slot, SlotName, CutoverState } from './state.ts'
+import type { Op, ReleaseDecision, Slot, SlotName, CutoverState } from './state.ts'
 import { withInstalledFailure, type InstalledFailure } from './failure-state.ts'
 
 /** The result of one event. Persist `lines` before executing `commands`. */
@@ -17,7 +22,7 @@ export interface Step {
   readonly lines: readonly JournalDraft[]
   readonly commands: readonly Command[]
   /** The rows of the table of blame that the step has carried out, in order. */
-  readonly decisions: readonly Decision[]
+  readonly decisions: readonly ReleaseDecision[]
   /** The event matched no edge and changed nothing. */
   readonly ignored: boolean
 }
@@ -37,7 +42,7 @@ export class StepBuilder {
   state: CutoverState
   readonly #lines: JournalDraft[] = []
   readonly #commands: Command[] = []
-  readonly #decisions: Decision[] = []
+  readonly #decisions: ReleaseDecision[] = []
 
   constructor(state: CutoverState, nowMs: number) {
     this.state = state
@@ -50,8 +55,9 @@ export class StepBuilder {
   }
 
   /** Records the row that the step carries out, and returns it. */
-  follow<Answer extends Decision>(row: Answer): Answer {
-    this.#decisions.push(row)
+  follow<Answer extends Decision>(row: Answer, release = releaseInQuestion(this.state)): Answer {
+    this.#decisions.push({ release, row })
+    this.set({ lastDecision: { release, row } })
     return row
   }
 
@@ -195,6 +201,11 @@ export class StepBuilder {
     const again = isRestartOp(op) ? { again: true as const } : {}
     this.command({ tag: 'report', op: op.op, release, result, why, reason, verdicts, ...again })
   }
+}
+
+/** The release that is being installed or rolled back, or else the installed one. */
+function releaseInQuestion({ op, pointer }: CutoverState): ReleaseName {
+  return op !== null && !isBefore(op.state, 'cutover') ? op.release : (pointer?.release ?? '')
 }
 
 /** Whether a shadow or state copy may exist and need cleanup. */

@@ -1,5 +1,6 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
 import { mayRestart } from '../../core/cutover/edges/baseline-restart.ts'
+import { awaitsAbort } from '../../core/cutover/edges/end-waits.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import type { Event } from '../../core/cutover/events.ts'
@@ -104,7 +105,7 @@ function haltEvents(
     const why = refusals(trustState, id).aborted.length > 0 ? 'aborted' : 'halted'
     const isOp = state.op?.release === release && !isRestartOp(state.op)
     const hasEffect = isOp
-      ? isStoppable(state)
+      ? isStoppable(state) || (why === 'aborted' && awaitsAbort(state, release))
       : !isQuarantined(state, release, 'fleet') && state.pointer?.release !== release
     if (hasEffect) events.push({ tag: 'halted', release, why })
   }

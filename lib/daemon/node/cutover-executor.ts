@@ -236,6 +236,7 @@ export class CutoverExecutor {
     const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf, isEarly })
     // A single write: a crash between the two would leave a canary that never reports.
     await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
+    this.#logDecisions(next)
     this.#state = next.state
     this.#persisted = after
     for (const line of next.lines) {
@@ -249,6 +250,19 @@ export class CutoverExecutor {
       if (command.tag === 'gc') await this.#pruneCores(command.keep)
     }
     onChange()
+  }
+
+  /** A row that decides again and again, as at each exit in an outage, is logged once. */
+  #logDecisions({ decisions }: Step): void {
+    let last = this.#state.lastDecision
+    for (const decision of decisions) {
+      const { release, row } = decision
+      if (last?.row !== row || last.release !== release) {
+        const { name, action, explanation: text } = row
+        this.#deps.ports.log('blame', { release, row: name, action, text })
+      }
+      last = decision
+    }
   }
 
   /** Executes the commands that the deployer does not handle. */

@@ -28,6 +28,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   shadowed: ({ release, shadow, inconclusive, why }) =>
     `${shortId(release)} shadow ${inconclusive === true ? 'run cannot test it' : shadowOutcome(String(shadow), false)}${why ? `: ${why}` : ''}`,
   analysis: ({ release, text }) => `${shortId(release)} analysis: ${text}`,
+  blame: ({ release, text }) => `${shortId(release)}: ${text}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
   over: ({ code }) => `${code} cleared`,
   'app-exited': ({ code, signal, isPlanned }) =>

@@ -55,6 +55,7 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
   const head = [
     escapeText(view.sentence),
     ...(view.analysis ? [`analysis: ${escapeText(view.analysis.text)}`] : []),
+    ...(view.decision ? [`decision: ${escapeText(view.decision.text)}`] : []),
     ...next,
     ...(params == null ? [] : formatParamChanges(params))
   ]

@@ -1,16 +1,18 @@
 /**
  * After a rollback whose old version cannot start, the node returns to the version that ran. The
  * new version may have converted the data, for example. Both may also fail because of an outage, so
- * the node alternates between them, less and less often, until one serves. The op stays `stuck`.
+ * the node alternates between them until one is healthy. Where they can overlap, a version that
+ * answers requests keeps its traffic meanwhile. The op stays `stuck`.
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { decide } from '../../blame/blame.ts'
-import { failedRollbackRows } from '../../blame/other-rows.ts'
+import { failedRollbackRows, outgoingRows } from '../../blame/other-rows.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
-import type { CutoverState, Op } from '../state.ts'
+import { mayHaveBrokenOld } from '../failure-blame.ts'
+import type { CutoverState, Op, SlotName } from '../state.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { ensureServing } from './handover.ts'
@@ -20,11 +22,15 @@ import { failedRollbackOf, type FailedRollback } from '../failure-state.ts'
 
 /** A single exit may have a temporary cause, such as a lock that was not free yet. */
 const exitsMax = 3
+/** Between attempts to leave a healthy release, and between the switches of a cluster's member. */
 export const switchBackoff = { leastMs: 30 * SECOND, mostMs: 30 * MINUTE }
 /** How long the version that the node has returned to must serve before anything follows. */
 const provenMs = MINUTE
-/** Two versions that run and fail their probes probably wait for the same service. */
-const unreadyMs = 5 * MINUTE
+/**
+ * How long a version that fails stays installed. The other one may work once an outage has ended.
+ * Each restart of a member prolongs its cluster's outage.
+ */
+const failingMs = { alone: MINUTE, member: 5 * MINUTE }
 /** Between attempts to roll back while the next release is staged. */
 const stagedDelayMs = 10 * MINUTE
 
@@ -35,6 +41,8 @@ const whileServing: ReadonlySet<Reason | null> = new Set([
   'suspected-regression'
 ])
 const whileRunning: ReadonlySet<Reason | null> = new Set(['health', 'start-timeout', 'pause'])
+
+const whileKilled: ReadonlySet<Reason | null> = new Set(['watchdog', 'over-limit', 'neighbour'])
 
 export const returnedText =
   'the rollback failed: the previous version could not start, so the node has returned to this one'
@@ -74,13 +82,38 @@ export function mayReturnTo(reason: Reason | null): boolean {
 /** `exit` is null unless the live process has just exited. */
 function judgeReturn(
   reason: Reason | null,
-  exit: { readonly event: SlotEvent; readonly wasServing: boolean } | null
+  exit: {
+    readonly state: CutoverState
+    readonly event: SlotEvent
+    readonly wasServing: boolean
+  } | null
 ): (typeof failedRollbackRows)[number] {
   return decide(failedRollbackRows, {
     isByOperator: reason === 'operator',
+    mayWaitForService: exit !== null && (exit.state.group !== null || !hasReturned(exit.state)),
     loggedConnectionError: exit !== null && 'loggedConnectionError' in exit.event,
     wasServing: exit?.wasServing === true
   })
+}
+
+/** Whether the version in `slot` keeps its traffic while the other version starts. */
+export function keepsServing(state: CutoverState, op: Op, slot: SlotName): boolean {
+  const { release, status } = state.slots[slot] ?? {}
+  const reason = release === op.release ? op.reason : null
+  const isAnswering = status === 'bad' && state.routed === slot
+  const { action } = decide(outgoingRows, {
+    probe: status === 'healthy' ? 'passes' : isAnswering ? 'fails' : 'none',
+    overlaps: overlaps(state, op) && !isRestartOp(op),
+    isRejected: reason === 'operator' || reason === 'aborted',
+    isKilled: whileKilled.has(reason)
+  })
+  return action === 'serve'
+}
+
+/** Whether the version that is not installed still answers requests. */
+export function isOtherServing({ slots, live, routed }: CutoverState): boolean {
+  const status = slots[otherSlot(live)]?.status
+  return status === 'healthy' || (isUp(status) && routed === otherSlot(live))
 }
 
 /** When a release that could not be rolled back has recovered for long enough to repeat its trial. */
@@ -104,41 +137,53 @@ export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
     wasCommitted ||
     op.tries > 0 ||
     op.hasServed === true ||
+    mayHaveBrokenOld(step.state, release) ||
     whileServing.has(reason) ||
     whileRunning.has(reason)
   const hasLeft = op.from !== null && !isRestartOp(op) && pointer?.release !== release
   if (!(hasLeft && hasRun && mayReturnTo(reason)) && !hasReturned(step.state)) return false
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
-  const counts = { switches: 0, exits: 0, hasFailed: false }
+  const counts = { switches: 0, exits: 0, hasFailed: false, isRequested: false }
   step.failure({ kind: 'rollback-failed', release, dueMs, isRepeat, ...counts })
   return true
 }
 
 /** Notes an event of the live slot. Returns true if nothing else may react to it. */
 export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
-  const { op, slots, live } = step.state
-  const failed = failedRollbackOf(step.state)
+  const { state, nowMs } = step
+  const { op, group } = state
+  const failed = failedRollbackOf(state)
   if (op === null || failed === null || 'isPlanned' in event) return false
   if (op.next !== null) return true
-  const isOtherServing = slots[otherSlot(live)]?.status === 'healthy'
-  const isUrgent = !hasReturned(step.state) && (isOtherServing || whileServing.has(op.reason))
-  if (event.tag === 'healthy') update(step, { exits: 0, dueMs: step.nowMs + provenMs })
+  const isReplaceable = isOtherServing(state)
+  const isUrgent = isReplaceable || (!hasReturned(state) && whileServing.has(op.reason))
+  const limitMs = nowMs + (isUrgent ? 0 : failingMs[group === null ? 'alone' : 'member'])
+  if (event.tag === 'healthy') updateFailedRollback(step, { exits: 0, dueMs: nowMs + provenMs })
   if (event.tag === 'start-timeout' || event.tag === 'unhealthy') {
-    const dueMs = Math.max(failed.dueMs, step.nowMs + (isUrgent ? 0 : unreadyMs))
-    update(step, { hasFailed: true, dueMs })
-    return isOtherServing
+    const dueMs = group === null ? limitMs : Math.max(failed.dueMs, limitMs)
+    updateFailedRollback(step, { hasFailed: true, dueMs })
+    step.follow(judgeReturn(op.reason, null))
+    return isReplaceable
   }
   if (event.tag !== 'exited' && event.tag !== 'start-failed') return false
-  const row = judgeReturn(op.reason, { event, wasServing: isUrgent })
-  const exits = row.action === 'keep' ? 0 : failed.exits + 1
-  if (row.action === 'keep') step.follow(row)
-  update(step, { hasFailed: true, exits })
-  const isDue = !hasReturned(step.state) || step.nowMs >= failed.dueMs
-  if (exits < exitsMax || !isDue || !maySwitch(step.state, op)) return false
-  if (!hasReturned(step.state)) step.follow(row)
+  const row = step.follow(judgeReturn(op.reason, { state, event, wasServing: isUrgent }))
+  // After an outage, the restarts are up to a minute apart, so two other exits must be enough.
+  const exits = row.action === 'keep' ? Number(group === null) : failed.exits + 1
+  const dueMs = group === null ? Math.min(failed.dueMs, limitMs) : failed.dueMs
+  updateFailedRollback(step, { hasFailed: true, exits, dueMs })
+  const isDue = !hasReturned(state) || nowMs >= dueMs
+  if (exits < exitsMax || !isDue || !maySwitch(state, op)) return false
   switchVersion(step, op)
   return true
+}
+
+/** Notes an event of the version that is not installed. If it has exited, its traffic moves. */
+export function onStuckOtherSlotEvent(step: StepBuilder, { slot, tag }: SlotEvent): void {
+  const { op, routed, slots, live } = step.state
+  if (op?.state !== 'stuck' || routed !== slot || (tag !== 'exited' && tag !== 'ended')) return
+  step.end(slot, false)
+  step.route(slots[live]?.status === 'bad' ? live : null)
 }
 
 /** What follows for a process that keeps running, and when. An exit is handled as it happens. */
@@ -151,8 +196,11 @@ export function nextStuckStep(
   const { status, isServing } = versionHealth(state)
   const atMs = failed.dueMs
   const isFinal = isBlamed(op) && op.reason !== 'baseline-bad'
-  if (status === 'working' && hasReturned(state) && !isFinal && !failed.isRepeat)
-    return { action: 'trial', atMs }
+  if (status === 'working' && hasReturned(state)) {
+    if (failed.isRequested && state.scheduledRollback === null)
+      return { action: 'trial', atMs: Math.min(atMs, state.healthPeriod?.sinceMs ?? atMs) }
+    if (!isFinal && !failed.isRepeat) return { action: 'trial', atMs }
+  }
   const isWanted = isServing
     ? // The rollback is repeated if that causes no downtime, or if it failed during an outage.
       group === null && hasReturned(state) && (overlaps(state, op) || failed.hasFailed)
@@ -182,6 +230,16 @@ export function isSwitchingVersions(state: CutoverState): boolean {
   )
 }
 
+/** Switches without waiting, unless that needs the verdict of a cluster. Returns whether it does. */
+export function switchNow(step: StepBuilder): boolean {
+  const { op, group } = step.state
+  if (op?.next !== null || failedRollbackOf(step.state) === null) return false
+  updateFailedRollback(step, { dueMs: step.nowMs })
+  if (group !== null || !maySwitch(step.state, op)) return false
+  switchVersion(step, op)
+  return true
+}
+
 /** Writes the pointer of the other version. */
 export function switchVersion(step: StepBuilder, op: Op): void {
   const { release, gen, from, back } = op
@@ -205,16 +263,21 @@ export function onVersionSwitched(step: StepBuilder, op: Op): void {
   const scheduledRollback = isFleet ? { release, atMs: null, why } : null
   step.set({ pointer, scheduledRollback, group: group && { ...group, verdict: 'open' } })
   step.edge('rollbackFailed', { ...op, next: null })
-  const switches = (failedRollbackOf(step.state)?.switches ?? 0) + Number(isReturn)
-  const dueMs = step.nowMs + (isReturn ? backoffMs(switches, switchBackoff) : 0)
-  update(step, { switches, dueMs, exits: 0, hasFailed: false })
-  if (isReturn) step.command({ tag: 'alarm', what: 'returned', release })
   const other = otherSlot(live)
+  const switches = (failedRollbackOf(step.state)?.switches ?? 0) + Number(isReturn)
+  const isHealthy = slots[other]?.status === 'healthy'
+  const longestMs = isHealthy || group !== null ? Infinity : failingMs.alone
+  const stayMs = isReturn
+    ? Math.min(longestMs, backoffMs(switches, switchBackoff))
+    : Number(isUp(slots[other]?.status)) * failingMs.alone
+  updateFailedRollback(step, { switches, dueMs: step.nowMs + stayMs, exits: 0, hasFailed: false })
+  if (isReturn && (switches === 1 || longestMs === Infinity))
+    step.command({ tag: 'alarm', what: 'returned', release })
   if (isUp(slots[other]?.status)) {
     restartLiveSlot(step)
     step.set({ live: other })
     step.command({ tag: 'keep', slot: other, restart: true })
-  } else if (!isReturn && slots[live]?.status === 'healthy' && overlaps(step.state, op))
+  } else if (keepsServing(step.state, op, live) && overlaps(step.state, op))
     step.set({ live: other })
   else if (slots[live]?.release !== pointer?.release) {
     step.route(null)
@@ -226,7 +289,7 @@ export function onVersionSwitched(step: StepBuilder, op: Op): void {
 /** The pointer could not be written, so the installed version goes on. */
 export function onSwitchFailed(step: StepBuilder, op: Op): void {
   step.edge('updateOp', { ...op, next: null })
-  update(step, { exits: 0, dueMs: step.nowMs + MINUTE })
+  updateFailedRollback(step, { exits: 0, dueMs: step.nowMs + MINUTE })
   ensureServing(step)
 }
 
@@ -239,7 +302,7 @@ function maySwitch(state: CutoverState, op: Op): boolean {
   return op.gen === op.from.gen && !noRollbackTo.includes(op.from.release)
 }
 
-function overlaps(state: CutoverState, op: Op): boolean {
+export function overlaps(state: CutoverState, op: Op): boolean {
   return (op.handover ?? state.handover) === 'overlap'
 }
 
@@ -249,7 +312,7 @@ export function forgetFailedRollback(step: StepBuilder): void {
   step.set({ lastFailedRollback: null })
 }
 
-function update(step: StepBuilder, changes: Partial<FailedRollback>): void {
+export function updateFailedRollback(step: StepBuilder, changes: Partial<FailedRollback>): void {
   const failed = failedRollbackOf(step.state)
   if (failed !== null) step.failure({ ...failed, ...changes })
 }

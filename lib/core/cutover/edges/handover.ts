@@ -7,7 +7,7 @@ import type { Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
 import { isRestartOp, isSettingsHandover } from './operation.ts'
 import { nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
-import { isProcessFailure } from '../failure-blame.ts'
+import { isProcessFailure, mayHaveBrokenOld } from '../failure-blame.ts'
 import { testOldVersion } from './suspected-failure.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
@@ -39,7 +39,8 @@ export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boo
   const op: Op =
     isMemoryLow && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
   const status = op.from === null ? null : (slots[live]?.status ?? 'down')
-  const baselineBad = status === 'bad' || status === 'down'
+  const baselineBad =
+    (status === 'bad' || status === 'down') && !mayHaveBrokenOld(step.state, op.release)
   const reason = baselineBad ? 'baseline-bad' : null
   const fresh = { restarts: true, starts: 0, deadline: null, isQuiesced: false }
   const slot = isRestartOp(op) ? otherSlot(live) : null

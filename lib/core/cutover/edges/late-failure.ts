@@ -34,6 +34,8 @@ import { lateFailureOf, type LateFailure } from '../failure-state.ts'
 const badHealthMs = 30 * SECOND
 /** A crash loop is over once the app has been healthy for this long. */
 const recoveryMs = MINUTE
+/** After a completion every node tests in an outage, so the tests become rarer. */
+const retestMs = MINUTE
 const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 
 /** Records a failure or recovery of the installed release's process. */
@@ -103,8 +105,9 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   // Wait for the slot that the previous version needs, and for a fix that may be about to take it.
   const isUpgradeDue = state.op?.turn === 'upgrade'
   if (state.slots[otherSlot(state.live)] !== null || isUpgradeDue) return null
-  if (phase === 'both-fail') return phaseMs + backoffMs(sharedFailures, retestBackoff)
-  return phaseMs + (lateFailure.isCrashLoop ? 0 : badHealthMs)
+  if (phase === 'both-fail')
+    return phaseMs + (isCompleted(state) ? backoffMs(sharedFailures, retestBackoff) : retestMs)
+  return phaseMs + (lateFailure.isCrashLoop && lateFailure.hasYielded !== true ? 0 : badHealthMs)
 }
 
 /** How long the previous version must stay healthy while the release does not recover. */
@@ -215,4 +218,5 @@ function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState)
 function clear(step: StepBuilder): void {
   stopTest(step)
   step.failure(null)
+  step.set({ lastDecision: null })
 }

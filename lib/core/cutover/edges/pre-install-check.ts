@@ -6,6 +6,8 @@ import { isRepairable, type Reason } from '../failure-reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'
 import { bothUseControlStream, beginHandover } from './handover.ts'
 import { isRestartOp, needsPreInstallCheck } from './operation.ts'
+import { yieldToUpgrade } from './previous-version-test.ts'
+import { versionHealth } from '../version-health.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** Delay before a blocked release is retried. */
@@ -25,7 +27,7 @@ export function beginTurn(
   if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
   // As in tableflip, never start an upgrade while an old process is still draining.
   const free = pointer === null ? slots[live] === null : slots[otherSlot(live)] === null
-  if (!free && kind === 'upgrade') return false
+  if (!free && kind === 'upgrade') return yieldToUpgrade(step)
   const checkAttempts = op.checkAttempts + 1
   // A migration is always tested on fresh state, and a check that blocked is tried again.
   const isChecked =
@@ -81,9 +83,15 @@ function proceedToHandover(
   { isMemoryLow = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
   const { release, gen, restarts } = op
-  if (!needsReleaseCommand || !restarts || gen === null || isRestartOp(op)) {
+  const { migration, failedAttempt } = step.state
+  const { isServing } = versionHealth(step.state)
+  const known = migration?.release === release ? migration : null
+  // In a retry during an outage, the command would only fail.
+  const isDone = known?.isDone === true && failedAttempt?.release === release && !isServing
+  if (!needsReleaseCommand || isDone || !restarts || gen === null || isRestartOp(op)) {
     return beginHandover(step, op, isMemoryLow)
   }
+  if (isServing) step.set({ migration: known ?? { release, isDone: false } })
   step.command({ tag: 'release-command', op: op.op, release, gen })
   return true
 }
@@ -92,6 +100,8 @@ function proceedToHandover(
 export function onReleaseCommandDone(step: StepBuilder, opNumber: number): boolean {
   const op = matchingOp(step, opNumber, ['waiting', 'checked'])
   if (op?.turn !== 'upgrade') return false
+  const { release } = op
+  if (step.state.migration?.release === release) step.set({ migration: { release, isDone: true } })
   step.command({ tag: 'confirm', op: op.op, release: op.release })
   return true
 }

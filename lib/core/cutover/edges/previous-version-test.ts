@@ -55,6 +55,15 @@ export function stopTest(step: StepBuilder): void {
   enterPhase(step, 'observing')
 }
 
+/** Frees the second slot for an upgrade whose turn has come. False if no test holds it. */
+export function yieldToUpgrade(step: StepBuilder): boolean {
+  // An upgrade that never begins must not prevent every test.
+  if (!isTesting(step.state) || lateFailureOf(step.state)?.hasYielded === true) return false
+  stopTest(step)
+  updateLateFailure(step, { hasYielded: true })
+  return true
+}
+
 /** Keeps restarting the release for as long as this failure lasts. */
 export function excuseRelease(step: StepBuilder, excuse: LateFailure['excuse']): void {
   stopTest(step)

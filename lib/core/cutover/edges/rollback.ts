@@ -7,6 +7,8 @@ import type { Op, Slot, SlotName } from '../state.ts'
 import {
   forgetFailedRollback,
   isBlamed,
+  isOtherServing,
+  keepsServing,
   neverLeftRelease,
   onStuckSlotEvent,
   trackFailedRollback,
@@ -106,19 +108,20 @@ function switchToOld(step: StepBuilder, slot: SlotName): void {
   const { op } = step.state
   const old = step.state.slots[otherSlot(slot)]
   const isExclusive = (op?.handover ?? step.state.handover) === 'exclusive'
+  const servesOn = op !== null && !isRestartOp(op) && keepsServing(step.state, op, slot)
   if (old?.status === 'released') {
     step.set({ live: otherSlot(slot) })
     // The old process can reacquire the lock only after the new one has exited.
     if (isExclusive && isUp(step.state.slots[slot]?.status)) step.end(slot, false)
     else if (!isExclusive || step.state.slots[slot]?.status !== 'ending')
       step.resume(otherSlot(slot))
-  } else if (old?.status === 'healthy' || old?.status === 'bad') {
+  } else if (old?.status === 'healthy' || (old?.status === 'bad' && !servesOn)) {
     // Restore service first; the pointer is written afterwards.
     step.set({ live: otherSlot(slot) })
     step.route(otherSlot(slot))
-  } else {
+  } else if (old?.status !== 'bad') {
     if (old !== null && old.status !== 'taking') step.end(otherSlot(slot), false)
-    if (step.state.slots[slot]?.status !== 'healthy') step.route(null)
+    if (!servesOn && step.state.slots[slot]?.status !== 'healthy') step.route(null)
   }
 }
 
@@ -183,6 +186,7 @@ export function onRollbackSlotEvent(
   const isOld = op.slot === null ? before.release === op.from?.release : name !== op.slot
   const isCold = op.next === null && before.status === 'starting'
   const fails = event.tag === 'exited' || event.tag.startsWith('start-') // never served
+  if (!isOld && event.tag === 'exited' && step.state.routed === name) step.route(null)
   if (isOld && isCold && (fails || event.tag === 'unhealthy')) onOldVersionFailed(step, event)
   else if (isOld && event.tag === 'takeover-timeout') step.end(name, false)
   else continueRollback(step)
@@ -199,6 +203,8 @@ export function continueRollback(step: StepBuilder): void {
   if (old !== null && old.release !== op.from.release) return
   const isExclusive = (op.handover ?? step.state.handover) === 'exclusive'
   if (old?.status === 'healthy') finishRollback(step, otherSlot(slot))
+  else if (old?.status === 'bad' && !isRestartOp(op))
+    onOldVersionFailed(step, { tag: 'unhealthy', slot: otherSlot(slot) })
   else if (old === null || old.status === 'down' || old.status === 'released') {
     if (isExclusive && outgoing !== null && outgoing.status !== 'down') {
       step.route(null)
@@ -227,8 +233,19 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
   // The release has run at an earlier attempt, whose counters still apply.
   if (!mayReturn && isRepeat) step.failure(step.state.lastFailedRollback)
   // In a handover that overlaps, the new version serves on until the old one does.
-  if (!mayReturn || step.state.slots[slot]?.status !== 'healthy') step.end(slot, false)
+  if (!mayReturn || !keepsServing(step.state, op, slot)) step.end(slot, false)
   onStuckSlotEvent(step, event)
+  // Connections must not wait for a version that runs, however it fares with its probe.
+  const isRunning = step.state.slots[otherSlot(slot)]?.status === 'bad'
+  if (isRunning && step.state.group === null && !isOtherServing(step.state))
+    step.route(otherSlot(slot))
+}
+
+/** A stuck op has switched to an old version that had recovered beside the release. */
+export function finishIfRecovered(step: StepBuilder): void {
+  const { op, slots, live } = step.state
+  const slot = slots[live]
+  if (slot?.status === 'healthy' && slot.release === op?.from?.release) finishRollback(step, live)
 }
 
 /** Asks the table again about a release that could not be rolled back, and still fails. */

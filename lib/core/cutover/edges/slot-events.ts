@@ -6,11 +6,11 @@ import { defaultBackoff, recentExits, recordExit } from '../restart-backoff.ts'
 import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
-import { onStuckSlotEvent } from './failed-rollback.ts'
+import { hasReturned, onStuckOtherSlotEvent, onStuckSlotEvent } from './failed-rollback.ts'
 import { endHeldFailure } from './held-failure.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
 import { awaitRecovery, onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
-import type { StepBuilder } from '../step-builder.ts'
+import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { testInsteadOfRestart, trackLateFailure, endTrialForTest } from './late-failure.ts'
 import { onPreviousVersionEvent } from './previous-version-test.ts'
 
@@ -36,11 +36,13 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   else if (op?.state === 'back') onRollbackSlotEvent(step, before, name, event)
   else if (name !== live) {
     onPreviousVersionEvent(step, event)
+    onStuckOtherSlotEvent(step, event)
     if (step.state.slots[name]?.status === 'down') step.slot(name, null)
     // The live process can now start, or reacquire its lock.
     if (step.state.slots[name] === null && isLiveWaiting(step)) ensureServing(step)
   } else if (op?.state === 'stuck' && isServing(event)) {
     step.route(name)
+    if (hasReturned(step.state)) step.end(otherSlot(name), true)
     if (before.release === op.from?.release) finishRollback(step, name)
     else if (isRepairable(op.reason) || op.isReconfigured === true) resumeAfterRepair(step, op)
     else if (op.from === null) awaitRecovery(step, op)

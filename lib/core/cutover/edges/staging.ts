@@ -8,7 +8,7 @@ import type { HandoverPlan } from '../state.ts'
 import { onRestartPrepared } from './baseline-restart.ts'
 import { opDefaults, isRestartOp, isBefore } from './operation.ts'
 import { onDownMigrated, onDownMigrationFailed } from './rollback.ts'
-import { isSwitchingVersions } from './failed-rollback.ts'
+import { isOtherServing, isSwitchingVersions, switchNow } from './failed-rollback.ts'
 import { abortHandover, proposePointer } from './handover.ts'
 import { onCheckFailed, isPreparingHandover } from './pre-install-check.ts'
 import { versionsInUse, type StepBuilder } from '../step-builder.ts'
@@ -22,8 +22,11 @@ const downloadsMax = 4
 export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: string): boolean {
   const { op, pointer, lastOp, fault } = step.state
   if (fault !== null || !KINDS.includes(kind)) return false
-  if (op !== null && (op.state !== 'stuck' || isSwitchingVersions(step.state))) return false
+  if (op !== null && op.state !== 'stuck') return false
   if (pointer?.release === release || isQuarantined(step.state, release)) return false
+  // The node settles on the version that answers requests, and the caller repeats the event.
+  if (isSwitchingVersions(step.state))
+    return op?.release !== release && isOtherServing(step.state) && switchNow(step)
   if (op !== null) step.edge('resolveStuck', null)
   // If the next release fails, the node must not fall back to the release that its operator rejected.
   if (op?.reason === 'operator' && op.release !== release && op.release !== pointer?.release)

@@ -13,6 +13,7 @@ import {
   attemptsMax,
   blameFailure,
   isProcessFailure,
+  mayHaveBrokenOld,
   signalOf,
   whereItWorked
 } from '../failure-blame.ts'
@@ -36,7 +37,9 @@ const observationMs = { afterExit: 10 * SECOND, afterProbe: 20 * SECOND, most: 5
 /** A version must outlive the run that failed by this factor. */
 const runMargin = 1.25
 const secondAttemptMaxMs = 30 * MINUTE
-/** The release's migration may be why the old version fails, so the release is tried now and then. */
+/** After a release command, the release may be the only version that can work. */
+const afterMigrationMs = MINUTE
+/** An app can also migrate at its start. But the release may be causing the outage, so it waits longer. */
 const outageBackoff = { leastMs: 10 * MINUTE, mostMs: 2 * HOUR }
 
 /** Records how a release has failed, while its process is still known. */
@@ -118,7 +121,8 @@ function needsObservation(step: StepBuilder, { release, process }: FailedAttempt
 }
 
 function judge(step: StepBuilder, failure: FailedAttempt, hasFailed: boolean): ProcessRow {
-  return step.follow(blameFailure(step.state, { tag: 'old-version-observed', failure, hasFailed }))
+  const row = blameFailure(step.state, { tag: 'old-version-observed', failure, hasFailed })
+  return step.follow(row, failure.release)
 }
 
 /** Call it after each event. A single crash of the old version only prolongs its observation. */
@@ -144,6 +148,7 @@ export function suspicionDeadlineMs(state: CutoverState): number | null {
   const check = oldVersionCheckOf(state)
   if (check !== null) {
     if (period?.isWorking === true) return Math.max(check.sinceMs, period.sinceMs) + observeMs
+    if (mayHaveBrokenOld(state, release)) return check.sinceMs + afterMigrationMs
     return reason === 'baseline-bad' ? null : check.sinceMs + backoffMs(attempts, outageBackoff)
   }
   if (period?.release !== release || !period.isWorking || op?.state === 'back' || ageMs === 0)
@@ -167,6 +172,9 @@ export function onSuspicionDeadline(step: StepBuilder): void {
   const hasOldVersionFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
   const { action, fault } = judge(step, attempt, hasOldVersionFailed)
   if (action === 'retry') {
+    // The frequent retries within one outage do not use up the release's attempts.
+    const isSameOutage = healthPeriod?.isWorking !== true && mayHaveBrokenOld(step.state, release)
+    if (isSameOutage) allowRetry(step, { ...attempt, attempts: Math.max(1, attempts - 1) })
     if (fault === 'outage') return
     // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
     step.set({ failedAttempt: attempt })
@@ -177,14 +185,6 @@ export function onSuspicionDeadline(step: StepBuilder): void {
   if (op?.release === release) step.drop('superseded', 'superseded')
   step.quarantine(release, recorded)
   step.report({ ...opDefaults, op: lastOp, release, from: null, verdicts }, 'failed', recorded)
-}
-
-/** An operator who applies the release does not wait for the old version to recover. */
-export function endOldVersionTest(step: StepBuilder, release: string): boolean {
-  const attempt = openSuspicion(step.state)
-  if (attempt?.release !== release || oldVersionCheckOf(step.state) === null) return false
-  allowRetry(step, attempt)
-  return true
 }
 
 /** The failure whose cause is open, until a second attempt has outlived the first. */
@@ -200,7 +200,8 @@ export function forgetAttempt(step: StepBuilder): void {
   endCheck(step, null)
 }
 
-function allowRetry(step: StepBuilder, attempt: FailedAttempt): void {
+/** Ends the check of the old version, and any doubt about the next attempt. */
+export function allowRetry(step: StepBuilder, attempt: FailedAttempt): void {
   endCheck(step, { ...attempt, isRollbackOver: true, ageMs: 0 })
 }
 

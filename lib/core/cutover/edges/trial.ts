@@ -149,7 +149,7 @@ export function commit(step: StepBuilder, edge: 'commit' | 'resolveStuck' = 'com
 export function finishCommit(step: StepBuilder): void {
   const { op, live } = step.state
   assert(op?.state === 'committed' && op.next !== null, 'expected a commit with a proposed pointer')
-  step.set({ pointer: op.next, lastFailedRollback: null })
+  step.set({ pointer: op.next, lastFailedRollback: null, migration: null, lastDecision: null })
   step.edge('finishCommit', null)
   step.command({ tag: 'keep', slot: live, restart: true })
   step.report(op, 'committed', null)

@@ -55,6 +55,8 @@ export interface AnalysisView {
   readonly method: 'baseline' | 'split'
   /** Starts at 1. */
   readonly attempt: number
+  /** The row of the table of blame that this attempt has last carried out, if any. */
+  readonly decidedBy?: string
   /**
    * What regressed: `errors`, `4xx or empty responses`, `unanswered requests`, `p50 latency`,
    * `p95 latency`, `p99 latency`, `metric NAME`, `error output`, `worker activity`, `verify` or

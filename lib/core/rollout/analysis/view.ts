@@ -23,7 +23,7 @@ export function analysisView(
   analysis: Analysis,
   unmeasured: string | null = null
 ): AnalysisView {
-  const { state, method, attempt, signal, route, verification, declared } = analysis
+  const { state, method, attempt, signal, route, verification, declared, decidedBy } = analysis
   const failed = signal === verifySignal ? verification : null
   const hold = holdOf(analysis)
   const before = ratesOf(referenceOf(analysis))
@@ -55,7 +55,8 @@ export function analysisView(
     ...(declared?.peers && {
       peerTest: signal === peerSignal ? ('failed' as const) : declared.peers.state
     }),
-    ...(gaps !== '' && { gaps })
+    ...(gaps !== '' && { gaps }),
+    ...(decidedBy !== undefined && { decidedBy })
   }
   return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
 }

@@ -463,8 +463,8 @@ export class AnalysisController {
     const isServing = view.release === executor.state.pointer?.release
     const wasBlocking = isServing && before?.release === view.release && !!holdOf(before.analysis)
     if (next !== null) await this.#recordFinding(next, view, wasBlocking)
-    const { release, attempt, text } = view
-    events.publish('analysis', { release, state: view.state, attempt, text })
+    const { release, attempt, text, decidedBy: row } = view
+    events.publish('analysis', { release, state: view.state, attempt, text, ...(row && { row }) })
     onChange()
   }
 

@@ -223,6 +223,8 @@ export interface QueuedView {
 export interface WhyView {
   /** This node's canary analysis of the release, if any. */
   readonly analysis?: AnalysisView
+  /** The row of the table of blame that has last decided about the release here, and its sentence. */
+  readonly decision?: { readonly row: string; readonly text: string }
   readonly release: string | null
   readonly label: string
   readonly state: string

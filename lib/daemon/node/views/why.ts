@@ -1,6 +1,7 @@
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import { PPM, SECOND } from '../../../core/base/units.ts'
+import { analysisRows } from '../../../core/blame/analysis-rows.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
 import { reasonCode, describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import type { Op } from '../../../core/cutover/state.ts'
@@ -63,8 +64,21 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
     nextAtMs: isNext ? decision.untilMs : null,
     ...(queued !== null && queued.release !== release && { queued }),
     ...(snapshot.analysis?.release === release && { analysis: snapshot.analysis }),
+    ...decisionView(snapshot, release),
     ...(status === 'waiting' && hintFor(snapshot, first))
   }
+}
+
+/** While the cutover handles a failure, its decision is more recent than that of the analysis. */
+function decisionView(
+  { state, analysis }: NodeSnapshot,
+  release: string
+): Pick<WhyView, 'decision'> {
+  const own = state.lastDecision?.release === release ? state.lastDecision.row : undefined
+  const name = analysis?.release === release ? analysis.decidedBy : undefined
+  const measured = analysisRows.find((row) => row.name === name)
+  const row = state.failure === null ? (measured ?? own) : (own ?? measured)
+  return row === undefined ? {} : { decision: { row: row.name, text: row.explanation } }
 }
 
 function hintFor({ gossip }: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {

@@ -17,6 +17,8 @@ import {
   writePidFile
 } from '../../launcher/pid-files.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import { isWorking } from '../../../core/cutover/version-health.ts'
+import { reportsMissingService } from '../../launcher/measure/missing-service.ts'
 import { stopGroup } from '../../launcher/process-group.ts'
 import { signalGroup } from '../../system/signal-group.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
@@ -62,7 +64,10 @@ export interface OtherCommands {
 type Outcome = Reason | 'abandoned' | null
 
 /** A run that has failed. */
-interface FailedRun extends Pick<ReleaseCommandFacts, 'hasRetriesLeft' | 'mayBeLocked'> {
+interface FailedRun extends Pick<
+  ReleaseCommandFacts,
+  'hasRetriesLeft' | 'mayBeLocked' | 'loggedConnectionError' | 'mayBeOutage'
+> {
   readonly hasExited: boolean
 }
 
@@ -86,6 +91,19 @@ const lockRetry = {
   baseMs: 45 * SECOND,
   perNodeMs: 30 * SECOND,
   maxMs: 5 * MINUTE
+}
+
+/**
+ * A command that cannot reach a service is repeated. If the installed version works meanwhile, the
+ * command may have a wrong address, so it counts as failed after `withoutSignMs`.
+ */
+const outageRetry = { everyMs: 5 * SECOND, withoutSignMs: 2 * MINUTE }
+/** A first install has its own retries, whatever the command prints. */
+const firstInstallRun = {
+  hasExited: true,
+  mayBeLocked: false,
+  loggedConnectionError: false,
+  mayBeOutage: false
 }
 
 /**
@@ -182,7 +200,7 @@ export class ReleaseCommand {
     this.#setPhase('running')
     let reason = op === this.#succeededOp ? null : await this.#attempt(command)
     const judge = (hasRetriesLeft: boolean) =>
-      this.#judge(command, { hasExited: true, hasRetriesLeft, mayBeLocked: false }).action
+      this.#judge(command, { ...firstInstallRun, hasRetriesLeft }).action
     for (const delayMs of firstInstallRetriesMs) {
       if (reason !== 'release-command' || judge(true) !== 'retry-install') break
       await sleep(this.#deps.clock, delayMs, signal)
@@ -273,7 +291,7 @@ export class ReleaseCommand {
     const stop = { signal: 'SIGTERM', graceMs: timeoutMs } as const
     failures.beginAttempt(release)
     log('release-command-started', { release, command: hook.run.join(' ') })
-    const { end, output, isAbandoned } = await this.#repeatWhileContended(
+    const { end, output, isAbandoned } = await this.#repeatWhileExcused(
       { op, release },
       async () => {
         const result = await runners.programOf(app.spec).run(app, hook.run, {
@@ -299,29 +317,42 @@ export class ReleaseCommand {
     return 'release-command'
   }
 
-  /** Only the last run counts. A node that goes first and alone runs the command once. */
-  async #repeatWhileContended(
+  /** Only the last run counts. Without a sign of a lock or an outage, the command runs once. */
+  async #repeatWhileExcused(
     { op, release }: Pick<RunReleaseCommand, 'op' | 'release'>,
     run: () => Promise<CommandResult>
   ): Promise<CommandResult & { readonly isAbandoned?: true }> {
-    const { clock, log } = this.#deps
-    const { everyMs, baseMs, perNodeMs, maxMs } = lockRetry
+    const { clock, log, state } = this.#deps
+    const { baseMs, perNodeMs, maxMs } = lockRetry
     let rivals = this.#fleet.others(release).running
-    for (let firstFailureMs: number | null = null; ;) {
+    let lockedSinceMs: number | null = null
+    let outageSeenMs: number | null = null
+    for (let lastRow = ''; ;) {
       const result = await run()
       const { exit, timedOut } = result.end
       if (exit === 0) return result
+      const nowMs = clock.steadyMs()
       const { running, hasPredecessor } = this.#fleet.others(release)
       rivals = Math.max(rivals, running)
-      firstFailureMs ??= clock.steadyMs()
-      const limitMs = Math.min(baseMs + rivals * perNodeMs, maxMs)
+      lockedSinceMs ??= nowMs
+      outageSeenMs = isWorking(state()) ? (outageSeenMs ?? nowMs) : nowMs
       const failed = {
         hasExited: exit !== null && !timedOut,
-        hasRetriesLeft: clock.steadyMs() - firstFailureMs < limitMs,
-        mayBeLocked: rivals > 0 || hasPredecessor
+        hasRetriesLeft: nowMs - lockedSinceMs < Math.min(baseMs + rivals * perNodeMs, maxMs),
+        mayBeLocked: rivals > 0 || hasPredecessor,
+        loggedConnectionError: reportsMissingService(result.output),
+        mayBeOutage: nowMs - outageSeenMs < outageRetry.withoutSignMs
       }
-      if (this.#judge({ op, release }, failed).action !== 'repeat') return result
-      log('release-command-repeated', { release, exitCode: exit })
+      const { name: row, action, explanation } = this.#judge({ op, release }, failed)
+      // A first install decides about its retries after the failure has been recorded.
+      if (row !== lastRow && state().pointer !== null)
+        log('blame', { release, row, action, text: explanation })
+      lastRow = row
+      if (action === 'repeat') log('release-command-repeated', { release, exitCode: exit })
+      // All nodes run their commands again when the service is back, and may then collide.
+      else if (action === 'await-service') lockedSinceMs = null
+      else return result
+      const { everyMs } = action === 'repeat' ? lockRetry : outageRetry
       await sleep(clock, everyMs, this.#closing.signal)
       if (!this.#isAwaited(op)) return { ...result, isAbandoned: true }
     }

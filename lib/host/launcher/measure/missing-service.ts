@@ -8,6 +8,7 @@ export const serviceErrors: readonly RegExp[] = [
   /no route to host|network is unreachable|no such host|UnknownHostException/i,
   /name or service not known|failure in name resolution|could not translate host name/i,
   /database system is (?:starting up|shutting down|in recovery|not yet accepting)/,
+  /terminating connection due to administrator|server closed the connection unexpectedly/,
   /communications link failure|server has gone away|ServerSelection|ConnectionNotEstablished/i
 ]
 

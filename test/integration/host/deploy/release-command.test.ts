@@ -6,7 +6,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { opDefaults } from '../../../../lib/core/cutover/edges/operation.ts'
 import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
-import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
+import type { CutoverState, Slot } from '../../../../lib/core/cutover/state.ts'
 import {
   countNodesAhead,
   findOtherCommands,
@@ -57,7 +57,7 @@ function member(key: number, phase: CommandPhase | null, fields: Partial<StatusR
 async function setUp(
   t: TestContext,
   script: string,
-  { timeout = 60, isFirstInstall = false } = {}
+  { timeout = 60, isFirstInstall = false, status = 'healthy' as Slot['status'] } = {}
 ) {
   const node = await TreeHome.create(t)
   if (!isFirstInstall) await node.run(a)
@@ -73,7 +73,12 @@ async function setUp(
     state: 'waiting',
     turn: 'upgrade'
   } as const
-  const state: CutoverState = { ...emptyState, op, pointer: await home.pointer() }
+  const state: CutoverState = {
+    ...emptyState,
+    op,
+    slots: { a: { release: a, status, exits: [] }, b: null },
+    pointer: await home.pointer()
+  }
   const failures = new FailureStore(clock, disk, home.path)
   t.teardown(async () => await failures.close(), { order: -2 })
   const facts = { state: () => state, release: (name: string) => node.facts.get(name) ?? null }
@@ -181,6 +186,31 @@ test("an upgrade outlasts another node's lock, but a failure of its own still co
     }
     const runner = open({ ...clock, steadyMs: () => nowMs, after })
     runner.connect({ nodesAhead: () => 0, others: () => others, onPhaseChange: noop })
+    t.alike([await runner.perform(command), log()?.length], [result, runs], script)
+    t.is(failures.all.length, result === done ? 0 : 1)
+  }
+})
+
+test('a command is repeated only while it cannot reach a service', async (t) => {
+  const refused = 'echo connect ECONNREFUSED 127.0.0.1:5432 >&2'
+  const worksAt = (run: number) => `echo >>log; test "$(wc -l <log)" -eq ${run} && exit 0`
+  // The installed version's status, the result, and the number of runs.
+  const cases = [
+    [`${worksAt(3)}; ${refused}; exit 1`, 'healthy', done, 3],
+    [`${worksAt(9)}; ${refused}; exit 1`, 'healthy', failed, 5],
+    [`${worksAt(9)}; ${refused}; exit 1`, 'bad', done, 9],
+    [`${worksAt(3)}; echo column exists; exit 1`, 'bad', failed, 1],
+    [`${worksAt(3)}; ${refused}; kill -9 $$`, 'bad', failed, 1],
+    ['echo >>log; test "$(wc -l <log)" -eq 1 && echo connection refused; exit 1', 'bad', failed, 2]
+  ] as const
+  for (const [script, status, result, runs] of cases) {
+    const { open, log, failures } = await setUp(t, script, { status })
+    let nowMs = 0
+    const after: Clock['after'] = (_, fn) => {
+      nowMs += 30_000
+      return clock.after(0, fn)
+    }
+    const runner = open({ ...clock, steadyMs: () => nowMs, after })
     t.alike([await runner.perform(command), log()?.length], [result, runs], script)
     t.is(failures.all.length, result === done ? 0 : 1)
   }

@@ -17,6 +17,8 @@ const tables: readonly (readonly Row[])[] = [processRows, analysisRows, ...Objec
 
 /** Each row, and the later rows over which it takes precedence. A table's last row is left out. */
 const permitted: Readonly<Record<string, string>> = {
+  'old-may-be-migrated': 'both-keep-failing start-after-outage',
+  'release-command-in-outage': 'migration-lock',
   'both-fail': 'both-keep-failing',
   'outage-at-every-attempt': 'both-keep-failing start-after-outage',
   'both-keep-failing': 'start-after-outage',

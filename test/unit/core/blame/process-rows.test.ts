@@ -431,6 +431,40 @@ const scenarios: readonly Scenario[] = [
   ['probe-needs-group', true, () => isFailureExcused(unhealthy(member({})).state)],
   ['probe-counts', false, () => isFailureExcused(unhealthy(upgraded(12)).state)],
   ['traffic-while-excused', true, () => ignoresTraffic(unhealthy(completed(), { fault: 'mount' }))],
+  [
+    'old-may-be-migrated',
+    'old',
+    () => {
+      const sim = breakStarts(installed(releaseA, { releaseCommand: 'done' }), releaseB)
+      sim.dispatch({ tag: 'worked-elsewhere', release: releaseB })
+      upgrade(sim, releaseB)
+      return outcome(after(2 * MINUTE, unhealthy(sim)))
+    }
+  ],
+  [
+    'serves-until-replaced',
+    'aaa',
+    () => {
+      const sim = cleared(breakStarts(upgraded(12, {}), releaseA))
+      sim.dispatch({ tag: 'analysis', release: releaseB, action: 'roll-back' })
+      return starts(after(20 * SECOND, sim))
+    }
+  ],
+  [
+    'answers-until-replaced',
+    releaseB,
+    () => after(20 * SECOND, unhealthy(breakStarts(upgraded(2, {}), releaseA, releaseB))).serving
+  ],
+  [
+    'cannot-serve',
+    null,
+    () => {
+      const sim = unhealthy(upgraded(12, {}))
+      sim.rules = { start: { [releaseA]: 'silent' } }
+      sim.dispatch({ tag: 'rollback' })
+      return sim.serving
+    }
+  ],
   ['member-shut-down', false, () => countsMember(true)],
   ['member-harmed', true, () => countsMember(false)],
   ['member-harmed', true, () => countsMember(true, MINUTE)],

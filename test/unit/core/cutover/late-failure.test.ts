@@ -124,6 +124,9 @@ test('while both versions fail, the release is not blamed', (t) => {
   exclusive.advance(5 * MINUTE)
   exclusive.rules = {}
   exclusive.advance(3 * MINUTE)
+  t.ok(exclusive.serving, 'one of the two versions serves')
+  upgrade(exclusive, releaseB)
+  exclusive.advance(12 * MINUTE)
   t.alike([exclusive.serving, exclusive.state.op, quarantines(exclusive)], [releaseB, null, []])
 })
 

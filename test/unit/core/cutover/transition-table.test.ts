@@ -120,8 +120,17 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
   ],
   trial: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'fleet-rollback'],
   committed: ['completed', 'flip-failed', 'flipped', 'rollback', 'superseded', 'fleet-rollback'],
-  back: ['completed', 'failed', 'flip-failed', 'flipped', 'rollback', 'sealed', 'superseded'],
-  stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'set-target']
+  back: [
+    'apply',
+    'completed',
+    'failed',
+    'flip-failed',
+    'flipped',
+    'rollback',
+    'sealed',
+    'superseded'
+  ],
+  stuck: ['apply', 'completed', 'keep', 'rollback', 'superseded', 'tick', 'set-target']
 }
 
 test('each state accepts the events of its edges and ignores all others', (t) => {

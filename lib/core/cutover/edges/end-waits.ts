@@ -1,0 +1,78 @@
+/**
+ * A person's command ends the waits that the node has chosen after a failure. A held failure waits
+ * for a cluster's quorum, and so goes on. `rollback-requests.ts` has the operator's rollback.
+ */
+import type { ReleaseName } from '../../records/current-pointer.ts'
+import { failedRollbackOf, oldVersionCheckOf } from '../failure-state.ts'
+import { lifted } from '../quarantine.ts'
+import type { CutoverState, Op } from '../state.ts'
+import type { StepBuilder } from '../step-builder.ts'
+import { hasReturned, recoveryDueMs, switchNow, updateFailedRollback } from './failed-rollback.ts'
+import { isBefore, isRestartOp } from './operation.ts'
+import { allowRetry, forgetAttempt } from './suspected-failure.ts'
+import { resumeAfterRepair } from './trial.ts'
+
+/** For `apply`, `resume` and `widen --all`. Returns false if the release was not waiting. */
+export function endWaitsFor(step: StepBuilder, release: ReleaseName): boolean {
+  const { op, quarantine } = step.state
+  const awaitsRetry = quarantine.some(
+    (entry) => entry.release === release && entry.why === 'own' && entry.nextMs !== null
+  )
+  if (awaitsRetry) step.lines(lifted(step.state, release, 'own', 'operator'))
+  const isStuck = op?.state === 'stuck' && op.release === release
+  return (isStuck ? endStuckWait(step, op) : endDoubt(step, release)) || awaitsRetry
+}
+
+/** Call it after each event, for a command that has arrived during a rollback. */
+export function endRequestedWaits(step: StepBuilder): void {
+  const { failedAttempt: attempt, op } = step.state
+  if (attempt?.isRequested !== true || op?.state === 'back') return
+  step.set({ failedAttempt: { ...attempt, isRequested: false } })
+  endWaitsFor(step, attempt.release)
+}
+
+/** Ends the check of the old version, or the doubt about a second attempt. */
+function endDoubt(step: StepBuilder, release: ReleaseName): boolean {
+  const { failedAttempt: attempt, op } = step.state
+  if (attempt?.release !== release) return false
+  if (op?.state === 'back') step.set({ failedAttempt: { ...attempt, isRequested: true } })
+  else if (oldVersionCheckOf(step.state) !== null || attempt.ageMs > 0) allowRetry(step, attempt)
+  else return false
+  return true
+}
+
+function endStuckWait(step: StepBuilder, op: Op): boolean {
+  const { state } = step
+  if (op.reason === 'operator' || op.from === null || state.isDaemon) return false
+  if (failedRollbackOf(state) !== null) {
+    updateFailedRollback(step, { isRequested: true })
+    if (!hasReturned(state)) switchNow(step)
+  } else if (recoveryDueMs(state) !== null) resumeAfterRepair(step, op)
+  // The release has never run, so the rollout begins a new attempt.
+  else if (state.pointer?.release !== op.release) step.edge('resolveStuck', null)
+  else return false
+  return true
+}
+
+/** Whether the node has returned to the release after its own rollback, so that an abort is news. */
+export function awaitsAbort(state: CutoverState, release: ReleaseName): boolean {
+  const { op } = state
+  if (op?.release !== release || op.next !== null || op.reason === 'aborted') return false
+  return failedRollbackOf(state) !== null && hasReturned(state)
+}
+
+/** The release gets no further attempt, and the node tries the old version at once. */
+export function endWaitsOnAbort(step: StepBuilder, release: ReleaseName): boolean {
+  const { op, failedAttempt, pointer } = step.state
+  if (op !== null && awaitsAbort(step.state, release)) {
+    step.set({ scheduledRollback: { release, atMs: null, why: 'aborted' } })
+    step.edge('updateOp', { ...op, reason: 'aborted', deadline: null })
+    updateFailedRollback(step, { isRequested: false, hasFailed: true })
+    switchNow(step)
+    return true
+  }
+  const isIdle = op === null || isRestartOp(op) || isBefore(op.state, 'cutover')
+  if (failedAttempt?.release !== release || pointer?.release === release || !isIdle) return false
+  forgetAttempt(step)
+  return true
+}
