@@ -6,6 +6,7 @@ import { formatShare } from '../base/quantities.ts'
 import { MINUTE, PPM, SECOND } from '../base/units.ts'
 import { describeReason, isHostFaultReason } from '../records/status-report.ts'
 import { commandProblem } from './command-problem.ts'
+import { leftConverted } from './conversion-problem.ts'
 import { graceMs, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
@@ -19,8 +20,10 @@ import {
   abort,
   acceptOutput,
   goForward,
+  isConversion,
   labelOf,
   onNode,
+  publishFix,
   replaceVersion,
   resume,
   showFailure,
@@ -46,7 +49,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   const service = noApp(subject) ?? risenErrors(subject)
   const upgrade =
     diskFault(subject) ?? failedOperatorRollback(subject) ?? regression(subject) ?? failure(subject)
-  const rest = upgrade ?? behind(subject)
+  const rest = upgrade ?? behind(subject) ?? leftConverted(subject)
   const isRunningListed = upgrade?.release === subject.node.release
   // A first install that fails is one problem, unless the disk is the reason.
   const isSame = subject.node.release === null && rest?.kind !== 'disk'
@@ -249,6 +252,7 @@ function failure(subject: Subject): Finding | null {
   const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
   const isHostFault = reason !== null && isHostFaultReason(reason)
   const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
+  const isConverted = isRunning && isConversion(channel, release)
   const label = labelOf(channel, release)
   const failedFirst = (isStuck && node.faults?.unexplained?.release) || release
   const what =
@@ -259,11 +263,12 @@ function failure(subject: Subject): Finding | null {
     kind: 'failed',
     severity: isRunning ? 'critical' : 'warning',
     release,
-    text: `${what}: ${details}`,
+    text: `${what}: ${details}${isConverted ? '; it has converted the data, and cannot go back' : ''}`,
     figure,
     remedies: [
       showFailure(subject),
       ...(mayAbort ? [abort(subject, release)] : isRunning ? replaceVersion(subject) : []),
+      ...(mayAbort && isConverted ? [publishFix(subject)] : []),
       ...(mayAbort && isOnlyOutputWorse(node) ? [acceptOutput(release)] : []),
       ...(outcome === 'halted' ? [resume(release)] : [])
     ]
@@ -296,11 +301,15 @@ function behind(subject: Subject): Finding | null {
   const hasSelector = channel.releases.some((one) => one.release === release && one.hasSelector)
   if (hasSelector && node.state === 'running' && node.target !== node.release) return null
   const isUnaware = node.state === 'running' && node.target === node.release
+  const index = channel.releases.findIndex((one) => one.release === node.target)
+  const isStep = !isUnaware && index > channel.releases.findIndex((one) => one.release === release)
+  const step =
+    isStep && node.target ? `it must first install ${labelOf(channel, node.target)}; ` : ''
   return {
     kind: 'behind',
     severity: 'warning',
     release,
-    text: `${text}${lasting(known)}: ${isUnaware ? 'it has not received the release' : activity(node)}`,
+    text: `${text}${lasting(known)}: ${step}${isUnaware ? 'it has not received the release' : activity(node)}`,
     figure: seconds(known),
     remedies: [
       node.reason?.code === 'hold'

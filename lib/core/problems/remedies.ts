@@ -47,6 +47,11 @@ export function goForward({ channel }: Subject, release: string): Remedy | null 
   return { purpose: `to go forward to ${labelOf(channel, rollsBack)} again`, command }
 }
 
+/** Whether the release converts the data one way. */
+export function isConversion({ releases }: ChannelFacts, release: string): boolean {
+  return releases.some((one) => one.release === release && one.isConversion === true)
+}
+
 export function publishFix({ channel }: Subject): Remedy {
   const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
   const purpose = 'to publish a fix, which goes first to the members that need it'
@@ -72,9 +77,8 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   if (node.release === null) return []
   const forward = goForward(subject, node.release)
   if (forward !== null && node.release === releases[0]?.release) return [forward]
-  const isConverted = releases.some((one) => one.release === node.release && one.isConversion)
   const isOpen = rollout?.release === node.release && rollout.outcome === null
-  if (isConverted && !isOpen) return [publishFix(subject)]
+  if (isConversion(channel, node.release) && !isOpen) return [publishFix(subject)]
   if (rollout !== null && rollout.outcome !== 'completed') {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]

@@ -20,6 +20,9 @@ export interface KnownFleet {
 
 const namedMax = 10
 
+/** A floor binds every node, whereas `state.oneWay` binds only those that have converted their data. */
+export const floorEffect = 'new nodes run nothing until a release at or above the floor has passed'
+
 /** The warnings for the review of a release. */
 export function oneWayWarnings(fleet: KnownFleet, release: Release): readonly string[] {
   const schema = convertedSchema(fleet.trustState, release)

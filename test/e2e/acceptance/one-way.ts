@@ -7,12 +7,12 @@ import { spawnSync } from 'node:child_process'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { stop } from '../../demo/processes.ts'
 import { condaProgram } from '../../support/conda.ts'
 import { reservePort } from '../../support/ports.ts'
 import { waitFor } from '../../support/wait.ts'
 import { ClusterNodes, type Machine, type NodeOptions } from '../clusters/nodes.ts'
 import { exchange } from '../clusters/store.ts'
-import { stop } from '../../demo/processes.ts'
 import type { Shell } from '../install/shell.ts'
 
 interface RedisMachine extends Machine {

@@ -144,6 +144,7 @@ async function reviewRequest(
     ...loaded,
     publisher,
     pool: peer.pool,
+    statuses,
     hasOlderNodes: olderNodesCheck(trustState, observer.nodes.read(), statuses),
     traffic: body.tag === 'release' ? channelTraffic(session, body.release.channel) : null,
     followers: body.tag === 'release' ? countFollowers(session, body.release.channel) : null

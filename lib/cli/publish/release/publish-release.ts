@@ -419,6 +419,7 @@ async function collectSignatures(
     hasOlderNodes: () => (older === null ? null : older > 0),
     traffic: channelTraffic(session, channel),
     followers: countFollowers(session, channel),
+    statuses: session.peer.gossip?.names.list(),
     pool: session.peer.pool
   }
   const { sentence } = await showReview(context, input, builds)

@@ -22,6 +22,7 @@ import { reportersTag } from '../../../core/records/authority/reporters-extensio
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
 import type { ImageReview } from '../../../publisher/review/image-review.ts'
+import { floorEffect } from '../../../publisher/review/one-way.ts'
 import type { ParamsReview } from '../../../publisher/review/params-review.ts'
 import { commandWarnings } from '../../../publisher/pack/command-warnings.ts'
 import { activateText, allowActivateFlag } from '../../../core/records/ota-json/activate-section.ts'
@@ -112,6 +113,7 @@ function orderWarnings(
     fixes && `fixes ${out.id(fixes)}: ends its rollout, and its nodes upgrade first`,
     floor.tag === 'self' && 'floor self: no node goes below this release',
     floor.tag === 'release' && `floor ${out.id(floor.id)}: no node goes below it`,
+    floor.tag !== 'none' && floorEffect,
     last !== null && lastSeq === null && `epoch ${epoch}, was ${last.body.epoch}`,
     lastSeq !== null && seq - lastSeq > MAX_USUAL_SEQ_GAP && `seq jumps from ${lastSeq} to ${seq}`
   ]
@@ -352,6 +354,7 @@ function stateRows({ state, migrate }: OtaJson, isLong: boolean): readonly Row[]
   if (state.class === 'none') return []
   const parts = schema > 0 || isLong ? [`schema ${schema}`] : []
   if (from.length > 0) parts.push(`from ${from.join(' ')}`)
+  if (state.oneWay === true) parts.push('one-way')
   if (downTo.length > 0) parts.push(`back to ${downTo.join(' ')}`)
   if (migrate !== null) parts.push('with a migration program')
   else if (isLong) parts.push('no migration program')

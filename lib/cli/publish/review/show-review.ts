@@ -57,6 +57,12 @@ import {
   rememberedFollowers,
   type FollowerCount
 } from '../../../publisher/members/known-followers.ts'
+import {
+  abortWithoutRollback,
+  floorEffect,
+  oneWayWarnings,
+  type KnownFleet
+} from '../../../publisher/review/one-way.ts'
 import { reviewFollowers, type FollowerReview } from '../../../publisher/review/follower-review.ts'
 
 export interface ReviewResult {
@@ -74,6 +80,8 @@ export interface ReviewInput extends LoadedDraft {
   readonly traffic?: readonly number[] | null
   /** The channel's followers, if peers were asked. Otherwise those that the home remembers count. */
   readonly followers?: FollowerCount | null
+  /** The nodes' reports, if they were asked. */
+  readonly statuses?: KnownFleet['statuses']
   /** The fleet's evidence, if peers have supplied it. */
   readonly pool?: PoolView
 }
@@ -209,7 +217,10 @@ async function showRelease(
   }
   return {
     data: { ...releaseData(draft, review), ...followerData(followers) },
-    lines: releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
+    lines: [
+      ...releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
+      ...oneWayWarnings(input, release).map((text) => `! ${text}`)
+    ],
     unbuilt: review.artifacts.filter((one) => one.ownBuild === null).map((one) => one.artifact),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
@@ -356,9 +367,12 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
     ]
   }
   const isForAll = action === 'widen' && isImmediate(control)
+  const aborted =
+    action === 'abort' && trustState ? findHeldRelease(trustState, control.release) : null
+  const effect = (aborted && abortWithoutRollback(input, aborted)) ?? EFFECTS[action]
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
-    `  ${isForAll ? widenAllEffect : EFFECTS[action]}`,
+    `  ${isForAll ? widenAllEffect : effect}`,
     ...(isForAll
       ? forOlderNodes(widenAllSince, 'take it as an ordinary widen, and keep their pace')
       : [])
@@ -370,6 +384,7 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
   if (floor.tag === 'self') lines.push('  floor: no node goes below the release it names')
   if (floor.tag === 'release')
     lines.push(`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`)
+  if (floor.tag !== 'none') lines.push(`  ${floorEffect}`)
   if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
   if (acceptsErrorOutput(control))
     lines.push('  accepts the rise in its error output, and idle workers')

@@ -76,10 +76,11 @@ function hasRange({ policy }: Release): boolean {
   return policy.targeting.from !== null
 }
 
-/** Whether a kept release has a `from` range, and this is the newest release within it. */
+/** Whether a kept release has this one as a barrier, or as the newest release in its `from` range. */
 function isRequiredOrigin(kept: readonly KnownRelease[], candidate: KnownRelease): boolean {
   return kept.some(({ body: later }) => {
-    const { from } = later.policy.targeting
+    const { from, barriers } = later.policy.targeting
+    if (barriers.some(({ release }) => equal(release, candidate.id))) return true
     const isInRange = ({ body }: KnownRelease): boolean =>
       from !== null && compareOrder(body, from.min) >= 0 && compareOrder(body, from.max) <= 0
     const isOrigin = (other: KnownRelease): boolean =>
