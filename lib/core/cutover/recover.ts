@@ -5,7 +5,7 @@ import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
 import {
-  hasReturned,
+  isBackOnRelease,
   isOtherServing,
   overlaps,
   trackFailedRollback
@@ -155,7 +155,7 @@ function recoverStuck(step: StepBuilder, op: Op): void {
   // The installed version starts in the other version's slot, once that process has ended.
   const other = slotHolding(
     step.state,
-    hasReturned(step.state) ? (op.from?.release ?? '') : op.release
+    isBackOnRelease(step.state) ? (op.from?.release ?? '') : op.release
   )
   if (other === null || slotHolding(step.state, pointer?.release ?? '') !== null) return
   if (

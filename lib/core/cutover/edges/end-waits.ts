@@ -7,7 +7,12 @@ import { failedRollbackOf, oldVersionCheckOf } from '../failure-state.ts'
 import { lifted } from '../quarantine.ts'
 import type { CutoverState, Op } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
-import { hasReturned, recoveryDueMs, switchNow, updateFailedRollback } from './failed-rollback.ts'
+import {
+  isBackOnRelease,
+  recoveryDueMs,
+  switchNow,
+  updateFailedRollback
+} from './failed-rollback.ts'
 import { isBefore, isRestartOp } from './operation.ts'
 import { allowRetry, forgetAttempt } from './suspected-failure.ts'
 import { resumeAfterRepair } from './trial.ts'
@@ -46,7 +51,7 @@ function endStuckWait(step: StepBuilder, op: Op): boolean {
   if (op.reason === 'operator' || op.from === null || state.isDaemon) return false
   if (failedRollbackOf(state) !== null) {
     updateFailedRollback(step, { isRequested: true })
-    if (!hasReturned(state)) switchNow(step)
+    if (!isBackOnRelease(state)) switchNow(step)
   } else if (recoveryDueMs(state) !== null) resumeAfterRepair(step, op)
   // The release has never run, so the rollout begins a new attempt.
   else if (state.pointer?.release !== op.release) step.edge('resolveStuck', null)
@@ -58,7 +63,7 @@ function endStuckWait(step: StepBuilder, op: Op): boolean {
 export function awaitsAbort(state: CutoverState, release: ReleaseName): boolean {
   const { op } = state
   if (op?.release !== release || op.next !== null || op.reason === 'aborted') return false
-  return failedRollbackOf(state) !== null && hasReturned(state)
+  return failedRollbackOf(state) !== null && isBackOnRelease(state)
 }
 
 /** The release gets no further attempt, and the node tries the old version at once. */

@@ -48,7 +48,7 @@ export const returnedText =
   'the rollback failed: the previous version could not start, so the node has returned to this one'
 
 /** Whether the node is back on the release that it had tried to leave. */
-export function hasReturned({ op, pointer }: CutoverState): boolean {
+export function isBackOnRelease({ op, pointer }: CutoverState): boolean {
   return op?.state === 'stuck' && op.tries > 0 && pointer?.release === op.release
 }
 
@@ -71,7 +71,7 @@ export function isBlamed(op: Op): boolean {
 
 /** Whether the rollback never left the release. */
 export function neverLeftRelease(state: CutoverState, op: Op): boolean {
-  return state.pointer?.release === op.release && !hasReturned(state)
+  return state.pointer?.release === op.release && !isBackOnRelease(state)
 }
 
 /** Whether the node may by itself start a release again that it has left for this reason. */
@@ -90,7 +90,7 @@ function judgeReturn(
 ): (typeof failedRollbackRows)[number] {
   return decide(failedRollbackRows, {
     isByOperator: reason === 'operator',
-    mayWaitForService: exit !== null && (exit.state.group !== null || !hasReturned(exit.state)),
+    mayWaitForService: exit !== null && (exit.state.group !== null || !isBackOnRelease(exit.state)),
     loggedConnectionError: exit !== null && 'loggedConnectionError' in exit.event,
     wasServing: exit?.wasServing === true
   })
@@ -141,7 +141,7 @@ export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
     whileServing.has(reason) ||
     whileRunning.has(reason)
   const hasLeft = op.from !== null && !isRestartOp(op) && pointer?.release !== release
-  if (!(hasLeft && hasRun && mayReturnTo(reason)) && !hasReturned(step.state)) return false
+  if (!(hasLeft && hasRun && mayReturnTo(reason)) && !isBackOnRelease(step.state)) return false
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
   const counts = { switches: 0, exits: 0, hasFailed: false, isRequested: false }
@@ -157,7 +157,7 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   if (op === null || failed === null || 'isPlanned' in event) return false
   if (op.next !== null) return true
   const isReplaceable = isOtherServing(state)
-  const isUrgent = isReplaceable || (!hasReturned(state) && whileServing.has(op.reason))
+  const isUrgent = isReplaceable || (!isBackOnRelease(state) && whileServing.has(op.reason))
   const limitMs = nowMs + (isUrgent ? 0 : failingMs[group === null ? 'alone' : 'member'])
   if (event.tag === 'healthy') updateFailedRollback(step, { exits: 0, dueMs: nowMs + provenMs })
   if (event.tag === 'start-timeout' || event.tag === 'unhealthy') {
@@ -172,7 +172,7 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   const exits = row.action === 'keep' ? Number(group === null) : failed.exits + 1
   const dueMs = group === null ? Math.min(failed.dueMs, limitMs) : failed.dueMs
   updateFailedRollback(step, { hasFailed: true, exits, dueMs })
-  const isDue = !hasReturned(state) || nowMs >= dueMs
+  const isDue = !isBackOnRelease(state) || nowMs >= dueMs
   if (exits < exitsMax || !isDue || !maySwitch(state, op)) return false
   switchVersion(step, op)
   return true
@@ -196,21 +196,21 @@ export function nextStuckStep(
   const { status, isServing } = versionHealth(state)
   const atMs = failed.dueMs
   const isFinal = isBlamed(op) && op.reason !== 'baseline-bad'
-  if (status === 'working' && hasReturned(state)) {
+  if (status === 'working' && isBackOnRelease(state)) {
     if (failed.isRequested && state.scheduledRollback === null)
       return { action: 'trial', atMs: Math.min(atMs, state.healthPeriod?.sinceMs ?? atMs) }
     if (!isFinal && !failed.isRepeat) return { action: 'trial', atMs }
   }
   const isWanted = isServing
     ? // The rollback is repeated if that causes no downtime, or if it failed during an outage.
-      group === null && hasReturned(state) && (overlaps(state, op) || failed.hasFailed)
+      group === null && isBackOnRelease(state) && (overlaps(state, op) || failed.hasFailed)
     : status === 'unready' && mayStopUnready(state)
   return isWanted && maySwitch(state, op) ? { action: 'switch', atMs } : null
 }
 
 function mayStopUnready(state: CutoverState): boolean {
   const verdict = state.group?.verdict ?? 'own'
-  return verdict === 'own' || (verdict === 'lasting' && !hasReturned(state))
+  return verdict === 'own' || (verdict === 'lasting' && !isBackOnRelease(state))
 }
 
 /** Whether the first return is under way, or about to be. */
@@ -218,7 +218,7 @@ export function isSwitchingBack(state: CutoverState): boolean {
   const failed = failedRollbackOf(state)
   const { status } = versionHealth(state)
   if (failed === null || failed.switches > 1) return false
-  if (hasReturned(state)) return status === 'starting' || status === 'stopped'
+  if (isBackOnRelease(state)) return status === 'starting' || status === 'stopped'
   return failed.exits > 0 && failed.exits <= exitsMax && status === 'crashing'
 }
 
@@ -246,7 +246,7 @@ export function switchVersion(step: StepBuilder, op: Op): void {
   if (from === null || gen === null) return
   const common = { v: 1, seq: nextSeq(step.state), op: op.op } as const
   const phase = op.starts > 0 ? 'trial' : 'committed'
-  const next: Pointer = hasReturned(step.state)
+  const next: Pointer = isBackOnRelease(step.state)
     ? { ...common, ...from, phase: 'committed', prev: null }
     : { ...common, release, gen, phase, prev: { ...from, back } }
   step.set({ restartAt: null })
@@ -297,7 +297,7 @@ function maySwitch(state: CutoverState, op: Op): boolean {
   const { suspended, noRollbackTo, slots, live } = state
   const other = slots[otherSlot(live)]
   if (op.from === null || op.gen === null || (other !== null && !isUp(other.status))) return false
-  if (!hasReturned(state)) return !suspended.includes(op.release) && mayReturnTo(op.reason)
+  if (!isBackOnRelease(state)) return !suspended.includes(op.release) && mayReturnTo(op.reason)
   // The old version's generation lacks what has been written since the return.
   return op.gen === op.from.gen && !noRollbackTo.includes(op.from.release)
 }

@@ -6,7 +6,7 @@ import { defaultBackoff, recentExits, recordExit } from '../restart-backoff.ts'
 import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
-import { hasReturned, onStuckOtherSlotEvent, onStuckSlotEvent } from './failed-rollback.ts'
+import { isBackOnRelease, onStuckOtherSlotEvent, onStuckSlotEvent } from './failed-rollback.ts'
 import { endHeldFailure } from './held-failure.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
 import { awaitRecovery, onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
@@ -42,7 +42,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
     if (step.state.slots[name] === null && isLiveWaiting(step)) ensureServing(step)
   } else if (op?.state === 'stuck' && isServing(event)) {
     step.route(name)
-    if (hasReturned(step.state)) step.end(otherSlot(name), true)
+    if (isBackOnRelease(step.state)) step.end(otherSlot(name), true)
     if (before.release === op.from?.release) finishRollback(step, name)
     else if (isRepairable(op.reason) || op.isReconfigured === true) resumeAfterRepair(step, op)
     else if (op.from === null) awaitRecovery(step, op)

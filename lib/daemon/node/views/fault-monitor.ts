@@ -1,7 +1,7 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
-import { hasReturned } from '../../../core/cutover/edges/failed-rollback.ts'
+import { isBackOnRelease } from '../../../core/cutover/edges/failed-rollback.ts'
 import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
@@ -79,7 +79,7 @@ export class FaultMonitor {
       ({ isRetry: true, ...(!isSame && { isOtherRelease: true as const }) } as const)
     return {
       ...(isUnserved && { app: { health, forMs, ...retry, ...excuse } }),
-      ...(hasReturned(state) && { hasReturned: true }),
+      ...(isBackOnRelease(state) && { hasReturned: true }),
       ...(staysRolledBack(state) && { staysRolledBack: true }),
       ...unexplainedFault(state),
       ...(behindMs !== null && { behind: { forMs: this.#since(behindMs) } })

@@ -1,7 +1,7 @@
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { journalPointers } from '../../../../lib/core/cutover/choose-pointer.ts'
-import { hasReturned } from '../../../../lib/core/cutover/edges/failed-rollback.ts'
+import { isBackOnRelease } from '../../../../lib/core/cutover/edges/failed-rollback.ts'
 import { decodeJournal } from '../../../../lib/core/records/journal.ts'
 import {
   installed,
@@ -51,7 +51,7 @@ test('if the old version cannot start, the node returns to the one that ran', (t
       const sim = upgraded(plan, { [releaseA]: how })
       const { gen } = sim.pointer!
       abort(sim)
-      t.alike([sim.serving, sim.pointer?.gen, hasReturned(sim.state)], [releaseB, gen, true])
+      t.alike([sim.serving, sim.pointer?.gen, isBackOnRelease(sim.state)], [releaseB, gen, true])
       t.ok(sim.done.some((one) => one.tag === 'alarm' && one.what === 'returned'))
       upgrade(sim, releaseC)
       t.is(sim.serving, releaseC, 'a fix replaces it')
@@ -160,5 +160,29 @@ test('the return survives a crash or a reboot at every point', (t) => {
       }
     }
     t.alike(wrong, [], JSON.stringify(plan))
+  }
+})
+
+test('a daemon that dies while the old version is tried leaves the answering release its traffic', (t) => {
+  for (let point = 1; point <= 8; point++) {
+    const sim = installed(releaseA)
+    upgrade(sim, releaseB)
+    sim.advance(2 * MINUTE)
+    sim.rules = { start: { [releaseA]: 'exit', [releaseB]: 'silent' } }
+    sim.dispatch({ tag: 'unhealthy', slot: 'b' })
+    sim.advance(20 * SECOND)
+    sim.done.length = 0
+    sim.killAfter = sim.points + point
+    try {
+      sim.advance(MINUTE)
+    } catch (error) {
+      if (!(error instanceof Killed)) throw error
+    }
+    sim.killAfter = Infinity
+    sim.restart(true)
+    sim.dispatch({ tag: 'start-timeout', slot: 'b' })
+    sim.advance(5 * MINUTE)
+    const stops = sim.done.filter((one) => one.tag === 'end' && one.slot === 'b')
+    t.alike([sim.serving, stops], [releaseB, []], `kill point ${point}`)
   }
 })

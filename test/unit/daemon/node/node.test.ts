@@ -210,6 +210,13 @@ test('a crashing version is rolled back, reported and quarantined', async (t) =>
   const report = harness.logged.findLast(({ event }) => event === 'report')
   t.alike([report?.facts['result'], report?.facts['why']], ['failed', 'own'])
   t.ok((await harness.node.status()).quarantine.some(({ why }) => why === 'own'))
+  const {
+    row,
+    text,
+    release: blamed
+  } = harness.logged.findLast(({ event }) => event === 'blame')!.facts
+  t.alike([row, blamed], ['only-new-fails', nameOf(second)])
+  t.alike((await harness.node.why(nameOf(second))).decision, { row, text })
 })
 
 test('an operator’s hold is journaled, kept over a restart, and lifted', async (t) => {
