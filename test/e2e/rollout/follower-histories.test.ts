@@ -1,4 +1,8 @@
 import test from 'brittle'
+import { equal, toHex } from '../../../lib/core/base/bytes.ts'
+import { DAY, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { FollowedFleet } from '../../support/core/rollout/followed-fleet.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
 import { longTimeout, seedFor } from '../../support/publisher/simulation.ts'
 
@@ -7,4 +11,30 @@ test('followers begin at a low rate, whatever happens meanwhile', longTimeout, (
     const seed = seedFor(1) + i
     t.is(playFollowerSpread(seed), null, `seed ${seed}`)
   }
+})
+
+test('a halt after completion stops the followers that have not begun', longTimeout, (t) => {
+  const fleet = new FollowedFleet(60)
+  const id = fleet.complete(compilePlan('auto', { nodes: 3 }))
+  fleet.run(15 * MINUTE)
+  const begun = fleet.starts.length
+  t.ok(begun > 10 && begun < 40, `${begun} have begun`)
+  const { members } = fleet
+  const member = members.nodes[0]!
+  member.ownUpgrade = { ...member.ownUpgrade!, state: 'failed', cause: 'health', tries: 2 }
+  member.quarantine = [{ release: id, why: 'own', retryAtMs: null }]
+  Object.assign(member, { running: fleet.first, previous: null })
+  members.wake()
+  members.run(5 * SECOND)
+  t.is(members.pool.verdicts(toHex(id)).tag, 'completed', 'the halt has yet to be confirmed')
+  fleet.wake()
+  fleet.run(30 * SECOND)
+  members.run(5 * MINUTE)
+  fleet.wake()
+  fleet.run(DAY)
+  t.is(fleet.starts.length, begun)
+  t.ok(
+    fleet.followers.every(({ running }) => equal(running, fleet.first)),
+    'the others roll back'
+  )
 })
