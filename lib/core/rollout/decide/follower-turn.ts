@@ -94,12 +94,14 @@ export function pruneFollowerDelays(
   }
 }
 
+/** An operator who applies a release by hand has chosen its time. */
 function isSpread({ input: { pool, self }, facts }: RolloutContext): boolean {
   return (
     !self.member &&
     facts.rollout.rules.spreadsFollowers &&
     !facts.isRollback &&
     pool.memberOf(self.nodeKey) === null &&
+    !includesId(facts.id, self.applied) &&
     !includesId(facts.id, self.appliedNow)
   )
 }

@@ -22,7 +22,7 @@ export interface SimulatedFollower {
   /** When its daemon started, and from when it has heard its peers. */
   bootMs: number
   heardMs: number
-  appliedNow: readonly Bytes[]
+  applied: readonly Bytes[]
   decision: Decision | null
 }
 
@@ -57,7 +57,7 @@ export class FollowedFleet {
       off: false,
       bootMs: 0,
       heardMs: 0,
-      appliedNow: [],
+      applied: [],
       decision: null
     }))
   }
@@ -113,12 +113,12 @@ export class FollowedFleet {
 
   #step(follower: SimulatedFollower, nowMs: number): void {
     const base = this.members.inputOf(this.members.nodes[0]!)
-    const { key, running, previous, staged, memory, heardMs, appliedNow } = follower
+    const { key, running, previous, staged, memory, heardMs, applied } = follower
     const decision = decide({
       ...base,
       nowMs,
       memory,
-      self: { ...base.self, nodeKey: key, member: false, appliedNow, absentFor: 0 },
+      self: { ...base.self, nodeKey: key, member: false, applied, absentFor: 0 },
       node: { running, previous, staged, quarantine: [], busy: null, upgrade: null },
       network: {
         ...base.network,

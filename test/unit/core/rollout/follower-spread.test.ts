@@ -108,7 +108,7 @@ test('an operator sees the time, and can skip the wait', (t) => {
   const unmet = follower!.decision!.conditions.filter(({ ok }) => ok === false)
   t.is(unmet.length, 1, 'it has downloaded the release')
   t.ok(/begin after \d{4}-\d\d-\d\d \d\d:\d\d UTC$/.test(unmet[0]!.text), unmet[0]!.text)
-  follower!.appliedNow = [id]
+  follower!.applied = [id]
   fleet.wake()
   fleet.run(SECOND)
   t.is(fleet.starts.length, 1)
