@@ -8,11 +8,11 @@ import { mainProcess } from '../records/ota-json/process-names.ts'
 import type { Event, SlotEvent } from './events.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import { runsOutageFix } from './guard/member-failure.ts'
-import type { CutoverState, Op, ProcessFinding } from './state.ts'
+import type { CutoverState, FailedAttempt, Op, ProcessFinding } from './state.ts'
 import { isRestartOp } from './edges/operation.ts'
 import { hasFailedBefore } from './quarantine.ts'
 import { versionHealth } from './version-health.ts'
-import { lateFailureOf, type FailedAttempt, type LateFailure } from './failure-state.ts'
+import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
 export const bootMs = 10 * MINUTE

@@ -5,7 +5,6 @@
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
-import type { CutoverState, Verdicts } from './state.ts'
 
 export type Failure = InstalledFailure | OldVersionCheck
 
@@ -83,26 +82,14 @@ export interface OldVersionCheck {
   readonly oldVersionFailure: InstalledFailure | null
 }
 
-/** How the last attempt of a release failed. It is kept until the release is blamed or replaced. */
-export interface FailedAttempt {
-  readonly release: ReleaseName
-  readonly reason: Reason
-  readonly process: 'web' | 'worker'
-  /** False from the failure until the old version is back, or the release has started again. */
-  readonly isRollbackOver: boolean
-  /** A person has asked for the release during its rollback, so no wait follows that. */
-  readonly isRequested?: boolean
-  /** The attempts that have failed in this way. */
-  readonly attempts: number
-  /** How long the old version must work. */
-  readonly observeMs: number
-  /** How long the release had been installed. The next attempt must last longer. */
-  readonly ageMs: number
-  /** The results of the pre-install check, for the report. */
-  readonly verdicts: Verdicts | null
+/** The part of the cutover's state that these functions read. */
+interface State {
+  readonly failure: Failure | null
 }
 
-type State = Pick<CutoverState, 'failure'>
+interface StateWithHistory extends State {
+  readonly lastFailedRollback: FailedRollback | null
+}
 
 export function installedFailureOf({ failure }: State): InstalledFailure | null {
   return failure?.kind === 'checking-old-version' ? failure.oldVersionFailure : failure
@@ -130,10 +117,10 @@ export function withInstalledFailure(state: State, failure: InstalledFailure | n
 
 /** Applies `past` to each time that has passed, and `due` to each deadline. */
 export function mapFailureTimes(
-  state: CutoverState,
+  state: StateWithHistory,
   past: TimeMap,
   due: TimeMap
-): Pick<CutoverState, 'failure' | 'lastFailedRollback'> {
+): StateWithHistory {
   const mapRollback = (one: FailedRollback): FailedRollback => ({ ...one, dueMs: due(one.dueMs) })
   const mapInstalled = (one: InstalledFailure): InstalledFailure => {
     if (one.kind === 'held') return one

@@ -11,7 +11,7 @@
 import type { Decision } from '../blame/blame.ts'
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
-import type { FailedAttempt, FailedRollback, Failure } from './failure-state.ts'
+import type { FailedRollback, Failure } from './failure-state.ts'
 import type { Reason } from './failure-reasons.ts'
 
 export type SlotName = 'a' | 'b'
@@ -182,6 +182,25 @@ export interface GroupFacts {
   readonly sharesOutage: boolean
   /** It has failed like that for longer than a failover takes, or runs a kept fix. */
   readonly needsFix: boolean
+}
+
+/** How the last attempt of a release failed. It is kept until the release is blamed or replaced. */
+export interface FailedAttempt {
+  readonly release: ReleaseName
+  readonly reason: Reason
+  readonly process: 'web' | 'worker'
+  /** False from the failure until the old version is back, or the release has started again. */
+  readonly isRollbackOver: boolean
+  /** A person has asked for the release during its rollback, so no wait follows that. */
+  readonly isRequested?: boolean
+  /** The attempts that have failed in this way. */
+  readonly attempts: number
+  /** How long the old version must work. */
+  readonly observeMs: number
+  /** How long the release had been installed. The next attempt must last longer. */
+  readonly ageMs: number
+  /** The results of the pre-install check, for the report. */
+  readonly verdicts: Verdicts | null
 }
 
 /** For how long the installed version has been working or not. */

@@ -21,16 +21,11 @@ import type { Reason } from '../failure-reasons.ts'
 import { isFailing } from '../guard/member-failure.ts'
 import { firstFailureLine, hasFailedBefore, isQuarantined, lifted } from '../quarantine.ts'
 import { recentExits } from '../restart-backoff.ts'
-import type { CutoverState, Op } from '../state.ts'
+import type { CutoverState, FailedAttempt, Op } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
-import {
-  installedFailureOf,
-  lateFailureOf,
-  oldVersionCheckOf,
-  type FailedAttempt
-} from '../failure-state.ts'
+import { installedFailureOf, lateFailureOf, oldVersionCheckOf } from '../failure-state.ts'
 
 /** A failing probe is reported only after `badFor`, which is 15 seconds by default. */
 const observationMs = { afterExit: 10 * SECOND, afterProbe: 20 * SECOND, most: 5 * MINUTE }

@@ -6,7 +6,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { opDefaults } from '../../../../lib/core/cutover/edges/operation.ts'
 import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
-import type { CutoverState, Slot } from '../../../../lib/core/cutover/state.ts'
+import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
 import {
   countNodesAhead,
   findOtherCommands,
@@ -57,7 +57,7 @@ function member(key: number, phase: CommandPhase | null, fields: Partial<StatusR
 async function setUp(
   t: TestContext,
   script: string,
-  { timeout = 60, isFirstInstall = false, status = 'healthy' as Slot['status'] } = {}
+  { timeout = 60, isFirstInstall = false, isAppHealthy = true } = {}
 ) {
   const node = await TreeHome.create(t)
   if (!isFirstInstall) await node.run(a)
@@ -76,7 +76,7 @@ async function setUp(
   const state: CutoverState = {
     ...emptyState,
     op,
-    slots: { a: { release: a, status, exits: [] }, b: null },
+    slots: { a: { release: a, status: isAppHealthy ? 'healthy' : 'bad', exits: [] }, b: null },
     pointer: await home.pointer()
   }
   const failures = new FailureStore(clock, disk, home.path)
@@ -191,9 +191,10 @@ test("an upgrade outlasts another node's lock, but a failure of its own still co
   }
 })
 
+const worksAt = (run: number): string => `echo >>log; test "$(wc -l <log)" -eq ${run} && exit 0`
+
 test('a command is repeated only while it cannot reach a service', async (t) => {
   const refused = 'echo connect ECONNREFUSED 127.0.0.1:5432 >&2'
-  const worksAt = (run: number) => `echo >>log; test "$(wc -l <log)" -eq ${run} && exit 0`
   // The installed version's status, the result, and the number of runs.
   const cases = [
     [`${worksAt(3)}; ${refused}; exit 1`, 'healthy', done, 3],
@@ -204,7 +205,7 @@ test('a command is repeated only while it cannot reach a service', async (t) => 
     ['echo >>log; test "$(wc -l <log)" -eq 1 && echo connection refused; exit 1', 'bad', failed, 2]
   ] as const
   for (const [script, status, result, runs] of cases) {
-    const { open, log, failures } = await setUp(t, script, { status })
+    const { open, log, failures } = await setUp(t, script, { isAppHealthy: status === 'healthy' })
     let nowMs = 0
     const after: Clock['after'] = (_, fn) => {
       nowMs += 30_000

@@ -286,6 +286,8 @@ export const outages: Readonly<Record<string, readonly string[]>> = {
     `${psql} FATAL:  the database system is shutting down`,
     `${psql} FATAL:  the database system is in recovery mode`, // source
     `${psql} FATAL:  the database system is not yet accepting connections`, // source
+    'FATAL:  terminating connection due to administrator command', // source
+    'server closed the connection unexpectedly', // source
     `${psqlLookup} Name or service not known`,
     `${psqlLookup} Temporary failure in name resolution`
   ],
