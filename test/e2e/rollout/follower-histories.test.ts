@@ -19,20 +19,36 @@ test('a halt after completion stops the followers that have not begun', longTime
   fleet.run(15 * MINUTE)
   const begun = fleet.starts.length
   t.ok(begun > 10 && begun < 40, `${begun} have begun`)
+  // A follower that saw the rollout stops at the failure. One that only has verdicts stops at the halt.
+  const witnesses = new Set(fleet.followers.slice(0, 40))
+  for (const follower of witnesses) {
+    const run = { ...follower.memory.runs[toHex(id)]!, isCatchingUp: false }
+    follower.memory = { ...follower.memory, runs: { ...follower.memory.runs, [toHex(id)]: run } }
+  }
   const { members } = fleet
   const member = members.nodes[0]!
   member.ownUpgrade = { ...member.ownUpgrade!, state: 'failed', cause: 'health', tries: 2 }
   member.quarantine = [{ release: id, why: 'own', retryAtMs: null }]
   Object.assign(member, { running: fleet.first, previous: null })
   members.wake()
-  members.run(5 * SECOND)
+  members.run(2 * SECOND)
   t.is(members.pool.verdicts(toHex(id)).tag, 'completed', 'the halt has yet to be confirmed')
   fleet.wake()
-  fleet.run(30 * SECOND)
+  const failedMs = fleet.nowMs
+  fleet.run(55 * SECOND)
+  const early = fleet.starts.filter(
+    ({ follower, atMs }) => atMs > failedMs && witnesses.has(follower)
+  )
+  t.is(early.length, 0, 'none begins while the halt is pending')
+  const waiting = [...witnesses].filter(({ running }) => equal(running, fleet.first))
+  t.ok(
+    waiting.every(({ memory }) => typeof memory.followerDelays?.[toHex(id)]?.stoppedMs === 'number')
+  )
+  const beforeHalt = fleet.starts.length
   members.run(5 * MINUTE)
   fleet.wake()
   fleet.run(DAY)
-  t.is(fleet.starts.length, begun)
+  t.is(fleet.starts.length, beforeHalt)
   t.ok(
     fleet.followers.every(({ running }) => equal(running, fleet.first)),
     'the others roll back'
