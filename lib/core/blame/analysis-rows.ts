@@ -1,11 +1,15 @@
 /** The part of the table of blame for what the canary analysis measures or guesses. */
 import type { Fault, Row } from './blame.ts'
 
-/** Facts that the canary analysis measures. `error-lines` includes stack traces and failed jobs. */
+/**
+ * Facts that the canary analysis measures. `refusals` are 4xx or empty responses on a route that
+ * worked, and `error-lines` includes stack traces and failed jobs.
+ */
 export const measuredSignals = [
   'verify',
   'peer-test',
   'requests',
+  'refusals',
   'latency',
   'metric',
   'connections',
@@ -37,8 +41,10 @@ export interface AnalysisFacts {
   readonly isLastAttempt: boolean
   /** The release was published with `--now`. */
   readonly isHotfix: boolean
-  /** The release returns to files that have been in service. */
+  /** With this release, the signers return to earlier files. */
   readonly isRollback: boolean
+  /** The release has a release command, which may have changed a database that both versions use. */
+  readonly hasReleaseCommand: boolean
   /** A follower has only its own readings against a release that the members have completed. */
   readonly isUnconfirmedOnFollower: boolean
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
@@ -80,6 +86,15 @@ const withOldVersion: readonly AnalysisRow[] = [
     fault: 'outage',
     explanation:
       "The previous version's workers are idle too, so the queue is empty and the node tries the release again."
+  },
+  // An old version that a migration has broken would never show the end of the outage.
+  {
+    name: 'migration-or-outage',
+    when: { oldVersion: 'fails', symptom: 'present', hasReleaseCommand: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The previous version fails too, because of an outage or of the release command, so the node tries both versions in turn.'
   },
   {
     name: 'both-measure-worse',
@@ -144,6 +159,14 @@ const whileNewVersionServes: readonly AnalysisRow[] = [
     fault: 'unknown',
     explanation:
       'A worker of the previous version still runs and may hold a lock, so the finding does not count yet.'
+  },
+  {
+    name: 'finding-in-rollback',
+    when: { isRollback: true, oldVersion: ['untested', 'untestable'] },
+    action: 'ask',
+    fault: 'unknown',
+    explanation:
+      'The signers have rejected the other version, so the node keeps their rollback and lists the finding.'
   },
   {
     name: 'resource-use',
@@ -228,14 +251,13 @@ export const analysisRows: readonly AnalysisRow[] = [
     explanation:
       "The release's author or its signers have accepted this kind of finding, so it does not count."
   },
-  // A return to earlier files may end the jobs that a later version brought.
   {
-    name: 'idle-after-rollback',
-    when: { signal: 'idle', isRollback: true },
+    name: 'lost-with-rollback',
+    when: { signal: ['idle', 'refusals', 'latency'], isRollback: true },
     action: 'continue',
     fault: 'unknown',
     explanation:
-      'A rollback may end the jobs that a later version brought, so an idle worker does not count.'
+      'A rollback gives up the jobs, routes and speed that a later version brought, so their loss does not count.'
   },
   ...forVariables,
   ...withOldVersion,

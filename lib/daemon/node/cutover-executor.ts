@@ -58,6 +58,8 @@ export interface CutoverExecutorDeps {
   readonly checkRestart: () => GuardResult
   /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
+  /** Whether the release has served here, and is started again while an outage may go on. */
+  readonly retriesDuringOutage: (release: string) => boolean
   /** Null if nothing limits when the app may stop. */
   readonly stops: Pick<StopController, 'recover' | 'whenPermitted' | 'wait' | 'yieldsTurn'> | null
   /** Called after each step, to trigger a new rollout decision. */
@@ -286,11 +288,14 @@ export class CutoverExecutor {
       this.#deps.queue.push(async () => {
         const { services } = this.#deps
         const isMemoryLow = (await services.isMemoryLow?.()) === true
-        const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
+        // Its command has succeeded here, and would now fail because of the outage.
+        const isInOutage = this.#deps.retriesDuringOutage(release)
+        const needsReleaseCommand =
+          !isInOutage && (await services.needsReleaseCommand?.(op, release)) === true
         const rules = this.#rulesOf(release)
         // A jail can show nothing new about a release that has already served here.
         const isRetry = rules?.shadowsEarly === true && release in this.#persisted.attempts
-        const skipsChecks = isRetry || rules?.skipsPreInstallChecks === true
+        const skipsChecks = isRetry || isInOutage || rules?.skipsPreInstallChecks === true
         const facts = { mayPause, isMemoryLow, needsReleaseCommand, skipsChecks }
         await this.step({ tag: 'confirmed', op, ...facts })
       })

@@ -122,7 +122,8 @@ export class Node extends Resource {
       nowMs: () => time.nowMs(),
       checkRelease: (known) => this.#checkRelease(known),
       checkRestart: () => this.#controller.checkRestart(),
-      mayPause: (release) => this.#controller.mayPause(release)
+      mayPause: (release) => this.#controller.mayPause(release),
+      retriesDuringOutage: (release) => this.#controller.analysis.retriesDuringOutage(release)
     }))
     const deps = { ...common, executor }
     const operator = (this.#operator = new OperatorSettings(deps))

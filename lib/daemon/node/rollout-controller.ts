@@ -302,8 +302,9 @@ export class RolloutController {
     const { trustState } = services.authority
     for (const event of retryEvents(executor.state, executor.persisted, trustState))
       await executor.step(event)
-    const overrule = () => Promise.resolve()
-    await followSignerCommands({ executor, trustState, channel: options.channel, overrule })
+    const { analysis } = this
+    await followSignerCommands({ executor, analysis, trustState, channel: options.channel })
+    for (const release of this.#deps.operator.overrides.now) await analysis.overrule(release)
   }
 
   async #reconcileStops(): Promise<void> {

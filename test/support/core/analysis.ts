@@ -53,6 +53,8 @@ export class AnalysedNode {
   canary = driver.emptyCanary
   nowMs = 0
   context: Partial<AnalysisContext> | null = null
+  /** For a rollback, the earlier releases with its files. */
+  returnsTo: readonly string[] = []
   readonly #settings: AnalysisSettings
   #running = 'old'
   #upgrades = 0
@@ -86,6 +88,7 @@ export class AnalysedNode {
     return this.#follow({
       running: newRelease,
       upgrade,
+      returnsTo: this.returnsTo,
       precedent: () => ({ isFirstStage, isFirstNode })
     })
   }

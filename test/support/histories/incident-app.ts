@@ -22,6 +22,7 @@ interface IncidentAppWorld extends OutageWorld {
 }
 
 const commandMs = 2 * SECOND
+const repeatMs = 5 * SECOND
 
 export class IncidentApp extends OutageApp {
   /** When it last downloaded, checked or started each release. */
@@ -59,8 +60,15 @@ export class IncidentApp extends OutageApp {
     return this.#world.isDown && super.logsConnectionError
   }
 
+  /** As the host does, it repeats a command that cannot reach its database. */
   #endCommand(op: number): void {
-    if (this.#world.isDown) return this.tell({ tag: 'failed', op, reason: 'release-command' })
+    const { isDown, network } = this.#world
+    const current = this.state.op
+    if (current?.op !== op) return
+    if (isDown) {
+      this.workedOnMs.set(current.release, network.nowMs)
+      return void network.clock.after(repeatMs, () => this.#endCommand(op))
+    }
     this.#migratedOp = op
     this.#world.onMigrated()
     this.tell({ tag: 'release-command-done', op })

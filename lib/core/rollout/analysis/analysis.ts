@@ -47,6 +47,8 @@ export interface Analysis extends Precedent {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
   readonly attempt: number
+  /** The earlier attempts that do not count towards the limit: see `retryAtOnce`. */
+  readonly uncountedAttempts: number
   /** Consecutive regressions that did not affect the old version. */
   readonly confirmations: number
   /** The observed time in this state. Clock changes and daemon downtime do not count. */

@@ -1,7 +1,17 @@
 /** A node's recent measurements of each version, from which a baseline is taken. */
 import { MINUTE } from '../../base/units.ts'
 import { quantileMs } from './histogram.ts'
-import { addSamples, emptySample, isEmpty, withBusiestRoutes, type Sample } from './sample.ts'
+import { minRequests } from '../plan/analysis-settings.ts'
+import { hasRoutes, isUserRoute } from './routes.ts'
+import {
+  addSamples,
+  emptyRoute,
+  emptySample,
+  isEmpty,
+  requestsOf,
+  withBusiestRoutes,
+  type Sample
+} from './sample.ts'
 
 export interface HistoryBlock<T = Sample> {
   readonly release: string
@@ -65,6 +75,21 @@ export function baselineOf(history: History, release: string): Sample {
     addSamples,
     emptySample
   )
+}
+
+/**
+ * The baseline for a rollback. `earlier` is the history of the files that it returns to. A route that
+ * they did not serve then counts as broken, so that no signal judges it.
+ */
+export function withoutLaterRoutes(rejected: Sample, earlier: readonly Sample[]): Sample {
+  const old = earlier.reduce(addSamples, emptySample)
+  if (old.requests < minRequests || !hasRoutes(old)) return rejected
+  const routes = [...rejected.routes].map(([name, counts]) => {
+    const isLater = isUserRoute(name) && (old.routes.get(name)?.successes ?? 0) === 0
+    const failures = Math.max(minRequests, requestsOf(counts))
+    return [name, isLater ? { ...emptyRoute, failures } : counts] as const
+  })
+  return { ...rejected, routes: new Map(routes) }
 }
 
 /** Removes the consecutive samples around the highest score that exceed four times the median. */

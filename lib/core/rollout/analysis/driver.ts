@@ -2,6 +2,8 @@
  * Runs canary analyses from what is installed and what was measured. The daemon, the updater and
  * the simulator supply those two, and roll back while the state is `regressed`.
  */
+import { memoize } from '../../base/memoize.ts'
+import { cached } from '../../base/once.ts'
 import { MINUTE } from '../../base/units.ts'
 import {
   endedChecks,
@@ -16,8 +18,21 @@ import {
   type AnalysisWindow
 } from './analysis.ts'
 import { recordActivities, type Activities } from './activity.ts'
-import { afterRollback, applyBlame, attribute, attributeWithoutRollback } from './attribution.ts'
-import { baselineOf, recordSample, samplesOf, type History } from './baseline.ts'
+import {
+  afterRollback,
+  applyBlame,
+  attribute,
+  attributeWithoutRollback,
+  countedAttempts,
+  followOutage
+} from './attribution.ts'
+import {
+  baselineOf,
+  recordSample,
+  samplesOf,
+  withoutLaterRoutes,
+  type History
+} from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
 import { beginDeclared, hasOpenPause, type Declaration } from './declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './declared/movement.ts'
@@ -28,7 +43,7 @@ import {
   type PeerAnswers
 } from './declared/observe.ts'
 import { beginOutputChecks, outputSignal, restarted } from './error-output.ts'
-import { defaultContext, type AnalysisContext } from './finding.ts'
+import { defaultContext, isIgnored, type AnalysisContext } from './finding.ts'
 import {
   activitySignal,
   beginActivityCheck,
@@ -85,6 +100,8 @@ export interface Installation {
   readonly verifies?: boolean
   /** What its `ota.json` wants checked, under any plan. */
   readonly declaration?: Declaration | null
+  /** If the upgrade is a rollback, the earlier releases that had its files. */
+  readonly returnsTo?: readonly string[]
   /** Asked when an attempt begins. */
   readonly precedent: (release: string) => Precedent
 }
@@ -124,7 +141,8 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (upgrade !== null && isNewAttempt(upgrade, last) && (isCompared || verifies || declaration)) {
     const { settings, ...identity } = upgrade
     const past = isCompared ? canary : emptyCanary
-    const baseline = baselineOf(past.history, upgrade.previous)
+    const earlier = (installation.returnsTo ?? []).flatMap((one) => samplesOf(past.history, one))
+    const baseline = withoutLaterRoutes(baselineOf(past.history, upgrade.previous), earlier)
     const resources = beginResourceCheck(past.usage, upgrade.previous, settings)
     const worked = samplesOf(past.activities, upgrade.previous)
     const isUnmeasured = userOutcomes(baseline).good < minRequests
@@ -200,6 +218,30 @@ export function observeTraffic(
   window: TrafficWindow,
   settings: AnalysisSettings
 ): Attempt {
+  const { context = defaultContext } = window
+  const next = runChecks(attempt, window, withoutIgnoredSignals(settings, context))
+  const analysis = followOutage(next.analysis, settings, context)
+  return analysis === next.analysis ? next : { ...next, analysis }
+}
+
+/** The signals of a baseline are cached by the identity of the settings. */
+const narrowedSettings = memoize(
+  (_settings: AnalysisSettings) => new Map<string, AnalysisSettings>()
+)
+
+function withoutIgnoredSignals(
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): AnalysisSettings {
+  const ignoredKinds = (['refusals', 'latency'] as const).filter((kind) => isIgnored(kind, context))
+  if (ignoredKinds.length === 0) return settings
+  return cached(narrowedSettings(settings), ignoredKinds.join(), () => ({
+    ...settings,
+    ignoredKinds
+  }))
+}
+
+function runChecks(attempt: Attempt, window: TrafficWindow, settings: AnalysisSettings): Attempt {
   const intervalMs = nextWindowMs(attempt.analysis, settings)
   if (intervalMs === null) return attempt
   const old = window.samples.get(attempt.previous) ?? emptySample
@@ -299,9 +341,9 @@ function verifyOldVersion(
  * How long the old version may fail the command too before the next attempt. If that may be no outage,
  * the waits begin short, and together outlast an outage of two periods.
  */
-function verifyOutageMs({ verification, attempt }: Analysis, settings: AnalysisSettings): number {
-  if (verification?.isAmbiguous !== true) return settings.periodMs
-  return Math.min(settings.periodMs, ambiguousWaitsMs[attempt - 1] ?? 0)
+function verifyOutageMs(analysis: Analysis, settings: AnalysisSettings): number {
+  if (analysis.verification?.isAmbiguous !== true) return settings.periodMs
+  return Math.min(settings.periodMs, ambiguousWaitsMs[countedAttempts(analysis) - 1] ?? 0)
 }
 
 const ambiguousWaitsMs = [2 * MINUTE, 4 * MINUTE, 10 * MINUTE, 15 * MINUTE, 2 * MINUTE]
@@ -341,6 +383,7 @@ export function beginAnalysis(
     state: 'measuring',
     method: 'split',
     attempt: isContinued ? previous.attempt + 1 : 1,
+    uncountedAttempts: isContinued ? previous.uncountedAttempts : 0,
     confirmations: retried?.confirmations ?? 0,
     isFirstStage,
     isFirstNode,
@@ -383,5 +426,5 @@ export function observeWindow(
   if (isAccepted(analysis)) return watchMs > 0 ? watch(analysis, window, settings) : analysis
   if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
   const isRolledBack = state === 'verifying' || state === 'outage'
-  return isRolledBack ? observeOldVersion(analysis, window, settings) : analysis
+  return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis
 }

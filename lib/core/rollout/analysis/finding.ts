@@ -12,10 +12,14 @@ import { holdOf, type Analysis } from './analysis.ts'
 import { peerSignal } from './declared/checks.ts'
 import { describeOutputRise, outputSignal, outputSignals } from './error-output.ts'
 import { activitySignal } from './idle-workers.ts'
+import { requestSignalKind } from './signal.ts'
 import { verifySignal } from './verification.ts'
 
 /** What the caller knows besides its measurements. */
-export interface AnalysisContext extends Pick<AnalysisFacts, 'isHotfix' | 'isRollback'> {
+export interface AnalysisContext extends Pick<
+  AnalysisFacts,
+  'isHotfix' | 'isRollback' | 'hasReleaseCommand'
+> {
   readonly canRollBack: boolean
   /** Whether the members have completed the release's rollout. */
   readonly isCompleted: boolean
@@ -31,7 +35,8 @@ export const defaultContext: AnalysisContext = {
   failsOnOldNodes: false,
   accepted: [],
   isHotfix: false,
-  isRollback: false
+  isRollback: false,
+  hasReleaseCommand: false
 }
 
 /** The kind of the regression that an analysis has found. */
@@ -41,7 +46,7 @@ export function blameSignalOf({ signal, outputs: [output] }: Analysis): BlameSig
   if (signal === activitySignal) return 'idle'
   if (signal === outputSignal) return outputSignals[output?.kind ?? 'errors']
   if (signal?.startsWith('metric ') === true) return 'metric'
-  return signal?.endsWith(' latency') === true ? 'latency' : 'requests'
+  return requestSignalKind(signal ?? '')
 }
 
 /** The lines behind the regression or the block, if those are about output. */
@@ -87,7 +92,7 @@ export function blameFor(
 function analysisFacts(
   signal: BlameSignal,
   seen: Observation,
-  { canRollBack, isCompleted, accepted, isHotfix, isRollback }: AnalysisContext
+  { canRollBack, isCompleted, accepted, isHotfix, isRollback, hasReleaseCommand }: AnalysisContext
 ): AnalysisFacts {
   const untested = canRollBack ? 'untested' : 'untestable'
   return {
@@ -99,6 +104,7 @@ function analysisFacts(
     isLastAttempt: seen.of === 'old-version' && seen.isLastAttempt,
     isHotfix,
     isRollback,
+    hasReleaseCommand,
     isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
     hasOldWorker: seen.of === 'beside-old-worker',
     isAccepted: accepted.includes(signal)

@@ -177,6 +177,7 @@ const storedAnalysis = json.object<StoredAnalysis>({
   state: ['state', json.oneOf(...analysisStates)],
   method: ['method', json.oneOf('baseline', 'split')],
   attempt: ['attempt', json.count],
+  uncountedAttempts: ['uncountedAttempts', json.withDefault(json.count, 0)],
   confirmations: ['confirmations', json.count],
   isFirstStage: ['isFirstStage', json.withDefault(json.boolean, true)],
   isFirstNode: ['isFirstNode', json.withDefault(json.boolean, true)],

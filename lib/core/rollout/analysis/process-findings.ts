@@ -5,7 +5,7 @@
 import { guessedSignals, type BlameSignal, type AnalysisFacts } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, isAccepted, regress, type Analysis } from './analysis.ts'
-import { applyBlame, attemptsMax, attribute } from './attribution.ts'
+import { applyBlame, attemptsMax, attribute, countedAttempts } from './attribution.ts'
 import {
   checkOutputRecovery,
   describeOutputRise,
@@ -247,10 +247,8 @@ const promptComparisons = 5
  * Such a recovery is probably the end of an outage, and not the effect of the rollback. The last two
  * attempts count anyway, so that a release which always leaves a long backlog still fails.
  */
-function isLateRecovery(
-  { state, elapsedMs, attempt }: Analysis,
-  settings: AnalysisSettings
-): boolean {
+function isLateRecovery(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { state, elapsedMs } = analysis
   const isLate = elapsedMs > promptComparisons * settings.watchWindowMs
-  return state === 'verifying' && isLate && attempt < attemptsMax - 1
+  return state === 'verifying' && isLate && countedAttempts(analysis) < attemptsMax - 1
 }

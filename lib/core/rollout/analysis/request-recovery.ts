@@ -1,7 +1,13 @@
 /** Tells whether a regression in requests or in a named metric is still there. */
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
-import { attemptsMax, attribute, attributeWithoutRollback, type Recovery } from './attribution.ts'
+import {
+  attemptsMax,
+  attribute,
+  attributeWithoutRollback,
+  countedAttempts,
+  type Recovery
+} from './attribution.ts'
 import type { AnalysisContext } from './finding.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
@@ -14,11 +20,15 @@ const failedRequestSignals = new Set(['errors', 'unanswered requests'])
 export function observeOldVersion(
   before: Analysis,
   { old, durationMs }: AnalysisWindow,
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  { hasReleaseCommand }: AnalysisContext
 ): Analysis {
   const control = addSamples(before.control, old)
   const [analysis, recovery] = checkRecovery({ ...before, control }, old, durationMs, settings)
-  return attribute(analysis, recovery, settings)
+  // A migration can break the old version in another way than the outage did.
+  const isBroken = recovery === 'fails-otherwise' && hasReleaseCommand
+  const unclear = isBroken ? 'affected' : null
+  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, settings)
 }
 
 /** Each recovery begins a new attempt. A regression that keeps coming back has not ended. */
@@ -29,9 +39,11 @@ export function observeWithoutRollback(
   context: AnalysisContext
 ): Analysis {
   const [analysis, recovery] = checkRecovery(before, window.new, window.durationMs, settings)
-  if (recovery !== 'recovered' || analysis.attempt >= attemptsMax)
+  if (recovery !== 'recovered' || countedAttempts(analysis) >= attemptsMax)
     return attributeWithoutRollback(analysis, null, settings, context)
-  const next = { ...analysis, attempt: analysis.attempt + 1, lastingSignal: null }
+  // A rollback gets no verdict, so its attempts need no limit.
+  const attempt = analysis.attempt + (context.isRollback ? 0 : 1)
+  const next = { ...analysis, attempt, lastingSignal: null }
   return attributeWithoutRollback(next, recovery, settings, context)
 }
 
@@ -67,7 +79,7 @@ function checkRecovery(
   sample: Sample,
   durationMs: number,
   settings: AnalysisSettings
-): readonly [Analysis, Recovery] {
+): readonly [Analysis, Recovery | 'fails-otherwise'] {
   const analysis = { ...before, elapsedMs: before.elapsedMs + durationMs }
   const signal = regressedSignal(analysis, settings)
   if (signal === null || signal.observe(sample).total === 0) return [analysis, null]
@@ -80,7 +92,9 @@ function checkRecovery(
   if (share <= Math.sqrt(regression.limit * badShare(regression))) {
     const isUnclear =
       analysis.state === 'verifying' && failsOtherRequests(analysis, recent, settings)
-    return isUnclear ? [{ ...checked, lastingSignal: null }, null] : [checked, 'recovered']
+    return isUnclear
+      ? [{ ...checked, lastingSignal: null }, 'fails-otherwise']
+      : [checked, 'recovered']
   }
   const isCold =
     signal.duringWarmUp === 'nothing'

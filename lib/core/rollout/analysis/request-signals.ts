@@ -18,6 +18,7 @@ import { upperBound, type Observation } from './sequential-test.ts'
 import {
   limitBeside,
   noObservation,
+  refusalSignal,
   tolerated,
   widened,
   type Margins,
@@ -128,7 +129,7 @@ function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margin
       })
     )
   return {
-    name: '4xx or empty responses',
+    name: refusalSignal,
     duringWarmUp: 'gross',
     pooled: unlessSteady(pooledRateRules(working, refused, requestsOf, margins).rules),
     single: unlessSteady(singleRateRules(working, refused, requestsOf, margins))

@@ -49,3 +49,11 @@ export function limitBeside(control: Counts, limit: number, margins: Margins): n
   if (total === 0 || (bad < minBadRequests && !isClearlyBeyond({ bad, total, limit }))) return limit
   return Math.min(1, Math.max(limit, tolerated(bad / total, margins)))
 }
+
+export const refusalSignal = '4xx or empty responses'
+
+/** What the table of blame calls the signal of requests that has this name. */
+export function requestSignalKind(name: string): 'latency' | 'refusals' | 'requests' {
+  if (name === refusalSignal) return 'refusals'
+  return name.endsWith(' latency') ? 'latency' : 'requests'
+}

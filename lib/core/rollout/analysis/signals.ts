@@ -8,6 +8,7 @@ import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts
 import {
   limitBeside,
   noObservation,
+  requestSignalKind,
   tolerated,
   widened,
   type Counts,
@@ -39,7 +40,7 @@ export function signalsFor(
     ...requestSignals(baseline, {
       errors: widened(errors, slack, slack),
       latency: widened(latency, slack, slack)
-    }),
+    }).filter(({ name }) => settings.ignoredKinds?.includes(requestSignalKind(name)) !== true),
     ...settings.metrics
       .filter(({ name, denMin }) => readingsOf(baseline, name).count >= denMin)
       .map((spec) => metricSignal(baseline, spec, settings))

@@ -42,6 +42,8 @@ const earlyResults = {
 /** What the canary analysis takes from a release's plan. */
 export interface AnalysisSettings extends AnalysisTerms {
   readonly metrics: readonly MetricSpec[]
+  /** The kinds of request signals that are not tested, because a finding would not count. */
+  readonly ignoredKinds?: readonly string[]
   /** The permitted probability of a false alarm in one attempt. */
   readonly alpha: number
   /** How long a version is measured, normally and while it looks worse without proof. */

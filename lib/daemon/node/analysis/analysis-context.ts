@@ -8,6 +8,8 @@ import {
   type FindingKind
 } from '../../../core/records/authority/accepted-findings.ts'
 import { acceptsErrorOutput, acceptsGuesses } from '../../../core/records/authority/control.ts'
+import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
+import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
@@ -38,7 +40,8 @@ const signalsOfKind: Readonly<Record<FindingKind, readonly BlameSignal[]>> = {
 }
 
 export function analysisContext(attempt: Attempt, sources: Sources): AnalysisContext {
-  const policy = findHeldRelease(sources.trustState, fromZ32(attempt.release))?.body.policy
+  const known = findHeldRelease(sources.trustState, fromZ32(attempt.release))
+  const policy = known?.body.policy
   const rules = policy && planRules(policy)
   const kinds = [...acceptedFindingsOf(policy?.ext ?? []), ...acceptedByWiden(attempt, sources)]
   return {
@@ -47,8 +50,8 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
     isHotfix: rules?.provesFirstNode === true,
-    // Only a return to files that have been in service needs neither an analysis nor a first node.
-    isRollback: rules?.awaitsAnalysis === false && !rules.provesFirstNode
+    isRollback: known !== null && isRollbackRelease(sources.trustState, known),
+    hasReleaseCommand: policy !== undefined && runsReleaseCommand(policy)
   }
 }
 

@@ -12,6 +12,11 @@ import { hasVerify, workChecksOf } from '../../../core/records/authority/pace-ex
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import { holdOf, isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
+import {
+  awaitsOldVersion,
+  retriesDuringOutage,
+  retryAtOnce
+} from '../../../core/rollout/analysis/attribution.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
 import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem } from '../../../core/rollout/analysis/declared/text.ts'
@@ -42,7 +47,7 @@ import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analys
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
-import { awaitsVerification, verifySignal } from '../../../core/rollout/analysis/verification.ts'
+import { verifySignal } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView, describeQuestion } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
@@ -57,6 +62,7 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
 import { analysisContext } from './analysis-context.ts'
+import { analysisFacts, findRollback, rollbackFault, rollbackTargets } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { saveLastRegression } from './last-regression.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
@@ -185,17 +191,8 @@ export class AnalysisController {
   get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline'> {
     const { attempt, history } = this.#store.canary
     const running = this.#deps.executor.state.pointer?.release ?? ''
-    const analysis = attempt && {
-      release: fromZ32(attempt.release),
-      state: attempt.analysis.state,
-      hold: holdOf(attempt.analysis),
-      isCheckingWorkers: this.#isCheckingWorkers(attempt),
-      isFirstNode: attempt.analysis.isFirstNode,
-      isRising: isRising(attempt.analysis),
-      isVerifying: awaitsVerification(attempt.analysis) || delaysHotfix(attempt.analysis)
-    }
     return {
-      analysis,
+      analysis: attempt && analysisFacts(attempt, this.#deps.services.authority.trustState),
       hasBaseline: (policy) =>
         isMeasurable(
           baselineOf(history, running),
@@ -237,10 +234,28 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
-    const context = { ...defaultContext, canRollBack: await this.#canRollBack() }
+    const isRollback = findRollback(this.#deps.services.authority.trustState, release) !== null
+    const context = { ...defaultContext, isRollback, canRollBack: await this.#canRollBack() }
     const action = lastingAction(blameSignalOf(attempt.analysis), context)
     if (action === 'test-previous')
       await executor.step({ tag: 'analysis', release, action: 'roll-back' })
+  }
+
+  /** A command ends the wait for the old version, and a resume also a verdict. Must run on the queue. */
+  async overrule(release: string, { isResume = false } = {}): Promise<void> {
+    await this.reconcile()
+    const { attempt } = this.#store.canary
+    if (attempt?.release !== release) return
+    const { analysis } = attempt
+    if (awaitsOldVersion(analysis))
+      await this.#update({ ...attempt, analysis: retryAtOnce(analysis) })
+    else if (isResume && analysis.state === 'failed') await this.#update(null)
+  }
+
+  /** Whether the release has served here, and is started again although the old version fails. */
+  retriesDuringOutage(release: string): boolean {
+    const { attempt } = this.#store.canary
+    return attempt?.release === release && retriesDuringOutage(attempt.analysis)
   }
 
   /** Whether members are still testing the running version. Must run on the queue. */
@@ -384,6 +399,7 @@ export class AnalysisController {
     return {
       running: release,
       verifies,
+      returnsTo: isUpgrade ? rollbackTargets(services.authority.trustState, release) : [],
       upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
       precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
     }
@@ -507,10 +523,12 @@ export class AnalysisController {
 
   #readingFault(): Pick<NodeFaults, 'finding'> {
     const { attempt } = this.#store.canary
-    const isServing = attempt?.release === this.#deps.executor.state.pointer?.release
-    const finding =
-      attempt && isServing && this.#windowMs() !== null && declaredProblem(attempt.analysis)
-    return finding ? { finding } : {}
+    const running = this.#deps.executor.state.pointer?.release
+    const isWatched = attempt?.release === running && this.#windowMs() !== null
+    const finding = attempt && isWatched && declaredProblem(attempt.analysis)
+    return finding
+      ? { finding }
+      : rollbackFault(attempt, running, this.#deps.services.authority.trustState)
   }
 
   #isCheckingWorkers(attempt: Attempt | null): boolean {

@@ -6,6 +6,7 @@ import { resumeNumber, widensOf } from '../../../core/trust/queries/release-perm
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
+import type { AnalysisController } from '../analysis/analysis-controller.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { SignerCommands } from '../persisted-state.ts'
 
@@ -13,8 +14,7 @@ interface SignerCommandDeps {
   readonly executor: Pick<CutoverExecutor, 'state' | 'step' | 'persisted' | 'persist'>
   readonly trustState: TrustState
   readonly channel: string
-  /** Ends the analysis's own wait. Only a resume also discards its verdict. */
-  readonly overrule: (release: string, options: { readonly isResume: boolean }) => Promise<void>
+  readonly analysis: Pick<AnalysisController, 'overrule'>
 }
 
 type CommandsByRelease = Readonly<Record<string, SignerCommands>>
@@ -23,7 +23,7 @@ const releasesKept = 8
 
 /** Must run on the queue. */
 export async function followSignerCommands(deps: SignerCommandDeps): Promise<void> {
-  const { executor, trustState, channel, overrule } = deps
+  const { executor, trustState, channel, analysis } = deps
   const { op, fault } = executor.state
   // The wait begins when the rollback has ended, so a command that arrives before that is kept.
   if (fault !== null || op?.state === 'back') return
@@ -34,7 +34,7 @@ export async function followSignerCommands(deps: SignerCommandDeps): Promise<voi
   })
   for (const [release, { resume }] of fresh) {
     await executor.step({ tag: 'apply', release })
-    await overrule(release, {
+    await analysis.overrule(release, {
       isResume: resume > (executor.persisted.obeyed[release]?.resume ?? 0)
     })
   }

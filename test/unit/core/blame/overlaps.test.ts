@@ -40,33 +40,41 @@ const permitted: Readonly<Record<string, string>> = {
   'worker-connection-error': 'brief-worker-crashes still-serving',
   'brief-worker-crashes': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
-  accepted: `idle-after-rollback variables-regressed variables-stopped-jobs
+  accepted: `lost-with-rollback migration-or-outage finding-in-rollback
+    variables-regressed variables-stopped-jobs
     regression-returned second-attempt empty-queue both-measure-worse verify-never-passed
     never-attributed attempt-after-outage symptom-ended follower-readings old-worker-running
     resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'idle-after-rollback': `variables-stopped-jobs regression-returned second-attempt empty-queue
+  'lost-with-rollback': `variables-regressed migration-or-outage finding-in-rollback
+    variables-stopped-jobs regression-returned second-attempt empty-queue
     both-measure-worse never-attributed attempt-after-outage symptom-ended old-worker-running
     guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'variables-regressed': `second-attempt verify-never-passed never-attributed
+  'variables-regressed': `finding-in-rollback second-attempt verify-never-passed never-attributed
     attempt-after-outage old-worker-running guess-in-hotfix output-without-rollback
     lasting-without-rollback regression`,
   'variables-stopped-jobs': `regression-returned second-attempt symptom-ended old-worker-running
     guess-in-hotfix guess`,
   'regression-returned': 'second-attempt old-worker-running resource-use guess-in-hotfix',
   'second-attempt': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'empty-queue': `both-measure-worse never-attributed attempt-after-outage symptom-ended
+  'empty-queue': `migration-or-outage both-measure-worse never-attributed attempt-after-outage symptom-ended
     old-worker-running guess-in-hotfix guess`,
+  'migration-or-outage': `both-measure-worse never-attributed attempt-after-outage
+    old-worker-running resource-use guess-in-hotfix guess`,
   'both-measure-worse': `verify-never-passed never-attributed attempt-after-outage
     old-worker-running resource-use guess-in-hotfix guess`,
   'verify-never-passed': 'never-attributed attempt-after-outage symptom-ended',
   'never-attributed': `attempt-after-outage symptom-ended old-worker-running resource-use
     guess-in-hotfix guess`,
   'attempt-after-outage': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'symptom-ended': `old-worker-running resource-use guess-in-hotfix output-without-rollback
+  'symptom-ended': `finding-in-rollback
+    old-worker-running resource-use guess-in-hotfix output-without-rollback
     regression`,
-  'follower-readings': 'regression',
-  'old-worker-running': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
+  'follower-readings': 'finding-in-rollback regression',
+  'old-worker-running': `finding-in-rollback
+    guess-in-hotfix guess output-without-rollback lasting-without-rollback
     regression`,
+  'finding-in-rollback': `resource-use guess-in-hotfix guess output-without-rollback
+    lasting-without-rollback regression`,
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
     regression`,
   'guess-in-hotfix': 'guess output-without-rollback lasting-without-rollback regression',

@@ -86,7 +86,7 @@ function followerWithoutWork(): string {
 /** For each row: the right result, and the situation. */
 const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
-  'idle-after-rollback': ['not-measured', () => stateAfter([busy, idle], { isRollback: true })],
+  'lost-with-rollback': ['not-measured', () => stateAfter([busy, idle], { isRollback: true })],
   'variables-regressed': ['failed', () => trialOutcome(after([busy, failing]).analysis)],
   'variables-stopped-jobs': [
     'failed',
@@ -95,6 +95,11 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'regression-returned': ['failed', () => stateAfter([busy, failing, busy, failing, busy])],
   'second-attempt': ['retrying', () => stateAfter([busy, failing, busy])],
   'empty-queue': ['retrying', () => stateAfter([busy, idle, idle, idle])],
+  'migration-or-outage': [
+    'retrying',
+    () => stateAfter([busy, failing, failing, failing], { hasReleaseCommand: true })
+  ],
+  'finding-in-rollback': ['blocked', () => stateAfter([busy, failing], { isRollback: true })],
   'both-measure-worse': ['outage', () => stateAfter([busy, failing, failing])],
   'verify-never-passed': ['failed', () => runVerifyHistory(neverPassed).analysis.state],
   'never-attributed': [

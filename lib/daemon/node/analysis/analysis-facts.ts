@@ -1,0 +1,70 @@
+/** What an analysis means for the node's reports and for its status. */
+import { planRules } from '../../../core/evidence/modes.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
+import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
+import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
+import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
+import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
+import { analysisView } from '../../../core/rollout/analysis/view.ts'
+import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
+import { earlierCopies, isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
+import type { NodeFacts } from '../../../core/rollout/state/input.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+
+type AnalysisFacts = NonNullable<NodeFacts['analysis']>
+
+/** The release, if it is a rollback. */
+export function findRollback(trustState: TrustState, release: string): KnownRelease | null {
+  const known = findHeldRelease(trustState, fromZ32(release))
+  return known !== null && isRollbackRelease(trustState, known) ? known : null
+}
+
+/** If the release is a rollback, the earlier releases that had its files. */
+export function rollbackTargets(trustState: TrustState, release: string): readonly string[] {
+  const rollback = findRollback(trustState, release)
+  return rollback === null
+    ? []
+    : earlierCopies(trustState, rollback.body).map(({ id }) => toZ32(id))
+}
+
+/** A finding against a rollback is no failure. It blocks a rollback in stages, and no other. */
+export function analysisFacts(attempt: Attempt, trustState: TrustState): AnalysisFacts {
+  const { analysis } = attempt
+  const release = fromZ32(attempt.release)
+  const policy = findHeldRelease(trustState, release)?.body.policy
+  const facts = {
+    release,
+    state: analysis.state,
+    hold: holdOf(analysis),
+    isCheckingWorkers:
+      policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
+    isFirstNode: analysis.isFirstNode,
+    isRising: isRising(analysis),
+    isVerifying: awaitsVerification(analysis) || delaysHotfix(analysis)
+  }
+  if (policy === undefined || findRollback(trustState, attempt.release) === null) return facts
+  const state = analysis.state === 'regressed' ? 'not-measured' : analysis.state
+  const hold = planRules(policy).awaitsAnalysis ? (findingOf(attempt) ?? facts.hold) : null
+  return { ...facts, state, hold }
+}
+
+/** A finding against the running rollback stays listed after the rollout, since nothing else ends it. */
+export function rollbackFault(
+  attempt: Attempt | null,
+  running: string | undefined,
+  trustState: TrustState
+): Pick<NodeFaults, 'finding'> {
+  if (attempt === null || attempt.release !== running) return {}
+  const text = findingOf(attempt)
+  if (text === null || findRollback(trustState, running) === null) return {}
+  return { finding: { state: 'regressed', text } }
+}
+
+function findingOf({ release, analysis }: Attempt): string | null {
+  if (analysis.state === 'regressed') return analysisView(release, analysis).finding ?? null
+  return analysis.question?.text ?? null
+}
