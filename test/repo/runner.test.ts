@@ -201,8 +201,31 @@ test('every job runs, and never more than two fleets at once', async (t) => {
     }
     return { lane, run: work }
   })
-  await runAll(jobs, 4)
+  await runAll(jobs, { cores: 4, spareShare: () => setImmediate(1) })
   t.alike([most, done], [2, 40])
+})
+
+test('further services start only while CPU time is spare, and up to a limit', async (t) => {
+  const mostAt = async (spare: number): Promise<number> => {
+    let [services, most] = [0, 0]
+    const work = async (): Promise<void> => {
+      most = Math.max(most, ++services)
+      for (let turn = 0; turn < 20; turn++) await setImmediate()
+      services--
+    }
+    const jobs = Array.from({ length: 20 }, () => ({ lane: 'service' as const, run: work }))
+    await runAll(jobs, { cores: 2, spareShare: () => setImmediate(spare) })
+    return most
+  }
+  t.alike([await mostAt(0.2), await mostAt(NaN), await mostAt(0.8)], [4, 4, 6])
+})
+
+test('a file that enters a namespace or starts a fleet has a process of its own', (t) => {
+  const batches = files.batchesOf(sourceFiles('test').filter((file) => file.endsWith('.test.ts')))
+  const sizeOf = (part: string) =>
+    batches.find((batch) => batch.files.some((file) => file.includes(part)))!.files.length
+  t.alike(['launcher/taken-ports', 'key-compromise'].map(sizeOf), [1, 1])
+  t.ok(sizeOf('gossip/address-exchange') > 1)
 })
 
 test('stack traces are mapped to the TypeScript source', (t) => {

@@ -30,6 +30,7 @@ export class FakeDeployer implements DeployerPort {
   readonly home: Home
   readonly actions: string[]
   notes = new Map<string, string>()
+  /** Only grows, unless it is replaced. */
   lines: JournalDraft[] = []
   pointer: Pointer | null = null
   slots: Record<SlotName, CutoverState['slots']['a']> = { a: null, b: null }
@@ -46,6 +47,7 @@ export class FakeDeployer implements DeployerPort {
   readonly unfit = new Set<string>()
   #listener: ((event: Event) => void) | null = null
   #buffered: Event[] = []
+  #replayed: { lines: JournalDraft[]; count: number; state: CutoverState } | null = null
 
   /** Overrides for the default handover plan. */
   plan: Partial<HandoverPlan> = {}
@@ -74,7 +76,11 @@ export class FakeDeployer implements DeployerPort {
 
   /** The state that a replay of the journal gives. */
   get state(): CutoverState {
-    return this.lines.reduce(applyLine, emptyState)
+    const { lines } = this
+    const from = this.#replayed?.lines === lines ? this.#replayed : { count: 0, state: emptyState }
+    const state = lines.slice(from.count).reduce(applyLine, from.state)
+    this.#replayed = { lines, count: lines.length, state }
+    return state
   }
 
   /** Emits a process event, buffering it until there is a listener. */

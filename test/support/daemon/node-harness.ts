@@ -3,6 +3,8 @@ import type { TestContext } from 'brittle'
 import { Authority } from '../../../lib/core/authority/authority.ts'
 import type { Bytes } from '../../../lib/core/base/bytes.ts'
 import type { Facts } from '../../../lib/core/base/errors.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
+import { MINUTE } from '../../../lib/core/base/units.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
 import { OwnEvidenceLog } from '../../../lib/core/authority/own-evidence-log.ts'
@@ -21,6 +23,10 @@ import { FakeDeployer } from './fake-deployer.ts'
 import { EVIDENCE } from '../../../lib/core/records/evidence/types.ts'
 
 type Wire = NodeDeps['gossip']
+
+/** Timers in one run. A node that sets more is probably in a loop. */
+const maxSteps = 20_000
+const idleTickMs = 10 * MINUTE
 
 /** A fake gossip network, without peers by default. */
 export class FakeGossipNetwork implements Wire {
@@ -126,6 +132,7 @@ export class NodeHarness {
   readonly node: Node
   /** The error of the wall clock that the node reads. */
   clockErrorMs = 0
+  #idleEndMs = 0
 
   private constructor(
     network: TestNetwork,
@@ -152,7 +159,7 @@ export class NodeHarness {
     const clock = {
       wallMs: () => this.clock.wallMs() + this.clockErrorMs,
       steadyMs: () => this.clock.steadyMs(),
-      after: this.clock.after.bind(this.clock)
+      after: this.#after.bind(this)
     }
     this.node = new Node(
       { clock, disk, log: (event, facts = {}) => this.logged.push({ event, facts }) },
@@ -235,7 +242,25 @@ export class NodeHarness {
   async run(ms: number): Promise<void> {
     const endMs = this.clock.wallMs() + ms
     await settle()
-    for (let guard = 0; guard < 2_000 && this.clock.step(endMs); guard++) await settle()
+    for (let steps = 0; this.clock.step(endMs); steps++) {
+      if (steps === maxSteps)
+        throw new Error(`${maxSteps} timers fired in ${ms} ms; use runIdle() for long idle times`)
+      await settle()
+    }
+  }
+
+  /** Advances the clock by days at little cost: the node's timers fire only every ten minutes. */
+  async runIdle(ms: number): Promise<void> {
+    this.#idleEndMs = this.clock.wallMs() + ms
+    this.clock.after(ms, noop)
+    await this.run(ms)
+  }
+
+  #after(delayMs: number, fn: () => void): () => void {
+    const nowMs = this.clock.wallMs()
+    const tickMs = Math.ceil((nowMs + delayMs) / idleTickMs) * idleTickMs
+    const idleDelayMs = delayMs === 0 ? 0 : Math.min(tickMs, this.#idleEndMs) - nowMs
+    return this.clock.after(Math.max(delayMs, idleDelayMs), fn)
   }
 
   async close(): Promise<void> {

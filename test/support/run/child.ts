@@ -10,7 +10,8 @@ import { nextFileMark } from './tap.ts'
 
 /**
  * Entry point of a test process: `node child.js FILE...`. `TEST_SEED` is the random seed, and
- * `TEST_EXIT_MS` the time allowed for closing everything after a file's last test.
+ * `TEST_EXIT_MS` the time allowed for closing everything after a file's last test. `TEST_SLOWNESS`
+ * multiplies the tests' timeouts.
  */
 const files = process.argv.slice(2)
 
@@ -23,6 +24,11 @@ Test.prototype.tmp = async function (this: TestContext) {
   this.teardown(() => makeWritable(folder), { order: Number.MAX_VALUE, force: true })
   return folder
 }
+
+const timeout = Reflect.get(Test.prototype, '_timeout') as (ms: number) => void
+Reflect.set(Test.prototype, '_timeout', function (this: TestContext, ms: number) {
+  timeout.call(this, ms * Number(process.env['TEST_SLOWNESS'] ?? 1))
+})
 
 /** Returns once the file has left nothing running, which is when brittle prints its summary. */
 async function runTests(file: string): Promise<void> {

@@ -9,6 +9,8 @@ const entry = fileURLToPath(new URL('./child.js', import.meta.url))
 const timed = '"$@" 2>&1 3>&-; code=$?; times >&3; exit $code'
 /** Linux may divide CPU time by session first, and each test process starts a session. */
 const lowered = '{ echo 5 >/proc/self/autogroup; } 2>/dev/null; set -- nice -n 5 "$@"; '
+/** A process with that priority may get a third of the CPU time of the others. */
+const loweredSlowness = 3
 /** How long to wait for output after exit; a leaked process may hold the pipe open for ever. */
 const drainMs = 5_000
 
@@ -83,7 +85,12 @@ async function execute(
   argv: readonly string[],
   { limitMs, seed = 1, isBackground = false, echo = false }: Settings
 ): Promise<Execution> {
-  const env: NodeJS.ProcessEnv = { ...process.env, TEST_SEED: `${seed}` }
+  const slowness = isBackground ? loweredSlowness : 1
+  const env: NodeJS.ProcessEnv = {
+    ...process.env,
+    TEST_SEED: `${seed}`,
+    TEST_SLOWNESS: `${slowness}`
+  }
   // No test needs these certificates, and every Node process would parse them at start-up.
   delete env['NODE_EXTRA_CA_CERTS']
   const startedMs = performance.now()
@@ -105,9 +112,9 @@ async function execute(
   })
   child.stdio[3]?.on('data', (data) => (times += String(data)))
   let timer = setTimeout(() => {
-    timeout = `timed out after ${limitMs / 1_000} s`
+    timeout = `timed out after ${(slowness * limitMs) / 1_000} s`
     killGroup(child, 'SIGTERM')
-  }, limitMs)
+  }, slowness * limitMs)
   child.once('exit', () => {
     clearTimeout(timer)
     // SIGTERM first: a leaked launcher then stops its daemon and apps, which have their own groups.

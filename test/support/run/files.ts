@@ -23,13 +23,23 @@ export const endToEndSample: readonly string[] = [
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
-const computing = /^test\/(?:unit|e2e\/rollout|e2e\/sim)\//
-/** Larger batches save little more loading, and leave a core idle at the end of a run. */
-const batchFiles = 16
-/** A test that imports one of these starts daemons. */
+/** These run on a simulated clock, or without one. */
+const computing =
+  /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|^test\/integration\/daemon\/node\/histories/
+/** Loading the modules is a large part of these files' time. */
+const sharing = /^test\/(?:security|integration|e2e\/cli)\//
+/** Starts its importer's process again, with all of that process's files. */
+const namespaceHarness = 'test/support/own-network.ts'
+/** Longer batches save little more loading, and leave a core idle at the end of a run. */
+const batchSeconds = 32
+/** A test that is or imports one of these starts several daemons. */
 export const fleetHarnesses: readonly string[] = [
   'test/demo/fleet.ts',
-  'test/e2e/compat/workspace.ts',
+  'test/e2e/compat/aged.ts',
+  'test/e2e/compat/fleet.ts',
+  'test/e2e/compat/mixed.test.ts',
+  'test/e2e/compat/private.test.ts',
+  'test/e2e/compat/variables.test.ts',
   'test/support/package/guide-shell.ts'
 ]
 /** Starts a single daemon, and then waits for minutes. */
@@ -56,17 +66,28 @@ export function selectFiles(
   })
 }
 
-/** Computing files of one top-level module share a process, and so load that module once. */
+/** Short files of one top-level module share a process, and so load that module once. */
 export function batchesOf(files: readonly string[]): Batch[] {
-  const batches: { files: string[]; lane: Lane }[] = []
+  const batches: Batch[] = []
+  const open = new Map<string, string[]>()
   for (const file of files.toSorted()) {
-    const [lane, last] = [laneOf(file), batches.at(-1)]
-    const fits = last?.lane === 'compute' && last.files.length < batchFiles
-    if (lane === 'compute' && fits && moduleOf(last.files[0] ?? '') === moduleOf(file)) {
-      last.files.push(file)
-    } else batches.push({ files: [file], lane })
+    const lane = laneOf(file)
+    const group = canShareProcess(file, lane) ? `${lane} ${moduleOf(file)}` : file
+    const earlier = open.get(group)
+    if (earlier !== undefined && secondsOf([...earlier, file], {}) <= batchSeconds) {
+      earlier.push(file)
+      continue
+    }
+    const batch = [file]
+    open.set(group, batch)
+    batches.push({ files: batch, lane })
   }
   return batches
+}
+
+function canShareProcess(file: string, lane: Lane): boolean {
+  if (lane === 'compute') return true
+  return lane === 'service' && sharing.test(file) && !testModulesOf(file).has(namespaceHarness)
 }
 
 function moduleOf(file: string): string {
@@ -78,14 +99,22 @@ function moduleOf(file: string): string {
 
 export function laneOf(file: string): Lane {
   if (computing.test(file)) return 'compute'
-  const imported = new Set([file])
-  for (const path of imported) for (const next of testImportsOf(path)) imported.add(next)
+  const imported = testModulesOf(file)
   const startsDaemons = fleetHarnesses.some((harness) => imported.has(harness))
   return isOptIn(file) || (startsDaemons && !imported.has(singleNodeHarness)) ? 'fleet' : 'service'
 }
 
-function testImportsOf(file: string): string[] {
-  return importsOf(file).filter((path) => path.startsWith('test/'))
+const testImports = new Map<string, readonly string[]>()
+
+/** The file, and all test code that it loads. */
+function testModulesOf(file: string): ReadonlySet<string> {
+  const modules = new Set([file])
+  for (const path of modules) {
+    const direct = testImports.get(path) ?? importsOf(path).filter((one) => one.startsWith('test/'))
+    testImports.set(path, direct)
+    for (const next of direct) modules.add(next)
+  }
+  return modules
 }
 
 /** The files of this repository that a file imports directly. */
@@ -108,13 +137,17 @@ export function shardOf<T extends { readonly lane: Lane }>(
 
 /** Sorts slow batches first, so that a run does not end with one on an idle machine. */
 export function longestFirst(batches: readonly Batch[], durations: Durations): Batch[] {
-  const seconds = ({ files }: Batch): number =>
-    files.reduce((sum, file) => sum + (durations[file] ?? assumedSeconds(file)), 0)
-  return batches.toSorted((a, b) => seconds(b) - seconds(a))
+  return batches.toSorted((a, b) => secondsOf(b.files, durations) - secondsOf(a.files, durations))
 }
 
-/** For a file that has never run. */
+function secondsOf(files: readonly string[], durations: Durations): number {
+  return files.reduce((sum, file) => sum + (durations[file] ?? assumedSeconds(file)), 0)
+}
+
+/** For a file that has never run, and for batches, which must be the same on every machine. */
 function assumedSeconds(file: string): number {
-  if (/\/e2e\/(?:compat|fleet|package)\//.test(file)) return 60
-  return file.includes('/e2e/') ? 20 : 2
+  if (/\/e2e\/(?:compat|fleet|package)\/|histories/.test(file)) return 60
+  if (/\/e2e\/(?:cli|rollout|sim)\//.test(file)) return 8
+  if (file.includes('/e2e/')) return 40
+  return isQuick(file) ? 2 : 4
 }

@@ -114,9 +114,10 @@ export class SimulatedHost {
   /** Advances time, ticking at each deadline. */
   advance(ms: number): void {
     const end = this.nowMs + ms
-    for (let guard = 0; guard < 1_000; guard++) {
+    for (let ticks = 0; ; ticks++) {
       const due = nextDeadlineMs(this.state, this.nowMs)
       if (due === null || due > end) break
+      if (ticks === 1_000) throw new Error(`${ticks} deadlines within ${ms} ms`)
       this.nowMs = Math.max(this.nowMs, due)
       this.dispatch({ tag: 'tick' })
     }

@@ -272,6 +272,9 @@ export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario
     } else upgrade(sim, releaseB)
     sim.advance(plot === 'crash' ? 5_000 : 700_000)
   }
+  throw new Error(
+    `the scenario has not ended, and is in the state ${sim.state.op?.state ?? 'idle'}`
+  )
 }
 
 /** Checks the final state. Returns the first violation, or null. */

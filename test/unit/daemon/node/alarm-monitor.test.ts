@@ -68,7 +68,7 @@ test('S37 stale and frozen states drive alarm, search and status; a beacon clear
   t.alike([stale.freshness.state, stale.worst], ['stale', 'STALE'])
   t.alike(stale.alarms, ['STALE'])
   t.ok(harness.gossip.searching)
-  await harness.run(DAY)
+  await harness.runIdle(DAY)
   const frozen = await harness.node.status()
   t.alike([frozen.freshness.state, frozen.worst], ['frozen', 'FROZEN'])
   t.ok((frozen.freshness.ageMs ?? 0) >= DAY)
@@ -84,7 +84,7 @@ test('S37 stale and frozen states drive alarm, search and status; a beacon clear
 
 test('S37 a frozen node starts no upgrade but finishes one in progress', async (t) => {
   const harness = await upgradable(t)
-  await harness.run(DAY)
+  await harness.runIdle(DAY)
   await harness.deliver(second)
   await harness.run(2 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
@@ -99,7 +99,8 @@ test('S37 a frozen node starts no upgrade but finishes one in progress', async (
     await harness.run(2 * MINUTE)
   }
   t.ok(isOnTrial(), 'resumes with the next beacon')
-  await harness.run(2 * DAY)
+  await harness.run(HOUR)
+  await harness.runIdle(2 * DAY)
   t.is((await harness.node.status()).freshness.state, 'frozen')
   t.is(harness.node.runs(), nameOf(second))
   t.is(harness.deployer.state.op, null, 'the trial committed while frozen')

@@ -20,7 +20,7 @@ import {
   openNode,
   type NodeHarness
 } from '../../../support/daemon/node-harness.ts'
-import { network, release, runningNode } from '../../../support/daemon/upgraded-node.ts'
+import { advance, network, release, runningNode } from '../../../support/daemon/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -72,11 +72,10 @@ async function running(
   return harness
 }
 
-/** Advances to `ms` in several runs, because one run has a bounded number of timer steps. */
+/** Advances to `ms`. Timers keep their exact times in the last ten minutes before the era's date. */
 async function runTo(harness: NodeHarness, ms: number): Promise<void> {
-  for (let guard = 0; guard < 20 && harness.clock.wallMs() < ms; guard++) {
-    await harness.run(ms - harness.clock.wallMs())
-  }
+  await harness.runIdle(Math.max(0, atMs - 10 * MINUTE - harness.clock.wallMs()))
+  await advance(harness, ms - harness.clock.wallMs())
 }
 
 const phaseOf = async (harness: NodeHarness): Promise<string | undefined> =>
@@ -117,7 +116,8 @@ test('S80: an unsupported node is warned, stops at the date and catches up', asy
   t.is((await harness.node.status()).worst, 'ERA_UNSUPPORTED')
   const starts = (): number => harness.actions.filter((action) => action === 'do start').length
   const before = starts()
-  await harness.run(DAY)
+  await harness.run(HOUR)
+  await harness.runIdle(DAY)
   t.is(starts(), before, 'no restart loop')
 
   await harness.deliver(second)
@@ -209,7 +209,7 @@ test('an era dated by an app counter activates at that value', async (t) => {
   const height = { source: 'counter', counter: 'height', at: 180 } as const
   await harness.deliver(announced, era({ action: 'date', seq: 2, onShort: 'force', ...height }))
   apps.height = 179
-  await harness.run(DAY / 24)
+  await harness.runIdle(HOUR)
   t.is(await phaseOf(harness), 'dated')
   apps.height = 180
   await harness.run(SECOND)

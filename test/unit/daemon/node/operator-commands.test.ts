@@ -156,7 +156,7 @@ test('a window in an unknown time zone stays closed and is reported', async (t) 
   const windows = [{ ...night, tz: 'Europe/Atlantis' }]
   const harness = await running(t, { windows, zone: zoneOffset })
   await harness.deliver(second)
-  await harness.run(2 * DAY)
+  await harness.runIdle(2 * DAY)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await unmet(harness), 'window has the unknown time zone "Europe/Atlantis"')
 })
