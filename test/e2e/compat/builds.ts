@@ -73,6 +73,13 @@ export const releaseE329ef2: Release = {
   fixtures: 'e329ef2/'
 }
 
+const releaseBe7a161: Release = {
+  ...releaseB684761,
+  name: 'be7a161',
+  commit: 'be7a161fb74ef602ea73a83c1060ac49d2e1f793',
+  fixtures: 'be7a161/'
+}
+
 export const releases: readonly Release[] = [
   release253e776,
   releaseB684761,
@@ -80,7 +87,8 @@ export const releases: readonly Release[] = [
   release710d1f8,
   release2bd17c2,
   release9c5d646,
-  releaseE329ef2
+  releaseE329ef2,
+  releaseBe7a161
 ]
 
 /** The releases that have everything in `features.ts`. */
