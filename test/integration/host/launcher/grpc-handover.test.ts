@@ -10,13 +10,15 @@ import { until } from '../../../support/wait.ts'
 
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 const skip = !existsSync('/usr/lib/python3/dist-packages/grpc')
+/** The threads of the client, each of which makes one call at a time. */
+const callers = 8
 const certificate =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a.test -keyout -'
 
 interface Service {
   readonly rig: LauncherRig
-  /** Waits until one version answers every call, and checks that none has failed. */
-  readonly answeredBy: (version: string) => Promise<void>
+  /** Waits until one version answers every call. None may have failed, except as cancelled. */
+  readonly answeredBy: (version: string, maxCancelled?: number) => Promise<void>
   readonly stop: (slot: 'a' | 'b') => Promise<void>
 }
 
@@ -37,15 +39,13 @@ async function openService(t: TestContext, pem?: Buffer): Promise<Service> {
   t.teardown(() => void client.kill(), { order: -1 })
   const answers: string[] = []
   createInterface(client.stdout).on('line', (line) => answers.push(line))
-  // With or without a proxy, this server cancels a call that arrives just as its stop begins. A cut
-  // connection would give UNAVAILABLE.
-  const isLost = (answer: string): boolean =>
-    answer.length > 1 && !(pem && answer === 'CANCELLED CANCELLED')
   return {
     rig,
-    answeredBy: async (version) => {
+    answeredBy: async (version, maxCancelled = 0) => {
       await until(() => answers.join('').endsWith(version.repeat(16)))
-      t.alike(answers.splice(0).filter(isLost), [], `version ${version}`)
+      const errors = answers.splice(0).filter((answer) => answer.length > 1)
+      const allowed = errors.slice(0, maxCancelled).map(() => 'CANCELLED CANCELLED')
+      t.alike(errors, allowed, `version ${version}`)
     },
     stop: async (slot) => {
       await rig.perform({ tag: 'end', slot, drain: true })
@@ -74,6 +74,9 @@ test('a gRPC client behind TLS is moved by the stop signal', { skip }, async (t)
   await answeredBy('1')
   await rig.serve('b', two)
   await until(async () => (await rig.view()).traffic.a.needsSignal === true)
+  await answeredBy('1')
   await stop('a')
-  await answeredBy('2')
+  // With or without a proxy, this server cancels a call that arrives just as its stop begins. A cut
+  // connection would give UNAVAILABLE.
+  await answeredBy('2', callers)
 })
