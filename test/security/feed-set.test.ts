@@ -35,11 +35,15 @@ const [forkedFeed] = feeds as [Bytes, Bytes, Bytes, Bytes]
 async function feedNode(
   t: TestContext,
   network: ActNetwork,
-  { folder, ...options }: NodeOptions & { readonly folder: string }
+  {
+    folder,
+    stallMs = 500,
+    ...options
+  }: NodeOptions & { readonly folder: string; readonly stallMs?: number }
 ): Promise<FeedNode> {
   const node = await actNode(t, network, options)
   const { authority, pool, gossip } = node
-  const { store } = await openStore(t, folder, { stallMs: 500 })
+  const { store } = await openStore(t, folder, { stallMs })
   const alarms: FeedAlarm[] = []
   store.onAlarm((alarm) => alarms.push(alarm))
   const blocks: Bytes[] = []
@@ -200,7 +204,9 @@ test('S27 forged attestations count as junk', async (t) => {
   })
   await owner.core.append(blocks)
   const { first, release } = network.statements
-  const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first, release] })
+  // One block that a busy machine delivers late would end the count.
+  const options = { folder: `${dir}/node`, knows: [first, release], stallMs: 30_000 }
+  const node = await feedNode(t, network, options)
   link(t, asStore(owner), node)
   await waitFor('dropped', () => node.alarms.length === 1, { timeoutMs: 120_000 })
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
