@@ -44,6 +44,9 @@ jobs:
           init-shell: none
       - run: git config --system --add safe.directory '*'
       - run: .ci/run --shard ${{ matrix.shard }}/3
+        env:
+          # Each job tests its own version of Node.
+          TEST_SIMULATION_NODE: ''
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

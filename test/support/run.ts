@@ -10,6 +10,7 @@ import {
   importsOf,
   isOptIn,
   isQuick,
+  isSimulation,
   laneOf,
   longestFirst,
   selectFiles,
@@ -45,6 +46,8 @@ const options = {
 /** These only catch hangs. */
 const limitMs = 900_000
 const optInLimitMs = 4 * 3_600_000
+/** Simulations take up to twice as long on Node 20 as on Node 24. */
+const simulationNode = process.env['TEST_SIMULATION_NODE'] || process.execPath
 const tailLines = 60
 const slowestShown = 10
 
@@ -138,7 +141,8 @@ async function runTests({ suite, parts, seed, shard }: Selection): Promise<void>
     run: async () => {
       const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
       const limit = files.some(isOptIn) ? { limitMs: optInLimitMs } : {}
-      const results = await runFiles(compiled, { ...settingsOf(lane), ...limit })
+      const node = files.every(isSimulation) ? simulationNode : process.execPath
+      const results = await runFiles(compiled, { ...settingsOf(lane), ...limit, node })
       for (const [index, outcome] of results.entries()) record(files[index] ?? '', outcome)
     }
   }))

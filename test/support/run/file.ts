@@ -32,6 +32,8 @@ const running = new Set<ChildProcess>()
 export interface Settings {
   readonly limitMs: number
   readonly seed?: number
+  /** The Node binary for test files; by default this one. */
+  readonly node?: string
   /** Leaves the processors to tests that have deadlines. */
   readonly isBackground?: boolean
   /** Prints the output as it arrives. */
@@ -41,7 +43,8 @@ export interface Settings {
 /** Runs compiled test files in one process, and in another after each failure. */
 export async function runFiles(files: readonly string[], settings: Settings): Promise<Outcome[]> {
   if (files.length === 0) return []
-  const runs = splitByFile(await execute([process.execPath, entry, ...files], settings))
+  const { node = process.execPath } = settings
+  const runs = splitByFile(await execute([node, entry, ...files], settings))
   const outcomes = runs.map((run) => ({ ...run, results: parseTap(run.output, run.crash) }))
   return [...outcomes, ...(await runFiles(files.slice(runs.length), settings))]
 }

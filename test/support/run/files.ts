@@ -23,11 +23,14 @@ export const endToEndSample: readonly string[] = [
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
+/** Fleets on a simulated clock, which test decisions and nothing that depends on Node's version. */
+export const isSimulation = (file: string): boolean =>
+  laneOf(file) === 'compute' && /\/(?:rollout|sim|histories|daemon\/node)[/.]/.test(file)
 /** These run on a simulated clock, or without one. */
 const computing =
   /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|^test\/integration\/daemon\/node\/histories/
 /** Loading the modules is a large part of these files' time. */
-const sharing = /^test\/(?:security|integration|e2e\/cli)\//
+const sharing = /^test\/(?:security|integration\/(?:cli|net))\//
 /** Starts its importer's process again, with all of that process's files. */
 const namespaceHarness = 'test/support/own-network.ts'
 /** Longer batches save little more loading, and leave a core idle at the end of a run. */
@@ -72,7 +75,7 @@ export function batchesOf(files: readonly string[]): Batch[] {
   const open = new Map<string, string[]>()
   for (const file of files.toSorted()) {
     const lane = laneOf(file)
-    const group = canShareProcess(file, lane) ? `${lane} ${moduleOf(file)}` : file
+    const group = processGroupOf(file, lane)
     const earlier = open.get(group)
     if (earlier !== undefined && secondsOf([...earlier, file], {}) <= batchSeconds) {
       earlier.push(file)
@@ -85,9 +88,17 @@ export function batchesOf(files: readonly string[]): Batch[] {
   return batches
 }
 
-function canShareProcess(file: string, lane: Lane): boolean {
-  if (lane === 'compute') return true
-  return lane === 'service' && sharing.test(file) && !testModulesOf(file).has(namespaceHarness)
+/** Files with the same result may share a process. */
+function processGroupOf(file: string, lane: Lane): string {
+  if (lane === 'compute') return `${lane} ${moduleOf(file)}`
+  if (lane === 'fleet' || !sharing.test(file) || testModulesOf(file).has(namespaceHarness))
+    return file
+  // This patch lasts as long as the process, and other processes cannot open the keys made with it.
+  return `${lane} ${moduleOf(file)} ${sourceOf(file).includes('useFastKeyDerivation()')}`
+}
+
+function sourceOf(file: string): string {
+  return existsSync(file) ? readFileSync(file, 'utf8') : ''
 }
 
 function moduleOf(file: string): string {
@@ -119,8 +130,9 @@ function testModulesOf(file: string): ReadonlySet<string> {
 
 /** The files of this repository that a file imports directly. */
 export function importsOf(file: string): string[] {
-  const source = existsSync(file) ? readFileSync(file, 'utf8') : ''
-  const found = source.matchAll(/^(?!import type).*from '(\.[^']+)'$|\bimport\('(\.[^']+)'\)/gm)
+  const found = sourceOf(file).matchAll(
+    /^(?!import type).*from '(\.[^']+)'$|\bimport\('(\.[^']+)'\)/gm
+  )
   return [...found].map(([, path, lazyPath = '']) => join(dirname(file), path ?? lazyPath))
 }
 
@@ -147,7 +159,9 @@ function secondsOf(files: readonly string[], durations: Durations): number {
 /** For a file that has never run, and for batches, which must be the same on every machine. */
 function assumedSeconds(file: string): number {
   if (/\/e2e\/(?:compat|fleet|package)\/|histories/.test(file)) return 60
-  if (/\/e2e\/(?:cli|rollout|sim)\//.test(file)) return 8
+  if (/\/e2e\/(?:rollout|sim)\//.test(file)) return 8
   if (file.includes('/e2e/')) return 40
+  // They wait for real processes, and a run must not end with them.
+  if (file.includes('/integration/host/')) return 20
   return isQuick(file) ? 2 : 4
 }
