@@ -34,6 +34,8 @@ const inServiceMs = 25 * MINUTE
 const firstInstallMs = 5 * MINUTE
 /** Covers the spread of a rollback, and a slow start. */
 const rollbackMs = 15 * MINUTE
+/** Covers a start that began on the liar's word, and the spread of the honest reports. */
+const refutedMs = 5 * MINUTE
 /** The gate has this long to halt a release that failed on this many servers and no other did. */
 const gate = { failures: 8, withinMs: 20 * MINUTE }
 
@@ -320,17 +322,29 @@ export class Checker {
     this.#serving.delete(server)
   }
 
-  /** Where the liar is the only witness, nobody can tell the lie from the truth. */
+  /**
+   * Where the liar is the only witness, nobody can tell the lie from the truth. That excuse ends once
+   * every machine has heard an honest server, unless the rollout has completed by then.
+   */
   #findUnopposedLies(): void {
     const praised = this.releases.filter(({ forged }) => forged === 'success')
     if (praised.length === 0) return
+    const { hosts, nowMs } = this.#network
     const hearsServer = (host: Host): boolean =>
       [host, ...this.knowledge.reachableSince(host, 0)].some(
         (peer) =>
           peer instanceof Server && peer.runs !== null && !peer.isHeld && this.#isSteady(peer)
       )
-    if (this.#network.hosts.every((host) => host.process === null || hearsServer(host))) return
-    for (const release of praised) release.isVouchedFor = true
+    const isUnopposed = hosts.some((host) => host.process !== null && !hearsServer(host))
+    for (const release of praised) {
+      if (isUnopposed) release.unopposedMs = nowMs
+      const hasCompleted = (host: Host): boolean =>
+        this.knowledge.knows(host, `${host.name} saw ${release.name} complete`, nowMs)
+      const wasVouchedFor = release.isVouchedFor
+      release.isVouchedFor =
+        nowMs - release.unopposedMs <= refutedMs || (wasVouchedFor && hosts.some(hasCompleted))
+      if (wasVouchedFor && !release.isVouchedFor) this.#count('a lie is refuted')
+    }
   }
 
   #findInService(online: readonly Server[]): void {

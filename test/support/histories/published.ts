@@ -30,7 +30,9 @@ export class Published {
   wasBlocked = false
   /** The liar of an open network has reported against it, or in its favour. */
   forged: 'failure' | 'success' | null = null
-  /** Some machine has heard the liar vouch for it, and no server that could contradict that. */
+  /** When a machine last heard the liar vouch for it, and no server that could contradict that. */
+  unopposedMs = -Infinity
+  /** That was only minutes ago, or a server completed the rollout in that time. */
   isVouchedFor = false
   /** When the signers last accepted its failures. */
   widenedMs = -Infinity
