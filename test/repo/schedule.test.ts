@@ -14,6 +14,8 @@ const weekly = optInCommands('full').map(({ line }) => shellCommandOf(line, scri
 const sources = sourceFiles('test')
 const compiled = (file: string): string => `dist/${file.replace(/\.ts$/, '.js')}`
 const read = (file: string): string => readFileSync(file, 'utf8')
+const isScheduled = (file: string): boolean =>
+  weekly.some((command) => command.includes(compiled(file)))
 
 test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
   const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
@@ -35,8 +37,6 @@ test('every test file is in a scheduled run', (t) => {
 })
 
 test('every suite that is a program is in a scheduled run', (t) => {
-  const isScheduled = (file: string): boolean =>
-    weekly.some((command) => command.includes(compiled(file)))
   const isStartedByTest = (file: string): boolean =>
     basename(file) !== 'main.ts' &&
     sources
@@ -52,7 +52,7 @@ test('every suite that is a program is in a scheduled run', (t) => {
 
 test('every scenario of a suite is in a scheduled run', (t) => {
   const programs = sources.filter(
-    (file) => /main\.ts$/.test(file) && /namesFlag\(/.test(read(file))
+    (file) => file.endsWith('main.ts') && /namesFlag\(/.test(read(file))
   )
   t.ok(programs.includes('test/e2e/acceptance/main.ts'))
   for (const program of programs.map(compiled)) {

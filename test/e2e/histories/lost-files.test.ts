@@ -5,7 +5,7 @@ import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import type { HardHistory, LostFiles } from '../../support/histories/hardships.ts'
 import { play } from '../../support/histories/world.ts'
 
-const seeds = Number(process.env['TEST_HISTORIES'] ?? 6)
+const seeds = Number(process.env['TEST_HISTORIES'] ?? 2)
 
 function history(seed: number, files: LostFiles): HardHistory {
   const random = new SeededRandom(seed)

@@ -40,6 +40,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'bench:age': { short: '--untimed', lane: 'fleet' },
   'test:compat': {},
   'test:long': {},
+  'test:seeded': {},
   'test:encoder': {},
   'test:install': {},
   'test:acceptance': {

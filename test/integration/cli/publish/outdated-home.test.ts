@@ -14,6 +14,13 @@ const seed = Number(process.env['TEST_SEED'] ?? 1)
 /** The commands mostly wait for their peer. */
 const parallel = 6
 
+/** `TEST_COMMANDS` is a list or `all`. Without it, the seed selects every third command. */
+function isSelected(name: string, index: number): boolean {
+  const list = process.env['TEST_COMMANDS']
+  if (list === undefined) return (index + seed) % 3 === 0
+  return list === 'all' || list.split(',').includes(name)
+}
+
 /** Writes bytes as the JSON output does. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return toZ32(value)
@@ -57,8 +64,7 @@ test(`commands of an outdated home, seed ${seed}`, { timeout: 900_000 }, async (
   const { paused } = await network.playHistory(seed)
   const fleet = await stateOf(team.person('ci').home)
   const history = JSON.stringify(plain([...fleet.held.values()].map(({ parsed }) => parsed.known)))
-  const only = process.env['TEST_COMMANDS']?.split(',')
-  const commands = Object.entries(scenarios).filter(([name]) => only?.includes(name) ?? true)
+  const commands = Object.entries(scenarios).filter(([name], index) => isSelected(name, index))
   const argsOf = ({ home }: InProcessCli, name: string, { args }: Scenario): string[] =>
     [...team.expandPaths(...words(`${name} ${args.replace('PAUSED', paused)}`)), '-y'].map((arg) =>
       arg.replace(/^own:/, `${home}/`)
