@@ -103,15 +103,16 @@ test('each file of a batch is charged with the CPU time of its own children', as
   t.ok(first!.cpuSeconds > 0.4 && second!.cpuSeconds < 0.4)
 })
 
+function warningsAt(slowness: number, cpuSeconds: number): string[] {
+  const usual = Array.from({ length: 340 }, (_, at) => [`${at}`, 0.5] as const)
+  const all = [...usual, ['grown', cpuSeconds] as const]
+  return heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
+}
+
 test('a file that has grown heavy is named, but not because the machine is slow', (t) => {
-  const warningsAt = (slowness: number, cpuSeconds: number): string[] => {
-    const usual = Array.from({ length: 340 }, (_, at) => [`${at}`, 0.5] as const)
-    const all = [...usual, ['grown', cpuSeconds] as const]
-    return heavyFileWarnings(new Map(all.map(([file, s]) => [file, { cpuSeconds: s * slowness }])))
-  }
   for (const slowness of [0.5, 1, 4]) t.alike(warningsAt(slowness, 3), [])
   for (const slowness of [0.5, 1, 4])
-    t.ok(/^too heavy.*: grown /.test(`${warningsAt(slowness, 9)}`))
+    t.ok(/^too heavy.*: grown /.test(warningsAt(slowness, 9).join()))
   t.alike(files.selectFiles(heavyFiles, 'default', []), [])
   t.alike(files.selectFiles(heavyFiles, 'rest', []), heavyFiles)
 })
@@ -205,19 +206,23 @@ test('every job runs, and never more than two fleets at once', async (t) => {
   t.alike([most, done], [2, 40])
 })
 
-test('further services start only while CPU time is spare, and up to a limit', async (t) => {
-  const mostAt = async (spare: number): Promise<number> => {
-    let [services, most] = [0, 0]
-    const work = async (): Promise<void> => {
-      most = Math.max(most, ++services)
-      for (let turn = 0; turn < 20; turn++) await setImmediate()
-      services--
-    }
-    const jobs = Array.from({ length: 20 }, () => ({ lane: 'service' as const, run: work }))
-    await runAll(jobs, { cores: 2, spareShare: () => setImmediate(spare) })
-    return most
+async function mostServicesAt(spare: number): Promise<number> {
+  let [services, most] = [0, 0]
+  const work = async (): Promise<void> => {
+    most = Math.max(most, ++services)
+    for (let turn = 0; turn < 20; turn++) await setImmediate()
+    services--
   }
-  t.alike([await mostAt(0.2), await mostAt(NaN), await mostAt(0.8)], [4, 4, 6])
+  const jobs = Array.from({ length: 20 }, () => ({ lane: 'service' as const, run: work }))
+  await runAll(jobs, { cores: 2, spareShare: () => setImmediate(spare) })
+  return most
+}
+
+test('further services start only while CPU time is spare, and up to a limit', async (t) => {
+  t.alike(
+    [await mostServicesAt(0.2), await mostServicesAt(NaN), await mostServicesAt(0.8)],
+    [4, 4, 6]
+  )
 })
 
 test('a file that enters a namespace or starts a fleet has a process of its own', (t) => {

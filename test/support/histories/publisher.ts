@@ -151,6 +151,7 @@ export function observerOf(
     startSyncRound: () => process.startSyncRound(),
     coverage: process.coverage,
     clockSkewMs: process.clockSkewMs,
+    whyNoPeers: () => null,
     status: { table, poll: noop },
     names: { list: statuses, nameOf: () => null }
   }
