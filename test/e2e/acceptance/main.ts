@@ -20,6 +20,7 @@ import { Cluster } from './cluster.ts'
 import { Community } from './kubo/community.ts'
 import { followGuides } from './kubo/scenario.ts'
 import { followOperatorsGuide } from './operator.ts'
+import { runOneWay } from './one-way.ts'
 import { kubo } from './peer-checks/kubo.ts'
 import { followChain } from './peer-checks/litecoind.ts'
 import { nebula } from './peer-checks/nebula.ts'
@@ -61,7 +62,8 @@ const allScenarios = [
   'vite',
   'drills',
   'secrets',
-  'rollback'
+  'rollback',
+  'one-way'
 ]
 const { values: flags } = readFlags({
   options: {
@@ -119,6 +121,8 @@ async function runService(
       return await new Drills({ shell, service: await django(context), bootstrap, log }).run()
     if (name === 'secrets')
       return await runSecrets({ shell, service: await django(context), bootstrap, log })
+    if (name === 'one-way')
+      return await runOneWay(shell, { bootstrap, isQuick: !flags['default-timers'] }, log)
     if (name === 'rollback') {
       await cluster.start(appUser, { nodes: 10 })
       return await runRollback(cluster, log)
@@ -163,6 +167,8 @@ const cases = scenarios.flatMap((name): Case[] => {
   const community = communities[name]
   if (community !== undefined) return [{ name, run: (context) => runCommunity(context, community) }]
   if (name === 'verdaccio') return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
+  // Its programs are in the checkout, which another user may be unable to read.
+  if (name === 'one-way') return [{ name, run: (context) => runService(context, name, 'root') }]
   if (['drills', 'secrets', 'rollback'].includes(name))
     return [{ name, run: (context) => runService(context, name, 'ordinary') }]
   return (name in stacks ? users.slice(0, 1) : users).map((user) => ({

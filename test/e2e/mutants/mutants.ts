@@ -2,6 +2,7 @@
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { HardStep } from '../../support/histories/hardships.ts'
 import { analysisMutants } from './analysis-mutants.ts'
+import { formatMutants } from './format-mutants.ts'
 import { incidentMutants } from './incident-mutants.ts'
 import type { Mutant, Selector } from './mutant.ts'
 import { outageMutants } from './outage-mutants.ts'
@@ -181,6 +182,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   ...outageMutants,
   ...incidentMutants,
+  ...formatMutants,
   'lost-unlisted': {
     description: 'the list of problems omits a server that has vanished',
     edits: [['publisher/fleet/snapshot.js', 'lostServers(nodeRows, facts.knowsMembers)', '[]']],

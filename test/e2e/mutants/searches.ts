@@ -3,6 +3,8 @@ import { playWorker } from '../../support/core/workers.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
 import { playFollowerSpread } from '../../support/histories/follower-spread-history.ts'
+import { drawFormatHistory } from '../../support/histories/format-history.ts'
+import { playFormats } from '../../support/histories/format-world.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
@@ -13,6 +15,7 @@ export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   followers: async (seed: number) => playFollowerSpread(seed),
+  formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,

@@ -36,7 +36,7 @@ const gossipMs = 5 * MINUTE
 const reactionMs = 30 * MINUTE
 const rolloutMs = 6 * HOUR
 
-class FormatWorld extends World implements FormatsWorld {
+export class FormatWorld extends World implements FormatsWorld {
   violation: string | null = null
   readonly #history: FormatHistory
   readonly #nodes: Server[] = []

@@ -24,7 +24,10 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:wire': { short: '--messages 1000 --untimed' },
   'test:siege': { short: '--nodes 100 --untimed' },
   'test:outages': { full: ['', '--bad --runs 200'], short: '--runs 1' },
-  'test:histories': { full: ['', '--clusters --runs 200'], short: '--runs 1' },
+  'test:histories': {
+    full: ['', '--clusters --runs 200', '--formats --runs 500'],
+    short: '--runs 1'
+  },
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
@@ -54,6 +57,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--scenario litecoind --default-timers',
       '--scenario operator --default-timers',
       '--scenario drills',
+      '--scenario one-way --default-timers',
       '--scenario secrets,rollback'
     ]
   },
