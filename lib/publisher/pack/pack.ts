@@ -25,7 +25,6 @@ import type { CheckedImage } from './check-image-tree.ts'
 import { isImageTree } from './image-tree-paths.ts'
 import { newestField, secondBuildFeature } from './older-nodes.ts'
 import type { PackOperation } from './pack-work.ts'
-import { describeBuildDifference } from './build-difference.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import { decodePublishedOtaJson } from './published-ota-json.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -250,6 +249,7 @@ export async function matchBuild(
     const have = toShortZ32(pack.treeDigest)
     const need = toShortZ32(artifact.treeDigest)
     const released = await cachedManifest(publisher, artifact.treeDigest)
+    const { describeBuildDifference } = await import('./build-difference.ts')
     const files = describeBuildDifference(released, pack.manifest)
     throw new OtaError('BUILD_MISMATCH', `digest of ${name} is ${have}, the release has ${need}`, {
       hint: `${files}; do not sign: rebuild the same source, or ask the release author what differs${mismatchNote(publisher.disk)}`,

@@ -179,5 +179,6 @@ function waiting(turn: Turn, detail: string): Turn {
 
 /** A fixed time, since a countdown would make every follower send its status each minute. */
 function utcMinute(atMs: number): string {
+  // oxlint-disable-next-line no-restricted-globals -- It reads no clock.
   return `${new Date(atMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`
 }

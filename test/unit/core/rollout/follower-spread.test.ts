@@ -26,20 +26,37 @@ function startTimes(count: number, complete: (fleet: FollowedFleet) => Uint8Arra
 const allWithin = (times: readonly number[], fromMs: number, toMs: number): boolean =>
   times.length === 12 && times.at(-1)! > fromMs && times.at(-1)! <= toMs
 
+const ordinary = (fleet: FollowedFleet) => fleet.complete()
+const hotfix = (fleet: FollowedFleet) => fleet.complete(asHotfix(planWith('3d')))
+const rollback = (fleet: FollowedFleet) =>
+  fleet.complete(quickPlan, { supersedes: fleet.complete(), artifacts: [makeArtifact(1)] })
+
+const widened = (ext: Policy['ext']) => (fleet: FollowedFleet) => {
+  const id = fleet.complete(planWith('30d'))
+  fleet.run(SECOND)
+  fleet.members.control(id, { action: 'widen', stage: 1, ext })
+  fleet.wake()
+  return id
+}
+
+const late = (fleet: FollowedFleet) => {
+  const id = fleet.complete(planWith('3d'))
+  fleet.members.nowMs += 3 * DAY
+  for (const follower of fleet.followers) fleet.restart(follower, 0)
+  return id
+}
+
+const fix = (fleet: FollowedFleet) => fleet.complete(planWith('3d'), { fixes: fleet.first })
+
 test('few followers, a hotfix and a rollback are as quick as without a spread', (t) => {
-  const ordinary = (fleet: FollowedFleet) => fleet.complete()
   t.alike(startTimes(20, ordinary), startTimes(0, ordinary))
   t.ok(allWithin(startTimes(20, ordinary), 0, 2 * SECOND))
   t.ok(allWithin(startTimes(21, ordinary), 10 * MINUTE, 22 * MINUTE), 'one more is spread')
-  const hotfix = (fleet: FollowedFleet) => fleet.complete(asHotfix(planWith('3d')))
   t.ok(allWithin(startTimes(10_000, hotfix), 0, 11 * SECOND), 'a hotfix')
-  const rollback = (fleet: FollowedFleet) =>
-    fleet.complete(quickPlan, { supersedes: fleet.complete(), artifacts: [makeArtifact(1)] })
   t.ok(allWithin(startTimes(10_000, rollback), 0, 2 * SECOND), 'a rollback with an ordinary plan')
 })
 
 test('a forged count delays followers by half an hour at most', (t) => {
-  const ordinary = (fleet: FollowedFleet) => fleet.complete()
   t.alike(startTimes(2 ** 50, ordinary), startTimes(30, ordinary))
   t.ok(allWithin(startTimes(2 ** 50, ordinary), 20 * MINUTE, 30 * MINUTE + 2 * SECOND))
 })
@@ -51,24 +68,11 @@ test('a plan stretches the spread to days, also for few followers', (t) => {
 })
 
 test('a widen after completion ends the spread of the plan, and --all every wait', (t) => {
-  const widened = (ext: Policy['ext']) => (fleet: FollowedFleet) => {
-    const id = fleet.complete(planWith('30d'))
-    fleet.run(SECOND)
-    fleet.members.control(id, { action: 'widen', stage: 1, ext })
-    fleet.wake()
-    return id
-  }
   t.ok(allWithin(startTimes(10_000, widened([])), 15 * MINUTE, 31 * MINUTE))
   t.ok(allWithin(startTimes(10_000, widened(withImmediate([]))), -1, 11 * SECOND))
 })
 
 test('a follower that comes late does not wait for the whole period again', (t) => {
-  const late = (fleet: FollowedFleet) => {
-    const id = fleet.complete(planWith('3d'))
-    fleet.members.nowMs += 3 * DAY
-    for (const follower of fleet.followers) fleet.restart(follower, 0)
-    return id
-  }
   t.ok(allWithin(startTimes(10_000, late), 15 * MINUTE, 31 * MINUTE))
 })
 
@@ -96,7 +100,6 @@ test('releases that come faster than their spread do not hold a follower back', 
 })
 
 test('followers on a release that the new one fixes skip the spread of the plan', (t) => {
-  const fix = (fleet: FollowedFleet) => fleet.complete(planWith('3d'), { fixes: fleet.first })
   t.ok(allWithin(startTimes(10_000, fix), 15 * MINUTE, 31 * MINUTE))
 })
 
@@ -118,5 +121,5 @@ test('followerSpread is a duration of up to 30 days, and changes no other plan',
   t.is(followerSpreadOf(planWith('36h')), 36 * HOUR)
   t.alike(planWith('0s'), readPolicyFile({ plan: 'fast' }, { nodes: 3 }).policy)
   for (const value of ['31d', 'soon', -1, true, ['1d']])
-    t.exception(() => planWith(value), /followerSpread/)
+    void t.exception(() => planWith(value), /followerSpread/)
 })
