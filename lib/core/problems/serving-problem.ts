@@ -49,7 +49,7 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
 /** No version is to blame as far as the nodes can tell, but all of them may run the same faulty one. */
 function standstill(subject: Subject, text: string): Omit<Problem, 'channel' | 'node'> {
   return {
-    kind: 'regression',
+    kind: 'reading',
     severity: 'critical',
     release: null,
     text: `${text}, so the node keeps its version`,
@@ -64,7 +64,7 @@ function unconfirmedReading(
   text: string
 ): Omit<Problem, 'channel' | 'node'> {
   return {
-    kind: 'regression',
+    kind: 'reading',
     severity: 'warning',
     release,
     text: `${text}; it keeps ${labelOf(subject.channel, release)}, which the members have completed`,

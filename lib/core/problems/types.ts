@@ -9,6 +9,7 @@ export const problemKinds = [
   'no-app',
   'errors',
   'regression',
+  'reading',
   'failed',
   'process',
   'waiting',

@@ -108,6 +108,7 @@ export type NodeFaults = {
     /**
      * `question` or `variables` while the node asks the signers about a guess. Once a newer release is
      * the target, `hold` for another finding that only blocked the rollout, and else `regressed`.
+     * `standstill` and `unconfirmed` are about a declared reading, despite which the node keeps its release.
      */
     readonly state: string
     readonly text: string

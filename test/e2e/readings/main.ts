@@ -1,5 +1,7 @@
 /** Rolls good and stalling releases out to ten members, at each pace of blocks and of downloads. */
 import { parseArgs } from 'node:util'
+import sodium from 'sodium-native'
+import { noop } from '../../../lib/core/base/noop.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { PeerFleet } from '../../support/daemon/peer-fleet.ts'
 import {
@@ -95,6 +97,19 @@ function summarize(
   return { text: `${common}, nodes reached ${spread(outcomes.map((one) => one.reached))}`, isMet }
 }
 
+/** Encryption takes most of the time, and no result depends on it. */
+function skipEncryption(): void {
+  Object.assign(sodium, {
+    crypto_box_seal: (out: Uint8Array, message: Uint8Array): void => out.set(message),
+    crypto_box_seal_open(out: Uint8Array, sealed: Uint8Array): boolean {
+      out.set(sealed.subarray(0, out.length))
+      return true
+    },
+    crypto_sign_ed25519_pk_to_curve25519: noop,
+    crypto_sign_detached: noop
+  })
+}
+
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 const { values: flags } = parseArgs({
   options: {
@@ -113,6 +128,7 @@ if (flags.help || !(runs >= 1) || !Number.isInteger(first) || chosen.length === 
   print(usage)
   process.exit(flags.help ? 0 : 2)
 }
+skipEncryption()
 for (const [name, cell] of chosen) {
   for (const quality of qualities) {
     const outcomes: Outcome[] = []

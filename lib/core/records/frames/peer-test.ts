@@ -54,6 +54,9 @@ const reply = struct({
   trends: inOrder(readingsMax, struct({ name: text(64), permille: opt(uint) }))
 })
 
+/** As the age in a request for `trends`, it asks for the `ProgressReply` alone. Older nodes send trends anyway. */
+export const progressOnlyAgeMs = 2 ** 48
+
 /** The limits of a `ProgressReply`, which must fit an answer even with the most readings. */
 export const progressLimits = { rises: 24, risesInAll: 160, ageS: 65_535 }
 

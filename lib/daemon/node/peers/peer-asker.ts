@@ -7,6 +7,7 @@ import { networkRules } from '../../../core/evidence/modes.ts'
 import {
   peerReplyFormat,
   peerRequestInput,
+  progressKind,
   progressReplyFormat,
   type PeerReply,
   type PeerRequest,
@@ -198,9 +199,11 @@ export class PeerAsker {
       const key = toHex(node)
       if (pool.memberOf(node) === null || (to?.key ?? key) !== key) return
       const bytes = unseal(sealed, own)
-      const reply = bytes && orNull(() => peerReplyFormat.decode(bytes))
+      if (bytes === null) return
+      const isProgress = bytes[0] === progressKind
+      const reply = isProgress ? null : orNull(() => peerReplyFormat.decode(bytes))
       if (reply !== null && !replies.has(key) && replies.size < answersMax) replies.set(key, reply)
-      const progress = bytes && orNull(() => progressReplyFormat.decode(bytes))
+      const progress = isProgress ? orNull(() => progressReplyFormat.decode(bytes)) : null
       if (progress !== null && !toldProgress.has(key) && toldProgress.size < answersMax) {
         toldProgress.add(key)
         onProgress?.(key, progress)

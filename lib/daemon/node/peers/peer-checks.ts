@@ -3,7 +3,7 @@ import { errorMessage } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { networkRules, planRules } from '../../../core/evidence/modes.ts'
-import type { ProgressReply } from '../../../core/records/frames/peer-test.ts'
+import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
 import {
@@ -14,7 +14,7 @@ import {
   type Declaration
 } from '../../../core/rollout/analysis/declared/checks.ts'
 import { noMovements } from '../../../core/rollout/analysis/declared/movement.ts'
-import { questionsOf } from '../../../core/rollout/analysis/declared/observe.ts'
+import { questionsOf, type Questions } from '../../../core/rollout/analysis/declared/observe.ts'
 import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
 import { emptyRound, type PeerRound } from '../../../core/rollout/analysis/declared/peer-test.ts'
 import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
@@ -66,7 +66,7 @@ interface Inquiry {
   readonly abort: AbortController
   round: PeerRound | 'asked' | null
   trends: { readonly answers: readonly Trends[]; readonly untilMs: number } | null
-  isAskingTrends: boolean
+  isAsking: boolean
   /** The latest requests for readings, newest first, each with the answers about progress so far. */
   requests: readonly ReadingsRequest[]
 }
@@ -154,17 +154,17 @@ export class PeerChecks {
         abort: new AbortController(),
         round: null,
         trends: null,
-        isAskingTrends: false,
+        isAsking: false,
         requests: []
       }
     }
     const inquiry = this.#inquiry
     if (attempt === null || this.#closing.signal.aborted) return
     const subject = { ...attempt, running: observedRelease(attempt), signal: inquiry.abort.signal }
-    const { testers, readingsEveryMs: everyMs } = questionsOf(attempt.analysis)
+    const { testers, trends, progressEveryMs } = questionsOf(attempt.analysis)
     const sinceMs = this.#deps.clock.steadyMs() - (inquiry.requests[0]?.atMs ?? -Infinity)
-    if (everyMs !== null && sinceMs >= everyMs && !inquiry.isAskingTrends)
-      this.#askTrends(inquiry, subject, everyMs)
+    const isDue = trends || (progressEveryMs !== null && sinceMs >= progressEveryMs)
+    if (isDue && !inquiry.isAsking) this.#askReadings(inquiry, subject, { trends, progressEveryMs })
     if (testers.length === 0 || inquiry.round !== null) return
     inquiry.round = 'asked'
     this.#inBackground(this.#asker.test(subject, testers), emptyRound, (round) => {
@@ -191,21 +191,27 @@ export class PeerChecks {
     return { answers, ...(this.#responder.takeHasTested() && { usage: new Map() }) }
   }
 
-  #askTrends(inquiry: Inquiry, subject: Subject, everyMs: number): void {
+  #askReadings(
+    inquiry: Inquiry,
+    subject: Subject,
+    { trends, progressEveryMs }: Omit<Questions, 'testers'>
+  ): void {
     const { clock, store } = this.#deps
     const lastOld = store.canary.history.findLast(({ release }) => release === subject.previous)
-    const ageMs = Math.max(0, clock.wallMs() - (lastOld?.fromMs ?? Infinity))
+    const ageMs = trends
+      ? Math.max(0, clock.wallMs() - (lastOld?.fromMs ?? Infinity))
+      : progressOnlyAgeMs
     const forMs = this.#trendMs(subject.release)
-    inquiry.isAskingTrends = true
+    inquiry.isAsking = true
     const atMs = clock.steadyMs()
-    const untilMs = atMs + everyMs + 3 * forMs + 2 * promptAnswersMs
+    const untilMs = atMs + (progressEveryMs ?? 0) + 3 * forMs + 2 * promptAnswersMs
     const request: ReadingsRequest = { atMs, untilMs, progress: new Map() }
     inquiry.requests = [request, ...inquiry.requests.slice(0, 1)]
     const onProgress = (key: string, reply: ProgressReply): void =>
       void request.progress.set(key, progressAnswer(reply))
     this.#inBackground(this.#asker.trends(subject, { ageMs, forMs, onProgress }), [], (answers) => {
-      inquiry.trends = { answers, untilMs: clock.steadyMs() + 3 * forMs }
-      inquiry.isAskingTrends = false
+      if (trends) inquiry.trends = { answers, untilMs: clock.steadyMs() + 3 * forMs }
+      inquiry.isAsking = false
     })
   }
 

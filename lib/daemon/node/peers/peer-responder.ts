@@ -6,6 +6,7 @@ import {
   addressFault,
   peerAnswerInput,
   peerReplyFormat,
+  progressOnlyAgeMs,
   progressReplyFormat,
   type PeerReply,
   type PeerRequest,
@@ -129,6 +130,7 @@ export class PeerResponder {
 
   async #trends({ node, release, ageMs }: PeerRequest): Promise<PeerReply | null> {
     const canary = toHex(node)
+    if (ageMs === progressOnlyAgeMs) return null
     if (this.#measuring.has(canary) || this.#measuring.size >= limits.trendsAtOnce) return null
     this.#measuring.add(canary)
     try {

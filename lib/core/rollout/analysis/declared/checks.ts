@@ -1,6 +1,6 @@
 /** The checks that a release declares in `ota.json`: readings with `bad`, and `verify.peer`. */
 import type { OtaJson } from '../../../records/ota-json/types.ts'
-import { MINUTE } from '../../../base/units.ts'
+import { DAY, MINUTE } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import type { Sample } from '../sample.ts'
 import type { Movements } from './movement.ts'
@@ -181,8 +181,8 @@ export function comparesReadings(declared: DeclaredChecks | null): boolean {
 
 /** A pause that may be a stall is followed until it ends, even after the watch. */
 export function hasOpenPause({ declared }: Subject): boolean {
-  const isOpen = ({ usual, pauseMs, graceMs }: ProgressCheck): boolean =>
-    usual.kind === 'rising' && pauseMs >= graceMs
+  const isOpen = ({ usual, state, pauseMs, graceMs }: ProgressCheck): boolean =>
+    usual.kind === 'rising' && pauseMs >= graceMs && (pauseMs < DAY || state === 'shared')
   return declared?.progress.some(isOpen) === true
 }
 

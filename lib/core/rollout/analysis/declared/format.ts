@@ -75,7 +75,7 @@ export const movementFormat: json.Format<Movement> = json.struct({
   seenMs: json.number,
   value: json.number,
   fallsMs: json.array(json.number),
-  restartsLow: json.boolean,
+  resetFrom: json.withDefault(json.nullable(json.number), null),
   asGauge: rises,
   asCounter: rises
 })

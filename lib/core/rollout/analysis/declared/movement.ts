@@ -27,8 +27,8 @@ export interface Movement {
   readonly value: number
   /** The latest times at which the value fell while one version ran. */
   readonly fallsMs: readonly number[]
-  /** Whether the last change of version halved the value, as it does for a total in memory. */
-  readonly restartsLow: boolean
+  /** The value before the last change of version, if that halved it, as it does a total in memory. */
+  readonly resetFrom: number | null
   /** Samples do not say what a reading is. A gauge rises when it grows, a counter when its rate is above zero. */
   readonly asGauge: Rises
   readonly asCounter: Rises
@@ -46,6 +46,8 @@ const namesMax = 64
 const unobservedMs = 10 * MINUTE
 /** Values are differences of large sums, and so have rounding errors. */
 const precision = 1e-10
+/** A value has jumped if the one before it was below this share. */
+const jumpShare = 0.95
 
 const noRises: Rises = { list: [], pauseMs: 0, longestPauseMs: 0, longestAtMs: 0 }
 
@@ -86,7 +88,7 @@ function withValue(
 ): Movement {
   const { release, value, seenMs } = now
   if (before === undefined) {
-    const unmoved = { fallsMs: [], restartsLow: false, asGauge: noRises, asCounter: noRises }
+    const unmoved = { fallsMs: [], resetFrom: null, asGauge: noRises, asCounter: noRises }
     return { ...now, fromMs: seenMs, ...unmoved }
   }
   const gapMs = Math.max(0, seenMs - before.seenMs)
@@ -96,18 +98,21 @@ function withValue(
     return {
       ...before,
       ...now,
-      restartsLow: isRestart ? value < before.value / 2 : before.restartsLow,
+      ...(isRestart && { resetFrom: value < before.value / 2 ? before.value : null }),
       asGauge: { ...before.asGauge, pauseMs: 0 },
       asCounter: { ...before.asCounter, pauseMs: 0 }
     }
   }
   const change = changeOf(before.value, value)
+  // A height can be zero while its app starts, and then jumps back.
+  const hasJumpedBack = value >= (before.resetFrom ?? Infinity) && before.value < value * jumpShare
   const step = { atMs: seenMs, gapMs }
   // A gauge that steps within a window raises the mean of the next window too.
   const isSameStep = change > 0 && before.asGauge.list.at(-1)?.atMs === before.seenMs
   return {
     ...before,
     ...now,
+    ...(hasJumpedBack && { resetFrom: null }),
     fallsMs: change < 0 ? [...before.fallsMs, seenMs].slice(-fallsMax) : before.fallsMs,
     asGauge: isSameStep
       ? withLongerGap(before.asGauge, gapMs)

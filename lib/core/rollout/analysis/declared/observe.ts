@@ -64,39 +64,41 @@ interface Regression {
 
 const signalOf = ({ name }: { readonly name: string }): string => `metric ${name}`
 
-/** What the node must ask other nodes now. */
-export function questionsOf(analysis: Analysis): {
+export interface Questions {
   readonly testers: readonly string[]
-  /** The time between requests for their readings; null if none is needed. */
-  readonly readingsEveryMs: number | null
-} {
-  const { state, signal, declared } = analysis
-  const { peers = null, finding = null, oldVersionMs = null } = declared ?? {}
+  readonly trends: boolean
+  /** The time between requests for the progress of other nodes; null if none is needed. */
+  readonly progressEveryMs: number | null
+}
+
+/** What the node must ask other nodes now. */
+export function questionsOf(analysis: Analysis): Questions {
+  const { state, signal, declared, watchMs } = analysis
+  const {
+    peers = null,
+    readings = [],
+    progress = [],
+    finding = null,
+    oldVersionMs = null
+  } = declared ?? {}
   const isOld = (state === 'verifying' || state === 'outage') && oldVersionMs !== null
   const isKept = state === 'regressed' && finding !== null
+  const isJudging = state === 'measuring' || isKept || (isOld && signal !== peerSignal)
   const isTested = state === 'measuring' || (signal === peerSignal && (isOld || isKept))
   return {
     testers:
       isTested && peers !== null && isRoundDue(peers)
         ? peers.testers.filter((key) => !peers.last.passed.includes(key))
         : [],
-    readingsEveryMs: declared && readingsEveryMs(analysis, declared, { isOld, isKept })
+    trends: (state === 'measuring' || isKept || watchMs > 0) && readings.some(needsTrends),
+    progressEveryMs: isJudging ? (progress[0]?.spanMs ?? null) : watchedEveryMs(analysis, progress)
   }
 }
 
 /** All nodes are watched at once, and a slow chain is usually in a pause, so the watch asks seldom. */
-function readingsEveryMs(
-  analysis: Analysis,
-  { readings, progress }: DeclaredChecks,
-  { isOld, isKept }: { readonly isOld: boolean; readonly isKept: boolean }
-): number | null {
-  if (isOld) return progress.length > 0 && analysis.signal !== peerSignal ? 0 : null
-  const isJudging = analysis.state === 'measuring' || isKept
-  if (isJudging) return progress.length > 0 || readings.some(needsTrends) ? 0 : null
-  if (analysis.watchMs > 0 && readings.some(needsTrends)) return 0
-  const isWatched = analysis.watchMs > 0 || (isAccepted(analysis) && hasOpenPause(analysis))
-  const paused = isWatched ? progress.find(needsAnswers) : undefined
-  return paused?.graceMs ?? null
+function watchedEveryMs(analysis: Analysis, progress: readonly ProgressCheck[]): number | null {
+  const isWatched = isAccepted(analysis) && (analysis.watchMs > 0 || hasOpenPause(analysis))
+  return isWatched ? (progress.find(needsAnswers)?.graceMs ?? null) : null
 }
 
 function observe(

@@ -21,7 +21,7 @@ export interface ProgressAnswer {
 export interface OtherNodes {
   /** Whether they follow one source, such as a chain, and not a demand of their own. */
   readonly areInStep: boolean
-  /** Whether enough of them have answered, and are not in step. */
+  /** Whether they rise at different times. With few rises, neither this nor `areInStep` may be known. */
   readonly areIndependent: boolean
   /** For a gauge on whose value they agree: the value that most of them have reached. */
   readonly value: number | null
@@ -35,8 +35,11 @@ export interface OtherNodes {
 
 /** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
 const toleranceMs = 70 * SECOND
-/** A fast reading fills the list of rises within minutes, so this many count whatever their age. */
-const manyRises = 8
+/**
+ * One rise can be lost in a restart of the app. A fast reading fills the list of rises within minutes, so
+ * many of them count whatever their age.
+ */
+const missedRises = { old: 2, any: 8 }
 /** One node alone may be faulty or lying. */
 const answersNeeded = 2
 /** The highest chance that independent nodes rose as closely together as the answers say. */
@@ -50,11 +53,18 @@ export function progressOf(movement: Movement, isGauge: boolean, nowMs: number):
   return agesMs ? { value: isGauge ? movement.value : null, agesMs: agesMs.toReversed() } : null
 }
 
-/** `pauseMs` is the time for which this node has not risen. */
+interface OwnPause {
+  /** The time for which the running version has not risen, and the same including the version before it. */
+  readonly pauseMs: number
+  readonly wholePauseMs: number
+  readonly graceMs: number
+  readonly spanMs: number
+}
+
 export function compareProgress(
   answers: readonly ProgressAnswer[],
   name: string,
-  { pauseMs, graceMs }: { readonly pauseMs: number; readonly graceMs: number }
+  { pauseMs, wholePauseMs, graceMs, spanMs }: OwnPause
 ): OtherNodes {
   const all = answers.flatMap(({ isControl, ageMs, readings }) => {
     const { value = null, agesMs } = readings.get(name) ?? {}
@@ -65,17 +75,19 @@ export function compareProgress(
   const nodes = controls.length >= answersNeeded ? controls : all
   const value = agreedValue(nodes)
   const advanced = nodes.filter(({ agesMs }) => {
-    const missed = agesMs.filter((ms) => ms < pauseMs - toleranceMs)
-    return missed.length >= manyRises || missed.some((ms) => ms >= graceMs)
+    // Rare scrapes make the span longer, and delay each node's notice of a rise.
+    const missed = agesMs.filter((ms) => ms < pauseMs - Math.max(toleranceMs, spanMs))
+    return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
   })
   const still = nodes.filter(
-    ({ ageMs, agesMs: [lastMs = Infinity] }) => ageMs < pauseMs / 2 && lastMs > pauseMs / 2
+    ({ ageMs, agesMs: [lastMs = Infinity] }) =>
+      2 * ageMs < wholePauseMs && 2 * lastMs > wholePauseMs
   )
   const valued = nodes.filter((node) => node.value !== null)
-  const areInStep = value !== null || riseTogether(nodes)
+  const chance = chanceOfSameRises(nodes)
   return {
-    areInStep,
-    areIndependent: !areInStep && nodes.length >= answersNeeded,
+    areInStep: value !== null || chance <= coincidenceMax,
+    areIndependent: chance === Infinity && nodes.length >= answersNeeded,
     value,
     haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
     haveAdvanced: isMajority(advanced, nodes),
@@ -105,13 +117,14 @@ function agreedValue(nodes: readonly Progress[]): number | null {
   return isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
 }
 
-function riseTogether(nodes: readonly Progress[]): boolean {
-  return nodes.slice(0, referencesMax).some((reference) => {
-    const chance = coincidence(reference.agesMs)
-    if (chance >= 1) return false
+/** The chance that independent nodes rise as closely together; `Infinity` unless most nodes do. */
+function chanceOfSameRises(nodes: readonly Progress[]): number {
+  const chances = nodes.slice(0, referencesMax).map((reference) => {
     const matching = nodes.filter(({ agesMs }) => haveSameRises(reference.agesMs, agesMs))
-    return isMajority(matching, nodes) && chance ** (matching.length - 1) <= coincidenceMax
+    if (!isMajority(matching, nodes)) return Infinity
+    return Math.min(1, coincidence(reference.agesMs)) ** (matching.length - 1)
   })
+  return Math.min(...chances)
 }
 
 /** Twice the chance that as many rises at random times lie near these. The factor allows for choosing nodes. */
@@ -128,7 +141,7 @@ function haveSameRises(a: readonly number[], b: readonly number[]): boolean {
   const isMatched = (own: readonly number[], other: readonly number[]): boolean => {
     const compared = own.filter((ms) => ms > toleranceMs && ms <= oldestMs)
     const missing = compared.filter((ms) => other.every((at) => Math.abs(at - ms) > toleranceMs))
-    return 2 * compared.length >= own.length && 8 * missing.length <= compared.length
+    return 2 * compared.length + 1 >= own.length && 8 * missing.length <= compared.length
   }
   return b.length > 0 && isMatched(a, b) && isMatched(b, a)
 }

@@ -107,7 +107,7 @@ export function beginProgress(
     oldValue: movement.value,
     earlierPauseMs,
     hadStopped: earlierPauseMs >= standstillMs({ usual, graceMs }),
-    isTotal: isGauge && movement.restartsLow,
+    isTotal: isGauge && movement.resetFrom !== null,
     ...unobserved
   }
 }
@@ -142,10 +142,8 @@ export function observeProgress(
   const { oldValue, value } = own
   const isCount = own.isGauge && oldValue <= countMax.usual && (value ?? oldValue) < oldValue
   if (isCount || (own.falls >= fallsMax && own.lag === null)) return null
-  const { name, graceMs } = own
-  const others =
-    window.progress &&
-    compareProgress(window.progress, name, { pauseMs: wholePauseMs(own), graceMs })
+  const pause = { ...own, wholePauseMs: wholePauseMs(own) }
+  const others = window.progress && compareProgress(window.progress, own.name, pause)
   const check = withOthers(own, others, window.durationMs)
   return { ...check, state: stateOf(check, others, window, settings) }
 }
@@ -189,7 +187,7 @@ function withOthers(
     othersValue !== null && value !== null
       ? (lag?.forMs ?? 0) >= graceMs && (isSlow || pauseMs >= graceMs)
       : pauseMs >= graceMs && others?.areInStep === true && others.haveAdvanced
-  const isPauseShared = lag === null && others?.standStill === true
+  const isPauseShared = lag === null && !isBehind && others?.standStill === true
   const check = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
   return {
     ...check,
@@ -210,10 +208,10 @@ function stateOf(
   window: ProgressWindow,
   settings: AnalysisSettings
 ): ProgressCheck['state'] {
-  const { usual, pauseMs, spanMs, hasRisen } = check
+  const { usual, pauseMs, spanMs, hasRisen, lag } = check
   if (others !== null && hasStalled(check, window, settings)) return 'failed'
-  if (usual.kind === 'constant' && !isLagging(check)) return 'passed'
-  if (hasRisen && !isLagging(check) && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
+  if (usual.kind === 'constant' && lag === null) return 'passed'
+  if (hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
   if (check.isPauseShared && wholePauseMs(check) >= standstillMs(check)) return 'shared'
   const isOver = check.state === 'unknown' || check.ageMs >= waitMs(check, others, settings)
   return isOver && !(check.isBehind && !check.hadStopped && pauseMs > 0) ? 'unknown' : 'pending'
@@ -227,6 +225,8 @@ function hasStalled(
   const { usual, pauseMs, graceMs, isBehind } = check
   if (check.hadStopped || check.isPauseShared) return false
   if (isBehind && (areTrusted || pauseMs >= extendedMs)) return true
+  // Long after the upgrade, a pause is more likely a lull than the work of the release.
+  if (check.ageMs > 2 * extendedMs + watchMs && check.state !== 'failed') return false
   const pauses = Math.max(1, watchMs / Math.max(1, usual.gapMs))
   const oneIn =
     isFirstNode && !check.hasRisen ? falseAlarmOneIn.firstRise : falseAlarmOneIn.watch * pauses
