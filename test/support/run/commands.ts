@@ -28,6 +28,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     full: ['', '--clusters --runs 200', '--formats --runs 500'],
     short: '--runs 1'
   },
+  'test:readings': { short: '--runs 1 --only gauge-12s,counter-150s,60/h' },
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
