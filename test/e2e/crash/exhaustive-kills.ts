@@ -9,6 +9,7 @@ import {
 import {
   checkFinalState,
   playScenario,
+  Unfinished,
   type UpgradeScenario
 } from '../../support/core/cutover/upgrade-scenarios.ts'
 
@@ -73,7 +74,8 @@ export function killWithLostStops(scenario: UpgradeScenario): readonly string[] 
       try {
         playScenario(sim, scenario)
       } catch (error) {
-        if (!(error instanceof Killed)) throw error
+        // Until the restart, the scenario may wait for a process whose stop was lost.
+        if (!(error instanceof Killed || error instanceof Unfinished)) throw error
       }
       sim.killAfter = Infinity
       sim.restart(true)

@@ -25,10 +25,11 @@ export const endToEndSample: readonly string[] = [
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
 /** Fleets on a simulated clock, which test decisions and nothing that depends on Node's version. */
 export const isSimulation = (file: string): boolean =>
-  laneOf(file) === 'compute' && /\/(?:rollout|sim|histories|daemon\/node)[/.]/.test(file)
+  laneOf(file) === 'compute' &&
+  /\/(?:rollout|sim|histories|daemon\/node|simulated-kills)[/.]/.test(file)
 /** These run on a simulated clock, or without one. */
 const computing =
-  /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|^test\/integration\/daemon\/node\/histories/
+  /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|\/(?:node\/histories|simulated-kills)\.test/
 /** Loading the modules is a large part of these files' time. */
 const sharing = /^test\/(?:security|integration\/(?:cli|net))\//
 /** Starts its importer's process again, with all of that process's files. */
@@ -158,7 +159,7 @@ function secondsOf(files: readonly string[], durations: Durations): number {
 
 /** For a file that has never run, and for batches, which must be the same on every machine. */
 function assumedSeconds(file: string): number {
-  if (/\/e2e\/(?:compat|fleet|package)\/|histories/.test(file)) return 60
+  if (/\/e2e\/(?:compat|fleet|package)\/|histories|simulated-kills/.test(file)) return 60
   if (/\/e2e\/(?:rollout|sim)\//.test(file)) return 8
   if (file.includes('/e2e/')) return 40
   // They wait for real processes, and a run must not end with them.

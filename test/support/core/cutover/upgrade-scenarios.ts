@@ -247,6 +247,9 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
   { name: 'rollback that accepts a loss', rules: { plan: oneWay }, plot: 'loss', end: releaseA }
 ]
 
+/** Thrown when a scenario runs out of steps. */
+export class Unfinished extends Error {}
+
 /** Continues a scenario from the host's current state. */
 export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario): void {
   for (let round = 0; round < 16; round++) {
@@ -272,7 +275,7 @@ export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario
     } else upgrade(sim, releaseB)
     sim.advance(plot === 'crash' ? 5_000 : 700_000)
   }
-  throw new Error(
+  throw new Unfinished(
     `the scenario has not ended, and is in the state ${sim.state.op?.state ?? 'idle'}`
   )
 }
