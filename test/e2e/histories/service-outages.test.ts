@@ -1,6 +1,11 @@
 /** A sample of `npm run test:outages`, and the outages that hit several trials at once. */
 import test from 'brittle'
-import { HOUR, SECOND } from '../../../lib/core/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import {
+  drawIncidentHistory,
+  playIncident,
+  type IncidentHistory
+} from '../../support/histories/incident-history.ts'
 import {
   drawOutageHistory,
   playOutage,
@@ -43,4 +48,44 @@ test('a bad release is halted after an outage that has delayed its canary', slow
   const { violation, trace } = await playOutage(drawOutageHistory(34, 'bad'))
   t.is(violation, null)
   t.ok(trace.filter((line) => line.includes('suspected-failure')).length > 2)
+})
+
+const incident: IncidentHistory = {
+  ...drawIncidentHistory(1),
+  servers: 2,
+  followers: 0,
+  rollout: 'default',
+  handover: 'overlap',
+  web: 'requests',
+  worker: 'none',
+  from: 'first',
+  afterMs: 5 * SECOND,
+  forMs: 10 * MINUTE,
+  defectMs: null,
+  migration: 'none',
+  missingRoute: 404,
+  isFaster: true,
+  hasShadows: false,
+  stepsFrom: 'rollback',
+  steps: []
+}
+
+test('commands end the wait for an outage, and a broken old version is left', slow, async (t) => {
+  for (const action of ['widen-all', 'resume', 'apply-now'] as const) {
+    const steps = [{ action, afterMs: 90 * SECOND }]
+    t.is((await playIncident({ ...incident, steps })).violation, null, action)
+  }
+  t.is((await playIncident({ ...incident, migration: 'breaks-old' })).violation, null)
+})
+
+test('a finding undoes no rollback, and blocks only one in stages', slow, async (t) => {
+  const broken = { ...incident, migration: 'breaks-old', forMs: 0, stepsFrom: 'handover' } as const
+  for (const action of ['rollback', 'staged-rollback'] as const) {
+    const steps = [{ action, afterMs: 15 * MINUTE }]
+    const { violation, trace } = await playIncident({ ...broken, steps })
+    const count = (text: string): number => trace.filter((line) => line.includes(text)).length
+    const nodes = action === 'rollback' ? 2 : 1
+    t.alike([violation, count('rollback: analysis regressed')], [null, nodes], action)
+    t.is(count('rollback: completed') > 0, action === 'rollback')
+  }
 })

@@ -16,7 +16,7 @@ export const attemptsMax = 5
 const outagePeriods = 4
 /** If the versions take turns instead, this many attempts last at least as long. */
 const attemptsPerOutage = 24
-const alternatingRow = 'migration-or-outage'
+export const alternatingRow = 'migration-or-outage'
 /** In place of a row's name, if a person has ended the wait. */
 const byCommand = 'command'
 /** The old version serves for this many more windows once it is known to fail. */

@@ -57,6 +57,8 @@ export interface AnalysisView {
   readonly attempt: number
   /** The row of the table of blame that this attempt has last carried out, if any. */
   readonly decidedBy?: string
+  /** An earlier attempt began without the old version's recovery, and none has been seen since. */
+  readonly followsOutage?: true
   /**
    * What regressed: `errors`, `4xx or empty responses`, `unanswered requests`, `p50 latency`,
    * `p95 latency`, `p99 latency`, `metric NAME`, `error output`, `worker activity`, `verify` or

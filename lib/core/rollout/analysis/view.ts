@@ -56,7 +56,9 @@ export function analysisView(
       peerTest: signal === peerSignal ? ('failed' as const) : declared.peers.state
     }),
     ...(gaps !== '' && { gaps }),
-    ...(decidedBy !== undefined && { decidedBy })
+    ...(decidedBy !== undefined && { decidedBy }),
+    ...(analysis.uncountedAttempts > 0 &&
+      analysis.confirmations === 0 && { followsOutage: true as const })
   }
   return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
 }

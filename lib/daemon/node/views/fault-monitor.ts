@@ -4,6 +4,7 @@ import type { Authority } from '../../../core/authority/authority.ts'
 import { isBackOnRelease } from '../../../core/cutover/edges/failed-rollback.ts'
 import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
+import { alternatingRow } from '../../../core/rollout/analysis/attribution.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -129,7 +130,11 @@ export function regressionFault(
   const { state, attempt, finding } = analysis
   const isOpen = ['regressed', 'verifying', 'outage', 'retrying'].includes(state)
   const isRetry = state === 'measuring' && attempt > 1
-  return isOpen || isRetry ? { regression: { state, attempt, finding: finding ?? '' } } : {}
+  // While the versions take turns in an outage, each switch would otherwise be a new problem.
+  const isSwitching =
+    analysis.followsOutage === true && (state === 'regressed' || state === 'verifying')
+  const shown = isSwitching || analysis.decidedBy === alternatingRow ? 'outage' : state
+  return isOpen || isRetry ? { regression: { state: shown, attempt, finding: finding ?? '' } } : {}
 }
 
 /** A node's state and reason are about its target, so they omit a finding on an older release. */
