@@ -2,6 +2,7 @@
 import { attempt, isOtaError } from '../../core/base/errors.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
+import type { NodeRow } from '../../publisher/fleet/types.ts'
 import type { OlderNodesCheck } from '../../publisher/fleet/node-versions.ts'
 import type { SyncResult } from '../../publisher/network/sync-need.ts'
 import { requireAuthority, type PublisherHome } from '../../publisher/trust-store.ts'
@@ -13,6 +14,7 @@ export interface SyncedHome extends PublisherHome {
   readonly sync: SyncResult
   /** Set if the nodes were asked. */
   readonly hasOlderNodes?: OlderNodesCheck
+  readonly nodes?: readonly NodeRow[]
 }
 
 /** Does not sync. Throws `TRUST_GAP` if the home has joined no network. */
@@ -49,7 +51,7 @@ export async function syncOpenHome(
       observer.nodes.read(),
       statuses
     )
-    return { ...home, sync, hasOlderNodes }
+    return { ...home, sync, hasOlderNodes, nodes: observer.nodes.read().nodes }
   })
 }
 

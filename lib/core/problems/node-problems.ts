@@ -5,6 +5,7 @@ import { isOutputFinding } from '../rollout/analysis/view.ts'
 import { formatShare } from '../base/quantities.ts'
 import { MINUTE, PPM, SECOND } from '../base/units.ts'
 import { describeReason, isHostFaultReason } from '../records/status-report.ts'
+import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
 import { graceMs, type NodeFacts } from './facts.ts'
@@ -59,6 +60,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
     isRunningListed ? null : servingProblem(subject),
     variablesFault(subject),
     commandProblem(subject),
+    checkProblem(subject),
     ...processProblems(subject)
   ]
     .concat(blockedCanary(subject), stopWait(subject), clockFault(subject), partsFault(subject))

@@ -6,6 +6,7 @@ import { syncHome } from '../network/sync-home.ts'
 import type { Operation } from '../context.ts'
 import { isOnlySource, type SyncResult } from '../network/sync-need.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
+import type { NodeRow } from '../fleet/types.ts'
 import { requestRates } from '../fleet/awaited-evidence.ts'
 import { countedNodes, sampleScale } from '../fleet/rollout-state.ts'
 import { sleep } from '../../core/base/sleep.ts'
@@ -76,13 +77,16 @@ export async function countChannel(
 }
 
 /** The request rates of a channel's nodes, from the reports at hand; null if one is missing. */
-export function channelTraffic(
+export function channelTraffic(session: PeerSession, channel: string): readonly number[] | null {
+  return requestRates(countedNodes(recentNodes(session, channel)))
+}
+
+export function recentNodes(
   { publisher, authority, peer }: PeerSession,
   channel: string
-): readonly number[] | null {
+): readonly NodeRow[] {
   const { nodes } = new NodePoller(publisher.clock, authority, peer).read()
-  const recent = nodes.filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
-  return requestRates(countedNodes(recent))
+  return nodes.filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
 }
 
 /** As `countInstallations`. Waits for the programs that are online to answer. */

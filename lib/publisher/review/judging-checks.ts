@@ -1,11 +1,14 @@
 /** Says what will judge a release on the nodes. */
+import { pluralize } from '../../core/base/format-text.ts'
 import { planRules } from '../../core/evidence/modes.ts'
+import { describeBrokenCheck } from '../../core/problems/check-problem.ts'
 import { hasVerify } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { declarationOf } from '../../core/rollout/analysis/declared/checks.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
+import type { NodeRow } from '../fleet/types.ts'
 
 interface Subject {
   readonly otaJson: OtaJson
@@ -13,6 +16,8 @@ interface Subject {
   readonly previous: OtaJson | 'none' | 'unknown'
   readonly policy: Policy
   readonly isOpen: boolean
+  /** The nodes of the channel, as far as they are known. */
+  readonly nodes?: readonly Pick<NodeRow, 'member' | 'state' | 'release' | 'faults' | 'checks'>[]
 }
 
 /** The checks that will apply, and why any others will not. */
@@ -22,6 +27,7 @@ interface Checks {
 }
 
 const none: Checks = { active: [], gaps: [] }
+const notCounted = 'not by '
 
 /** The first line completes "judged". Empty for files that the node neither runs nor activates. */
 export function describeJudging(subject: Subject): readonly string[] {
@@ -31,44 +37,91 @@ export function describeJudging(subject: Subject): readonly string[] {
   const { awaitsAnalysis, provesFirstNode } = planRules(policy)
   const isRollback = !awaitsAnalysis && !provesFirstNode
   const declared = isRollback ? [] : [readings(subject), peerTest(subject)]
-  const active = [...ownChecks(subject), ...declared.flatMap((checks) => checks.active)]
-  const gaps = declared.flatMap((checks) => checks.gaps)
+  const verify = { ...none, active: hasVerify(policy) ? ['verify.run'] : [] }
+  const { active, gaps } = combined([ownChecks(subject), planMetrics(subject), verify, ...declared])
   const hasProbe = otaJson.health.probe.tag !== 'alive'
   if (active.length > 0)
     return [`by ${[...active, ...(hasProbe ? ['its probe'] : [])].join(', ')}`, ...gaps]
+  const hasBrokenCheck = gaps.some((gap) => gap.startsWith(notCounted))
   const remedies = isData
     ? '"metrics"'
     : '"metrics", "verify.peer", "verify.run" or "handover.proxy"'
   return [
     `only by whether it keeps running${hasProbe ? ' and passes its probe' : ''}`,
     ...gaps,
-    ...(isRollback || (subject.previous === 'none' && gaps.length > 0)
+    ...(isRollback || hasBrokenCheck || (subject.previous === 'none' && gaps.length > 0)
       ? []
       : [`to judge its work, set ${remedies} in ota.json`])
   ]
 }
 
-function ownChecks({ otaJson, policy }: Subject): readonly string[] {
-  const { policy: analysis, metrics } = analysisSettings(policy)
+function ownChecks({ otaJson, policy }: Subject): Checks {
+  const { policy: analysis } = analysisSettings(policy)
   const hasWorkers = otaJson.processes?.some(({ schedule }) => schedule === null) === true
   const compared = [
     ...(otaJson.handover.proxy === 'off' ? [] : ['its requests']),
-    ...(hasWorkers ? ["its workers' errors and activity"] : []),
-    ...metrics.map(({ name }) => `the plan's metric ${name}`)
+    ...(hasWorkers ? ["its workers' errors and activity"] : [])
   ]
-  return [...(analysis === 'off' ? [] : compared), ...(hasVerify(policy) ? ['verify.run'] : [])]
+  return analysis === 'off' ? none : { ...none, active: compared }
 }
 
-function readings({ otaJson, previous }: Subject): Checks {
+/** A check counts only if it can run on most nodes. A new release cannot repair its baseline. */
+function unlessBroken(
+  subject: Subject,
+  kind: 'metric' | 'verify.peer',
+  name: string,
+  label: string
+): Checks {
+  const nodes = (subject.nodes ?? []).filter(
+    ({ member, state, release }) =>
+      (member || subject.isOpen) && release !== null && state !== 'offline' && state !== 'unknown'
+  )
+  const faults = nodes.flatMap(({ faults: { brokenChecks = [], app } = {} }) => {
+    const found = brokenChecks.find(
+      (one) => one.kind === kind && (kind !== 'metric' || one.names.includes(name))
+    )
+    return (app === undefined && found) || []
+  })
+  const [first] = faults
+  if (first === undefined) return { ...none, active: [label] }
+  // Only the nodes that had testers to ask know whether the peer test works.
+  const working =
+    kind === 'metric'
+      ? nodes.length - faults.length
+      : nodes.filter(({ checks }) => checks?.some((one) => one.checks.includes('peers'))).length
+  const isCounted = working > faults.length
+  const cause = describeBrokenCheck(kind === 'metric' ? { ...first, names: [name] } : first)
+  const gap = `${isCounted ? '' : `${notCounted}${label}: `}on ${faults.length} of ${pluralize(nodes.length, 'node')}, ${cause}`
+  return { active: isCounted ? [label] : [], gaps: [gap] }
+}
+
+function combined(all: readonly Checks[]): Checks {
+  return { active: all.flatMap(({ active }) => active), gaps: all.flatMap(({ gaps }) => gaps) }
+}
+
+function planMetrics(subject: Subject): Checks {
+  const { policy, metrics } = analysisSettings(subject.policy)
+  if (policy === 'off') return none
+  return combined(
+    metrics.map(({ name }) => unlessBroken(subject, 'metric', name, `the plan's metric ${name}`))
+  )
+}
+
+function readings(subject: Subject): Checks {
+  const { otaJson, previous } = subject
   const old = typeof previous === 'string' ? null : previous
   const declaration = declarationOf(otaJson, old, [])
   if (declaration === null) return none
   const names = declaration.readings.map(({ name }) => name)
   const isRead = (name: string): boolean =>
     previous === 'unknown' || old?.metrics?.read.some((one) => one.name === name) === true
+  const { active, gaps } = combined(
+    names.filter(isRead).map((name) => unlessBroken(subject, 'metric', name, `metric ${name}`))
+  )
   return {
-    active: names.filter(isRead).map((name) => `metric ${name}`),
+    active,
     gaps: [
+      ...gaps,
       ...names
         .filter((name) => !isRead(name))
         .map((name) => `metric ${name} is new, so it is compared from the next release on`),
@@ -79,7 +132,8 @@ function readings({ otaJson, previous }: Subject): Checks {
 
 const untested = (reason: string): Checks => ({ ...none, gaps: [`not tested by peers: ${reason}`] })
 
-function peerTest({ otaJson, previous, policy, isOpen }: Subject): Checks {
+function peerTest(subject: Subject): Checks {
+  const { otaJson, previous, policy, isOpen } = subject
   const hadTest = typeof previous !== 'string' && previous.peerTest !== undefined
   if (otaJson.peerTest === undefined) return hadTest ? untested('verify.peer was removed') : none
   if (isOpen) return untested('an open network has no members to ask')
@@ -87,6 +141,6 @@ function peerTest({ otaJson, previous, policy, isOpen }: Subject): Checks {
     return untested(
       'they run the command of their own release, so verify.peer applies from the next release on'
     )
-  if (policy.plan.nodes >= 3) return { ...none, active: ['verify.peer'] }
+  if (policy.plan.nodes >= 3) return unlessBroken(subject, 'verify.peer', '', 'verify.peer')
   return { ...none, gaps: ['verify.peer needs three members to fail a release'] }
 }

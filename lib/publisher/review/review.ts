@@ -30,6 +30,7 @@ import {
 } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
 import type { FollowerReview } from './follower-review.ts'
+import type { NodeRow } from '../fleet/types.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'
 import type { EarlierReleases } from './earlier-releases.ts'
@@ -135,6 +136,8 @@ export interface ReviewOptions {
   readonly remember: boolean
   /** Whether a node is older than that version, if that is known. */
   readonly hasOlderNodes?: ((version: string) => boolean | null) | undefined
+  /** The nodes of every channel, if they were asked. */
+  readonly nodes?: readonly NodeRow[] | undefined
 }
 
 /**
@@ -255,12 +258,13 @@ async function reviewArtifact(
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
   const { describeJudging } = await import('./judging-checks.ts')
   const replaced = oldJson ?? (before === null && trustState !== null ? 'none' : 'unknown')
+  const nodes = options.nodes?.filter(({ channel }) => channel === last?.body.channel) ?? []
   const isOpen = trust !== null && trust.membership !== 'enrolled'
   const { readDownloadSizes } = await import('../patches/download-sizes.ts')
   return {
     artifact,
     image,
-    judging: otaJson ? describeJudging({ otaJson, previous: replaced, policy, isOpen }) : [],
+    judging: otaJson ? describeJudging({ otaJson, previous: replaced, policy, isOpen, nodes }) : [],
     secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
     ownBuild: build?.name ?? null,
     files,

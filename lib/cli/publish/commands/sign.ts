@@ -249,6 +249,7 @@ async function loadDraft(
   return {
     ...(await loadTrusts(publisher, draft, trustState)),
     ...(home?.hasOlderNodes && { hasOlderNodes: home.hasOlderNodes }),
+    ...(home?.nodes && { nodes: home.nodes }),
     sync: home?.sync ?? 'offline'
   }
 }

@@ -146,6 +146,7 @@ async function reviewRequest(
     pool: peer.pool,
     statuses,
     hasOlderNodes: olderNodesCheck(trustState, observer.nodes.read(), statuses),
+    nodes: observer.nodes.read().nodes,
     traffic: body.tag === 'release' ? channelTraffic(session, body.release.channel) : null,
     followers: body.tag === 'release' ? countFollowers(session, body.release.channel) : null
   })

@@ -3,6 +3,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
 import type { Artifact, Release } from '../../../core/records/authority/release.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
+import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import type { OlderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
@@ -82,6 +83,8 @@ export interface ReviewInput extends LoadedDraft {
   readonly followers?: FollowerCount | null
   /** The nodes' reports, if they were asked. */
   readonly statuses?: KnownFleet['statuses']
+  /** Absent if the nodes were not asked. */
+  readonly nodes?: readonly NodeRow[]
   /** The fleet's evidence, if peers have supplied it. */
   readonly pool?: PoolView
 }
@@ -197,7 +200,7 @@ async function showRelease(
   const { publisher, draft, trustState, trust, pool } = input
   const { hasOlderNodes, traffic = null } = input
   const { release, name, builds } = shown
-  const known = { trustState, trust, pool, builds, hasOlderNodes }
+  const known = { trustState, trust, pool, builds, hasOlderNodes, nodes: input.nodes }
   const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
   const review = await reviewRelease(publisher, release, options)
   const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)

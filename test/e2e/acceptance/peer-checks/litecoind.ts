@@ -21,7 +21,7 @@ const paces = {
 }
 /** Once MWEB is active, at height 432, a block can only be mined with a wallet's peg-in. */
 const settings =
-  'regtest=1\n[regtest]\nlisten=1\ndisablewallet=1\nvbparams=mweb:4000000000:4000000001\n'
+  'chain=regtest\n[regtest]\nlisten=1\ndisablewallet=1\nvbparams=mweb:4000000000:4000000001\n'
 
 async function cli(person: Participant, ...args: readonly string[]): Promise<string> {
   return await person.exec('litecoin-cli', `-datadir=${person.path('chain')}`, ...args)

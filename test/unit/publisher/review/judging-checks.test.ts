@@ -61,3 +61,35 @@ test('mistakes in these keys are named', async (t) => {
   ]
   for (const [keys, message] of mistakes) await t.exception(() => decode(keys), message)
 })
+
+test('the review counts on no check that cannot run on most nodes', (t) => {
+  const { policy } = readPolicyFile({}, { nodes: 6 })
+  const well = { member: true, state: 'running', release: 'a' }
+  const broken = (kind: string, name: string, cause: string) => ({
+    ...well,
+    faults: { brokenChecks: [{ kind, names: [name], cause }] }
+  })
+  const unread = broken('metric', 'served', 'GET /: HTTP 404')
+  const untested = broken('verify.peer', 'address', 'exited with code 2')
+  const tested = { ...well, checks: [{ name: 'web', checks: ['peers' as const] }] }
+  const on = (...nodes: NonNullable<Parameters<typeof describeJudging>[0]['nodes']>): string =>
+    describeJudging({
+      otaJson: decode(both),
+      previous: decode(both),
+      policy,
+      isOpen: false,
+      nodes
+    }).join('; ')
+  t.is(
+    on(unread, unread, well),
+    'by verify.peer, its probe; not by metric served: on 2 of 3 nodes, metric served cannot be read: GET /: HTTP 404'
+  )
+  t.is(
+    on(untested, well, well),
+    'by metric served, its probe; not by verify.peer: on 1 of 3 nodes, verify.peer.address exited with code 2'
+  )
+  const all = 'by metric served, verify.peer, its probe'
+  t.ok(on(unread, well, well).startsWith(`${all}; on 1 of 3 nodes`), "one machine's fault")
+  t.ok(on(untested, tested, tested).startsWith(`${all}; on 1 of 3 nodes`))
+  t.is(on({ ...unread, member: false }, { ...unread, state: 'offline' }, well), all)
+})
