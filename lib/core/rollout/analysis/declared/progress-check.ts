@@ -235,15 +235,18 @@ function hasStalled(
 
 /** How long the node waits for a rise. A reading that follows the node's own demand may not get one. */
 function waitMs(
-  { usual, isGauge, isTotal, hadStopped, graceMs, pauseMs, lag }: ProgressCheck,
+  check: ProgressCheck,
   others: OtherNodes | null,
   { periodMs, extendedMs }: AnalysisSettings
 ): number {
+  const { usual, isGauge, isTotal, hadStopped, graceMs, pauseMs, lag } = check
   if (hadStopped) return graceMs
   const isCatchingUp = lag !== null && pauseMs === 0
   const followsDemand = isTotal || (!isGauge && others?.areIndependent === true)
   const isShort = isCatchingUp || followsDemand || (usual.kind !== 'rising' && lag === null)
-  return Math.max(graceMs, isShort ? periodMs : extendedMs)
+  if (isShort) return Math.max(graceMs, periodMs)
+  // A chain will go on, so only a standstill ends the wait early.
+  return Math.max(graceMs, (others?.areInStep === true ? 2 : 1) * extendedMs)
 }
 
 /** Whether the answers of other nodes can soon change the state. */

@@ -56,6 +56,8 @@ const sharedFactor = 4
 
 /** A bad stretch is a regression only beyond this multiple of the old version's longest. */
 const stretchSlack = 2
+/** A reading that varies by more than this share can be worse for minutes by chance, and gets twice the time. */
+const evenShare = 1 / 3
 
 export function spanOf({ intervalMs }: DeclaredReading, { windowMs }: AnalysisSettings): number {
   return Math.max(spanWindows * windowMs, minScrapes * intervalMs)
@@ -72,7 +74,8 @@ export function beginReading(
   if (range === null || spanMs > settings.periodMs) return null
   const { usual, worst, stretchMs } = range
   const stretchLimitMs = Math.min(2 * settings.periodMs, spanMs + stretchSlack * stretchMs)
-  const graceMs = Math.max(settings.maxWarmUpMs, spanMs, stretchLimitMs)
+  const isUneven = Math.abs(worst - usual) > Math.abs(usual) * evenShare && usual !== 0
+  const graceMs = Math.max((isUneven ? 2 : 1) * settings.maxWarmUpMs, spanMs, stretchLimitMs)
   return { name, bad, usual, worst, spanMs, graceMs, ...unmeasured }
 }
 
