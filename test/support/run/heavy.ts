@@ -56,6 +56,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/daemon/node/eras.test.ts',
   'test/unit/daemon/node/node.test.ts',
   'test/unit/daemon/node/operator-commands.test.ts',
+  'test/unit/daemon/node/peer-checks.test.ts',
   'test/unit/daemon/node/workers.test.ts',
   'test/unit/daemon/node/wrong-clocks.test.ts',
   'test/unit/daemon/processes/process-coordinator.test.ts',
