@@ -1,0 +1,42 @@
+/** A sample of `npm run test:histories -- --formats`. */
+import test from 'brittle'
+import { drawFormatHistory } from '../../support/histories/format-history.ts'
+import { FormatWorld, playFormats } from '../../support/histories/format-world.ts'
+
+const samples = [
+  [1, 'intermediate release'],
+  [5, 'no path'],
+  [6, 'return after a crash']
+] as const
+
+test(
+  'no program starts on converted data, and every node with a path catches up',
+  { timeout: 600_000 },
+  async (t) => {
+    for (const [seed, state] of samples) {
+      const { violation, reached } = await playFormats(drawFormatHistory(seed))
+      t.is(violation, null, `seed ${seed}`)
+      t.ok(reached.has(state), state)
+    }
+  }
+)
+
+test('an operator takes a converted node back only with --accept-loss', async (t) => {
+  const world = new FormatWorld({
+    seed: 1,
+    network: 'private',
+    servers: 1,
+    isStaged: false,
+    steps: []
+  })
+  await world.begin()
+  await world.act({ tag: 'release', quality: 'good', schema: 'next', limit: null })
+  await world.settle()
+  const { node, app } = world.online[0]!
+  const [first, second] = world.checker.releases.map(({ name }) => name)
+  await t.exception(node!.rollback(), /has converted the data/)
+  t.is((await node!.status()).wayBack, 'none')
+  t.is(app.pointer?.release, second)
+  await Promise.all([node!.rollback({ acceptLoss: true }), world.pass(60_000)])
+  t.is(app.pointer?.release, first)
+})
