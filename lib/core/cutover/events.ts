@@ -158,6 +158,8 @@ export type Event =
   | { readonly tag: 'worked-elsewhere'; readonly release: ReleaseName }
   | GroupEvent
   | { readonly tag: 'tick' }
+  /** A first install has missed its start timeout, but its process is working. */
+  | { readonly tag: 'still-starting' }
 
 /** Events that follow from the health of the other members, under `maxUnavailable`. */
 export type GroupEvent =

@@ -25,6 +25,7 @@ import { onSwitchFailed, onVersionSwitched } from './edges/failed-rollback.ts'
 import { onGroupEvent } from './edges/group-events.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as preInstall from './edges/pre-install-check.ts'
+import { onFirstInstallEvent } from './edges/late-first-install.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
 import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
 import { beginTrial, finishCommit, onTraffic, scheduleFlipRetry } from './edges/trial.ts'
@@ -65,6 +66,8 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
 function handle(builder: StepBuilder, event: Event): boolean {
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'suspend') return suspend(builder, event.releases)
+  if (onFirstInstallEvent(builder, event)) return true
+  if (event.tag === 'still-starting') return false
   if (event.tag === 'reconfigured') return retryWithNewSettings(builder)
   if (event.tag === 'apply-settings') return applySettings(builder, event)
   if (event.tag === 'traffic') return onTraffic(builder, event)
@@ -91,6 +94,7 @@ type DispatchedEvent = Exclude<
       | 'apply-settings'
       | 'process-finding'
       | 'traffic'
+      | 'still-starting'
   }
 >
 

@@ -1,5 +1,6 @@
 /** Derives what the fleet and the operator are told about the installed release's health. */
 import type { Code } from '../../core/base/error-codes.ts'
+import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.ts'
 import { isBefore } from '../../core/cutover/edges/operation.ts'
 import {
   describeFailureReason,
@@ -152,8 +153,9 @@ export function firstInstallAlarm(state: CutoverState): AppAlarm | null {
   if (failure === null) return null
   const { release, code, active, nextMs } = failure
   const cause = `release ${release.slice(0, 8)} did not start, because ${describeFailureReason(code)}`
-  const next =
+  const retry =
     active && nextMs === null ? 'It is not tried again' : 'It is tried again within a minute'
+  const next = isLateFirstInstall(state) ? 'It is left to finish its start' : retry
   return {
     code: code === 'disk' || code === 'denied' ? reasonCode(code) : 'APP_DOWN',
     text: `this node runs no app: ${cause}. ${next}; for details, run: ota-node why`

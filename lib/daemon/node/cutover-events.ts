@@ -1,6 +1,7 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
 import { mayRestart } from '../../core/cutover/edges/baseline-restart.ts'
 import { awaitsAbort } from '../../core/cutover/edges/end-waits.ts'
+import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import type { Event } from '../../core/cutover/events.ts'
@@ -37,6 +38,7 @@ export function cutoverEvents(
     ...haltEvents(decision, state, trustState),
     ...completionEvents(decision, state, trustState),
     ...trialEvents(decision, state, trustState),
+    ...lateInstallEvents(decision, state),
     ...actionEvents(decision.act, state, trustState)
   ]
 }
@@ -172,6 +174,13 @@ function trialEvents(
   // A channel has one live rollout, so the earlier one has given way. After a halt, a rollback is due.
   const hasGivenWay = [live, ...completed].some((id) => id && equal(id, about)) && !isStopped
   return isOver || hasGivenWay ? [{ tag: 'keep' }] : []
+}
+
+/** A first install that is late gives way to another release, which may be its fix. */
+function lateInstallEvents({ about }: Decision, state: CutoverState): readonly Event[] {
+  const release = isLateFirstInstall(state) ? state.op?.release : undefined
+  const isReplaced = release !== undefined && about !== null && toZ32(about) !== release
+  return isReplaced ? [{ tag: 'superseded', release }] : []
 }
 
 /** Releases whose rollout a newer one has ended, each once. */

@@ -8,6 +8,7 @@ import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
 import { nextDeadlineMs } from '../../core/cutover/edges/deadlines.ts'
+import { givesWayTo } from '../../core/cutover/edges/late-first-install.ts'
 import { firstInstallFailure } from '../../core/cutover/quarantine.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
@@ -336,12 +337,14 @@ export class RolloutController {
     const { trustState } = services.authority
     const { pointer, op } = executor.state
     if (pointer !== null) return
-    const quarantined = op === null ? firstInstallFailure(executor.state) : null
+    const [newest] = admittedReleases(trustState, options.channel)
+    const hasEnded = op === null || givesWayTo(executor.state, newest && toZ32(newest.id))
+    const quarantined = hasEnded ? firstInstallFailure(executor.state) : null
     const failed = op?.state === 'admitted' && op.tries > 0 ? op : quarantined
     if (failed !== null) {
       const attempt = `${executor.state.lastOp} ${failed.tries}`
       if (attempt !== this.#failedAttempt)
-        this.#sources.recordFailure(fromZ32(failed.release), op === null ? 'start' : 'download')
+        this.#sources.recordFailure(fromZ32(failed.release), hasEnded ? 'start' : 'download')
       this.#failedAttempt = attempt
     }
     if (this.#scanned === trustState) return

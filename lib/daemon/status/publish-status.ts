@@ -34,6 +34,7 @@ import { countNodesAhead, findOtherCommands, withCommandPhase } from './first-in
 import { findInviteCopies } from '../membership/invite-copies.ts'
 import type { StatusView, WhyView } from '../node/views/views.ts'
 import { checksOf } from '../../core/rollout/analysis/coverage.ts'
+import { isStartingLate } from './app-state.ts'
 import { localProcesses } from './local-processes.ts'
 import { verifySignal } from '../../core/rollout/analysis/verification.ts'
 import { readLastRegressions } from '../node/analysis/last-regression.ts'
@@ -248,7 +249,9 @@ function activeState(status: StatusView): ReportedState | null {
   if (state === 'back') return { state: 'rolling-back', reason: null }
   const failsTest = analysis?.signal === verifySignal && analysis.state === 'regressed'
   if (state === 'trial') return failsTest ? null : { state: 'trial', reason: null }
-  return upgradeStates.has(state) ? { state: 'upgrading', reason: null } : null
+  return upgradeStates.has(state) && !isStartingLate(status)
+    ? { state: 'upgrading', reason: null }
+    : null
 }
 
 function faultState(
@@ -266,7 +269,7 @@ function faultState(
   if (running !== null && (worst === 'APP_DOWN' || worst === 'ERA_UNSUPPORTED')) {
     return { state: 'down', reason: reason(running.release, worst, 'the app is not running') }
   }
-  if (app?.health === 'unwell' || (running !== null && isServiceFailing)) {
+  if (running !== null && (app?.health === 'unwell' || isServiceFailing)) {
     return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
   }
   const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')

@@ -176,7 +176,8 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
     await runWith(context, attempt.loaded, attempt)
   } catch (error) {
     const { loaded, hasStarted } = attempt
-    if (previous === null || hasStarted || !isOtaError(error, 'CONFIG_INVALID')) throw error
+    if (previous === null || hasStarted || !isOtaError(error)) throw error
+    if (EXIT[error.code] !== EXIT.CONFIG_INVALID) throw error
     // Then the cause is not a setting.
     if (loaded !== null && JSON.stringify(loaded.layer) === JSON.stringify(previous.layer))
       throw error

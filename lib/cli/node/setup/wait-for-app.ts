@@ -10,7 +10,7 @@ import { isActive, journalTail } from '../../../daemon/systemd/service-manager.t
 import type { Code } from '../../../core/base/error-codes.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { probeFault } from '../../../core/records/node-faults.ts'
-import { isServing } from '../../../daemon/status/app-state.ts'
+import { isServing, isStartingLate } from '../../../daemon/status/app-state.ts'
 import type { WhyView } from '../../../daemon/node/views/views.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { resolveHome, askDaemon } from '../paths.ts'
@@ -157,6 +157,13 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
   }
   if (running !== null)
     return failure('starting the app', null, 'TIMEOUT', 'the app is not healthy')
+  if (isStartingLate(status)) {
+    const hint = 'it is left to finish; to follow it, run: ota-node logs -f'
+    return {
+      ...failure('the app is late', settleMs, 'APP_DOWN', 'the app did not start in time'),
+      hint
+    }
+  }
   if (status.quarantine.some(({ release }) => release === why.release) && status.state === 'idle') {
     const hint =
       'the signers must release a fix, or correct the machine or settings and run setup again'

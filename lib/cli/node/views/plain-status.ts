@@ -2,6 +2,7 @@ import { escapeText, formatTable, pluralize } from '../../../core/base/format-te
 import { hasOnlyOneRelease } from '../../../core/cutover/only-release.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/views.ts'
+import { isStartingLate } from '../../../daemon/status/app-state.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { noPreviousText } from './alarms.ts'
 import { holdText, statusRows } from './status.ts'
@@ -72,6 +73,7 @@ function releaseText(view: ReleaseView | null): string {
 
 function stateText(view: NodeStatus): string {
   const { state, hold, undo, next, machine } = view
+  if (isStartingLate(view)) return 'the app is late, and is left to finish its start'
   const idle = undo ? ['the running release is withdrawn'] : []
   const settings = machine?.settings?.state
   const isSettings =

@@ -16,6 +16,7 @@ import {
 import { isRestartOp } from './operation.ts'
 import { rollBackNow } from './rollback-requests.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
+import { isLateFirstInstall } from './late-first-install.ts'
 import { stopTest } from './previous-version-test.ts'
 import { onOutageDeadline } from './rollback.ts'
 import { onSuspicionDeadline, suspicionDeadlineMs } from './suspected-failure.ts'
@@ -32,7 +33,9 @@ export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null)
     // A scheduled rollback waits for a handover to finish; cleanup waits for any op.
     if (allowsRollback(op)) times.push(rollbackDueMs(state))
     if (op === null && pending === null) times.push(gcAt)
-    for (const { active, nextMs } of state.quarantine) if (active) times.push(nextMs)
+    // A first install that is still starting needs no retry.
+    const quarantine = isLateFirstInstall(state) ? [] : state.quarantine
+    for (const { active, nextMs } of quarantine) if (active) times.push(nextMs)
   }
   const deadlines = times.filter((ms) => ms !== null)
   return deadlines.length === 0 ? null : Math.min(...deadlines)
@@ -66,7 +69,7 @@ export function tick(step: StepBuilder): boolean {
     onSuspicionDeadline(step)
     return true
   }
-  const retries = retriesDue(step.state, nowMs)
+  const retries = isLateFirstInstall(step.state) ? [] : retriesDue(step.state, nowMs)
   if (retries.length > 0) {
     step.lines(retries)
     return true

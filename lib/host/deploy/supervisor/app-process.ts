@@ -22,6 +22,8 @@ export interface AppProcess extends Activatable {
   prober: HealthMonitor | null
   /** Set if the process has a memory limit. */
   memoryMonitor: MemoryMonitor | null
+  /** Set while a first install is starting after its start timeout. */
+  stopActivityWatch?: (() => void) | undefined
   /** Set if a command reports the responsibility. */
   responsibilityProbe: ResponsibilityProbe | null
   /** The state reported over the control stream. */

@@ -27,6 +27,7 @@ import { installationOf, type HomeContext } from '../spec/installation.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
 import { AppFailures } from './app-failures.ts'
 import { Activator } from './activator.ts'
+import { watchActivity } from './activity-monitor.ts'
 import { AppControl } from './control.ts'
 import { completeOrder, launchOrder } from './launch-order.ts'
 import { Listeners } from './listeners.ts'
@@ -464,6 +465,11 @@ export class ProcessExecutor {
         hasOwnNetwork: view.host !== undefined
       })
       if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
+      running.stopActivityWatch?.()
+      if (tag === 'start-timeout' && view.pid !== null && this.#deps.state?.().pointer === null)
+        running.stopActivityWatch = watchActivity(clock, view.pid, () =>
+          emit({ tag: 'still-starting' })
+        )
       emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag !== 'healthy') return
@@ -490,5 +496,6 @@ export class ProcessExecutor {
 function stopMonitors(running: AppProcess | null): void {
   running?.prober?.stop()
   running?.memoryMonitor?.stop()
+  running?.stopActivityWatch?.()
   running?.responsibilityProbe?.stop()
 }
