@@ -153,13 +153,17 @@ function repeatedProgress(
   }
 }
 
+function hasNoLevel({ isGauge, isTotal, usual, spanMs }: ProgressCheck): boolean {
+  return isGauge
+    ? isTotal && usual.kind === 'rising'
+    : usual.gapMs > Math.max(steadyGapMs, spanMs / 2)
+}
+
 /** A total since the app's start, and a counter that rises seldom, are judged by their progress alone. */
 export function withoutMeaninglessLevels(
   readings: readonly ReadingCheck[],
   progress: readonly ProgressCheck[]
 ): readonly ReadingCheck[] {
-  const hasNoLevel = ({ isGauge, isTotal, usual, spanMs }: ProgressCheck): boolean =>
-    isGauge ? isTotal && usual.kind === 'rising' : usual.gapMs > Math.max(steadyGapMs, spanMs / 2)
   return readings.filter(
     ({ name }) => !progress.some((one) => one.name === name && hasNoLevel(one))
   )
@@ -179,11 +183,13 @@ export function comparesReadings(declared: DeclaredChecks | null): boolean {
   return declared !== null && declared.readings.length + declared.progress.length > 0
 }
 
+function isInOpenPause({ usual, state, pauseMs, graceMs }: ProgressCheck): boolean {
+  return usual.kind === 'rising' && pauseMs >= graceMs && (pauseMs < DAY || state === 'shared')
+}
+
 /** A pause that may be a stall is followed until it ends, even after the watch. */
 export function hasOpenPause({ declared }: Subject): boolean {
-  const isOpen = ({ usual, state, pauseMs, graceMs }: ProgressCheck): boolean =>
-    usual.kind === 'rising' && pauseMs >= graceMs && (pauseMs < DAY || state === 'shared')
-  return declared?.progress.some(isOpen) === true
+  return declared?.progress.some(isInOpenPause) === true
 }
 
 export function awaitsPeers({ state, declared }: Subject): boolean {
@@ -204,6 +210,10 @@ export function awaitsReadings(
   return declared.readings.some(isOpen) || declared.progress.some(isOpen)
 }
 
+function awaitsRise({ ageMs, graceMs, lag, hadStopped }: ProgressCheck): boolean {
+  return !hadStopped && (ageMs < graceMs || lag !== null)
+}
+
 /**
  * A hotfix still waits for peer tests. Its first node also waits while a reading is worse only on that
  * node, and for a rise until the grace time is over.
@@ -212,8 +222,6 @@ export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean
   const { state, declared, isFirstNode } = analysis
   if (awaitsPeers(analysis)) return true
   if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false
-  const awaitsRise = ({ ageMs, graceMs, lag, hadStopped }: ProgressCheck): boolean =>
-    !hadStopped && (ageMs < graceMs || lag !== null)
   return (
     declared.readings.some((one) => one.state !== 'passed' && one.state !== 'shared') ||
     declared.progress.some((one) => one.state === 'pending' && awaitsRise(one))

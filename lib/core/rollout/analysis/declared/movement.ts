@@ -136,7 +136,7 @@ function withWindow(rises: Rises, { atMs, gapMs }: Rise, hasRisen: boolean): Ris
 function withLongerGap(rises: Rises, extraMs: number): Rises {
   const last = rises.list.at(-1)
   if (last === undefined) return rises
-  return { ...rises, list: rises.list.with(-1, { ...last, gapMs: last.gapMs + extraMs }) }
+  return { ...rises, list: [...rises.list.slice(0, -1), { ...last, gapMs: last.gapMs + extraMs }] }
 }
 
 /** Daemons before 0.31.0 stored only the history. It replaces a record that began later. */
