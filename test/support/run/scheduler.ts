@@ -24,7 +24,7 @@ const minSpareShare = 0.4
 /** Longer than the pauses within a test's start. */
 const sampleMs = 3_000
 
-export interface Machine {
+interface Machine {
   readonly cores: number
   /** Watches for a while, and returns the share of CPU time that no test with deadlines used. */
   readonly spareShare: () => Promise<number>
