@@ -32,11 +32,11 @@ function replyOf(names: readonly string[], { movements }: Canary, nowMs: number)
   return progressReply(declared, movements!, { isControl: true, nowMs })
 }
 
-test('the bytes of a progress reply, which older nodes refuse', (t) => {
+test('the bytes of a progress reply, which older nodes refuse', async (t) => {
   const canary = recorded(['h'], [500, 501, 501, 502], MINUTE)
   const bytes = progressReplyFormat.encode(replyOf(['h'], canary, 3 * MINUTE + 5 * SECOND)!)
   t.is(toHex(bytes), '0401010168010335303202057d')
-  t.exception(() => peerReplyFormat.decode(bytes))
+  await t.exception(() => peerReplyFormat.decode(bytes))
 })
 
 test('a node says nothing about a gauge that also falls, or that the app no longer offers', (t) => {
