@@ -60,10 +60,12 @@ export function formatSelector({ name, labels }: Selector): string {
   return parts.length === 0 ? name : `${name}{${parts.join()}}`
 }
 
+function pairsOf(name: string): ReadonlySet<string> {
+  return new Set(Array.from(name.slice(1), (_, at) => name.slice(at, at + 2).toLowerCase()))
+}
+
 /** The series of a page whose names share most pairs of letters with that of `wanted`. */
 export function similarSeries(lines: readonly string[], wanted: Selector): readonly string[] {
-  const pairsOf = (name: string) =>
-    new Set(Array.from(name.slice(1), (_, at) => name.slice(at, at + 2).toLowerCase()))
   const own = pairsOf(wanted.name)
   return lines
     .flatMap((line) => (line.length <= lineMax && parseSeries(line.trimStart())?.series) || [])

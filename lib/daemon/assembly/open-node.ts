@@ -118,22 +118,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ownEvidence,
       readings,
       ...deployerDeps(deployer),
-      processFaults: () => ({
-        ...processes.faults,
-        ...deployer.folders.command.fault,
-        ...checksFault(deployer, authority.trustState, node.runs())
-      }),
+      ...faultDeps(context, deployer, processes, () => node.runs()),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
-      findServiceError: createServiceErrorSearch({
-        clock,
-        home: context.home,
-        mask: deployer.mask,
-        mayNamePort() {
-          const { trust } = authority.trustState
-          return trust !== null && sharesFailures(context.config.policy, trust.body)
-        }
-      }),
       partFaults: () => [...deployer.probeFaults, ...partFaults(context, store, gossip)],
       alarms: () => hostAlarms(deployer, gossip),
       store,
@@ -302,6 +289,32 @@ function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): r
 async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['builder']>> {
   const { SourceBuilder } = await import('../../host/builder/source-builder.ts')
   return new SourceBuilder(disk)
+}
+
+/** How the node learns what is wrong with its app's processes, checks and services. */
+function faultDeps(
+  context: DaemonContext,
+  deployer: Deployer,
+  processes: ProcessCoordinator,
+  running: () => string | null
+) {
+  const { clock, authority } = context
+  return {
+    processFaults: () => ({
+      ...processes.faults,
+      ...deployer.folders.command.fault,
+      ...checksFault(deployer, authority.trustState, running())
+    }),
+    findServiceError: createServiceErrorSearch({
+      clock,
+      home: context.home,
+      mask: deployer.mask,
+      mayNamePort() {
+        const { trust } = authority.trustState
+        return trust !== null && sharesFailures(context.config.policy, trust.body)
+      }
+    })
+  } satisfies Partial<NodeDeps>
 }
 
 /** The dependencies of the `Node` that the deployer provides. */

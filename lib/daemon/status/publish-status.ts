@@ -61,8 +61,7 @@ export function publishStatus(
   const { failures, services } = deployer
   const { command } = deployer.folders
   const { authority, config, identity, pool } = context
-  const checks = (): readonly ShownFailure[] => checkFailures(deployer, node.runs())
-  shareFailures(context, gossip, { failures, mask: deployer.mask, checks })
+  shareFailures(context, gossip, deployer, () => checkFailures(deployer, node.runs()))
   const responsibility = new ReportedResponsibility(
     context.clock,
     () => deployer.responsibility,
@@ -338,9 +337,9 @@ function idleState({ status, why }: FleetReportInput, target: string | null): Re
 function shareFailures(
   { authority, config, disk, home, identity: { pair }, random }: DaemonContext,
   gossip: Pick<GossipNetwork, 'failures'>,
-  deployer: Pick<Deployer, 'failures' | 'mask'> & { readonly checks: () => readonly ShownFailure[] }
+  { failures: store, mask }: Pick<Deployer, 'failures' | 'mask'>,
+  checks: () => readonly ShownFailure[]
 ): void {
-  const { failures: store, mask, checks } = deployer
   gossip.failures.serve({
     pair,
     async read() {

@@ -40,6 +40,10 @@ interface TryRequest extends Pick<LocalApp, 'env' | 'listen'> {
 
 const hangUpExit = 129
 
+function onHangUp(): never {
+  process.exit(hangUpExit)
+}
+
 /** Reads neither the publisher's home nor its keys, and removes all that it writes. */
 export async function tryRelease(operation: Operation, request: TryRequest): Promise<void> {
   const root = await realpath(await mkdtemp(join(tmpdir(), 'upswell-try-')))
@@ -49,7 +53,6 @@ export async function tryRelease(operation: Operation, request: TryRequest): Pro
     node?.kill()
     removeNow(root)
   }
-  const onHangUp = (): never => process.exit(hangUpExit)
   process.once('exit', cleanUp).once('SIGHUP', onHangUp)
   try {
     const publisher = openContext(join(root, 'publish'), {})

@@ -80,8 +80,9 @@ test('a reading from a command needs no page, is reviewed, and is kept from olde
   ])
 })
 
+const declareOnly = (m: object, key?: string) => () => withMetrics({ read: { m } }, key)
+
 test('mistakes in a reading from a command are named', async (t) => {
-  const declareOnly = (m: object, key?: string) => () => withMetrics({ read: { m } }, key)
   await t.exception(declareOnly({ gauge: 'height' }), /metrics.http: is required to read a series/)
   await t.exception(declareOnly({ gauge: 'cli height' }), /expected NAME/)
   await t.exception(declareOnly({ gauge: [] }), /must start with a program name/)
