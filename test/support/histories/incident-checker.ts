@@ -1,10 +1,12 @@
 /**
  * The rules for an incident. They are judged from what the nodes run, and use none of the rollout code.
  *
- * - `command`: a command ends each wait that a node has chosen, within 30 seconds.
+ * - `command`: a command ends each wait that a node has chosen, within 30 seconds. A rollback that is
+ *   under way finishes first, within the release's start timeout.
  * - `rollback`: no measurement undoes a rollback, and a route or a speed is no finding against it.
  * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more.
  * - `recovery`: three minutes after an outage, each canary of a good release serves a version that works.
+ * - `answers`: where versions overlap, a canary whose probes fail keeps answering, as other nodes do.
  * - `verdict`: a good release completes, and a bad one fails.
  */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
@@ -20,6 +22,9 @@ const resumeMs = 150 * SECOND
 const turnsMs = 40 * SECOND
 /** The default plan spreads its rollbacks over this time for each node. */
 const spreadMs = 10 * SECOND
+/** The staged plan is that of a large fleet. */
+const longestSpreadMs = 10 * MINUTE
+const startTimeoutMs = MINUTE
 /** No release passes on its first node in less time. */
 const provenMs = { hotfix: 10 * SECOND, other: 80 * SECOND }
 /** Longer than it takes to find a regression, and than the period after which it would count. */
@@ -43,6 +48,9 @@ export class IncidentChecker {
   /** Since when each node has served its release. */
   readonly #serving = new Map<Server, { readonly seq: number; readonly sinceMs: number }>()
   readonly #rolledBack = new Set<Server>()
+  /** The nodes whose own rollback of the second release is under way. */
+  readonly #switching = new Set<Server>()
+  readonly #answeredMs = new Map<Server, number>()
   #expected: Expectation[] = []
   #lastActionMs = 0
   #isProven = false
@@ -56,6 +64,8 @@ export class IncidentChecker {
   onEvent(node: Server, seq: number, event: string, facts: Readonly<Record<string, unknown>>) {
     if (seq === 2 && event === 'edge' && facts['state'] === 'cutover' && !this.tried.includes(node))
       this.tried.push(node)
+    if (event === 'edge')
+      this.#switching[seq === 2 && facts['state'] === 'back' ? 'add' : 'delete'](node)
     if (seq === 2 && event === 'report' && facts['result'] === 'failed') this.#failed.add(node)
     if (seq === 3 && event === 'analysis' && facts['state'] === 'regressed' && !this.#mayOldFail)
       this.#fail('rollback', `${node.name} finds ${String(facts['text'])}`)
@@ -68,8 +78,13 @@ export class IncidentChecker {
     const hasBegun = ({ app }: Server, release = second!.name): boolean =>
       app.pointer?.release === release ||
       ((app as IncidentApp).workedOnMs.get(release) ?? 0) >= fromMs
+    const switchMs = this.#switching.size > 0 ? startTimeoutMs : 0
     const expect = (text: string, withinMs: number, isMet: () => boolean): void =>
-      void this.#expected.push({ text: `${action}, ${text}`, byMs: fromMs + withinMs, isMet })
+      void this.#expected.push({
+        text: `${action}, ${text}`,
+        byMs: fromMs + switchMs + withinMs,
+        isMet
+      })
     this.#done.add(action)
     if (action === 'resume') this.#failed.clear()
     if (action === 'apply-now') this.#applied.add(node)
@@ -90,8 +105,10 @@ export class IncidentChecker {
         nodes.some((one) => hasBegun(one, rollback.name))
       )
     for (const one of action === 'abort' ? nodes : [])
-      expect(`${one.name} stays`, commandMs + spreadMs * nodes.length, () =>
-        hasBegun(one, first!.name)
+      expect(
+        `${one.name} stays`,
+        commandMs + (changes.rollout === 'staged' ? longestSpreadMs : spreadMs * nodes.length),
+        () => hasBegun(one, first!.name)
       )
   }
 
@@ -109,6 +126,7 @@ export class IncidentChecker {
     this.#checkRollback()
     this.#checkExposure()
     this.#checkRecovery()
+    this.#checkAnswers()
     if (this.#isGood && this.#world.isHalted && !this.#isEnded)
       this.#fail('verdict', 'a good release is halted')
   }
@@ -193,6 +211,17 @@ export class IncidentChecker {
       const isInGap = !isServing && network.nowMs - sinceMs < 15 * SECOND
       if (!works && !isInGap && node.node !== null && network.nowMs > endMs + recoveryMs)
         this.#fail('recovery', `${node.name} serves no version that works (${changes.migration})`)
+    }
+  }
+
+  #checkAnswers(): void {
+    const { network, changes } = this.#world
+    if (changes.handover !== 'overlap' || changes.web !== 'probe' || !this.#isGood) return
+    if (this.#isEnded || this.#done.has('reboot')) return
+    for (const node of this.tried) {
+      if (node.runs !== null || node.node === null) this.#answeredMs.set(node, network.nowMs)
+      if (network.nowMs - (this.#answeredMs.get(node) ?? Infinity) > 5 * SECOND)
+        this.#fail('answers', `${node.name} has stopped a version that answered`)
     }
   }
 

@@ -237,7 +237,9 @@ function withoutIgnoredSignals(
   if (ignoredKinds.length === 0) return settings
   return cached(narrowedSettings(settings), ignoredKinds.join(), () => ({
     ...settings,
-    ignoredKinds
+    ignoredKinds,
+    // A route that the old files lack can answer with 500 as well as with 404.
+    ignoresNewRoutes: ignoredKinds.includes('refusals')
   }))
 }
 

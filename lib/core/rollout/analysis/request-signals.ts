@@ -66,7 +66,11 @@ const quantiles = [
   { quantile: 0.99, minCount: 300, relative: 4, absolute: 10 }
 ] as const
 
-export function requestSignals(baseline: Sample, margins: RequestMargins): readonly Signal[] {
+export function requestSignals(
+  baseline: Sample,
+  margins: RequestMargins,
+  { ignoresNewRoutes = false } = {}
+): readonly Signal[] {
   if (baseline.requests < minRequests) return []
   const isByRoute = hasRoutes(baseline)
   const routesOf = isByRoute ? (sample: Sample) => sample.routes : asOneRoute
@@ -80,7 +84,9 @@ export function requestSignals(baseline: Sample, margins: RequestMargins): reado
     ...quantiles.map((spec) => latencyKind(working, spec, margins.latency, timed))
   ]
   return [
-    ...kinds.flatMap((kind) => (hasPooledRules(kind) ? [pooledSignal(kind, routesOf)] : [])),
+    ...kinds.flatMap((kind) =>
+      hasPooledRules(kind) ? [pooledSignal(kind, routesOf, ignoresNewRoutes)] : []
+    ),
     ...kinds.flatMap((kind) =>
       [...kind.single]
         .filter(([route]) => route !== allRequests)
@@ -239,8 +245,13 @@ function hasPooledRules({ pooled }: Kind): boolean {
 }
 
 /** The limit is the mean of the requests' limits, which keeps the test valid. */
-function pooledSignal(kind: Kind, routesOf: (sample: Sample) => Routes): Signal {
-  const { name, duringWarmUp, pooled, unlisted } = kind
+function pooledSignal(
+  kind: Kind,
+  routesOf: (sample: Sample) => Routes,
+  ignoresNewRoutes: boolean
+): Signal {
+  const { name, duringWarmUp, pooled } = kind
+  const unlisted = ignoresNewRoutes ? undefined : kind.unlisted
   const observe = (sample: Sample, control?: Sample): Observation => {
     const controls = control && routesOf(control)
     let bad = 0

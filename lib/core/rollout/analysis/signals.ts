@@ -37,10 +37,14 @@ export function signalsFor(
   const errors = { ratio: settings.errorRatio / 1_000, absolute: settings.errorMarginPpm / PPM }
   const latency = { ratio: settings.latencyRatio / 1_000, absolute: settings.latencyMarginMs }
   const signals = [
-    ...requestSignals(baseline, {
-      errors: widened(errors, slack, slack),
-      latency: widened(latency, slack, slack)
-    }).filter(({ name }) => settings.ignoredKinds?.includes(requestSignalKind(name)) !== true),
+    ...requestSignals(
+      baseline,
+      {
+        errors: widened(errors, slack, slack),
+        latency: widened(latency, slack, slack)
+      },
+      settings
+    ).filter(({ name }) => settings.ignoredKinds?.includes(requestSignalKind(name)) !== true),
     ...settings.metrics
       .filter(({ name, denMin }) => readingsOf(baseline, name).count >= denMin)
       .map((spec) => metricSignal(baseline, spec, settings))
