@@ -158,7 +158,9 @@ export class IncidentChecker {
   }
 
   get #isEnded(): boolean {
-    return this.#world.checker.releases.length > 2 || this.#world.checker.releases[1]!.isAborted
+    return (
+      this.#world.checker.releases.length > 2 || this.#world.checker.releases[1]?.isAborted === true
+    )
   }
 
   /** Whether the old files have a fault while they run as a rollback, or had one in the last minutes. */

@@ -23,7 +23,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:artifact': { short: '--runs 200 --untimed' },
   'test:wire': { short: '--messages 1000 --untimed' },
   'test:siege': { short: '--nodes 100 --untimed' },
-  'test:outages': { full: ['', '--bad --runs 200'], short: '--runs 1' },
+  'test:outages': { full: ['', '--bad --runs 200', '--incidents'], short: '--runs 1' },
   'test:histories': {
     full: ['', '--clusters --runs 200', '--formats --runs 500'],
     short: '--runs 1'
