@@ -105,7 +105,7 @@ export async function followChain(community: Community): Promise<void> {
     )
 
     // It passes its probe and the handshake, and prints no error, but connects to no peer.
-    assert.match(await release('1.2.0', '-noconnect'), /regression in metric height/)
+    assert.match(await release('1.2.0', '-noconnect -listen=1'), /regression in metric height/)
     await community.untilRunning('1.1.0', members)
     assert.equal(members.filter((member) => startsOf(member).includes('1.2.0')).length, 1)
     const tip = await heightOf(miner)
