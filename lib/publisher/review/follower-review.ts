@@ -12,11 +12,22 @@ import {
   fewFollowersMax,
   followersDurationMs
 } from '../../core/rollout/plan/follower-spread.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { earlierCopies } from '../../core/rollout/plan/rollback-release.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { PublisherContext } from '../context.ts'
+import {
+  canHaveFollowers,
+  rememberedFollowers,
+  type FollowerCount
+} from '../members/known-followers.ts'
+import type { ReleaseReview } from './review.ts'
 
 export interface FollowerFacts {
   readonly policy: Policy
-  /** Null if the network can have no followers. `older` is null if their versions are unknown. */
-  readonly count: { readonly total: number; readonly older: number | null } | null
+  /** Null if the network can have no followers. */
+  readonly count: FollowerCount | null
   readonly isFirst: boolean
   readonly isRollback: boolean
   readonly hasStopLimit: boolean
@@ -28,6 +39,30 @@ export interface FollowerReview {
   readonly durationMs: number | null
   readonly text: string | null
   readonly warnings: readonly string[]
+}
+
+interface KnownNetwork {
+  readonly publisher: PublisherContext
+  readonly trust: Trust | null
+  readonly trustState: TrustState | null
+  /** Without a count from peers, the followers that the home remembers are reviewed. */
+  readonly followers?: FollowerCount | null
+}
+
+export async function reviewKnownFollowers(
+  { publisher, trust, trustState, followers }: KnownNetwork,
+  { release, previous, last, artifacts }: ReleaseReview
+): Promise<FollowerReview> {
+  const { policy, channel, fixes, supersedes, seq } = release
+  const isPublic = trust === null ? !isPrivate(release) : canHaveFollowers(trust)
+  const isReturn = trustState !== null && earlierCopies(trustState, release).length > 0
+  return reviewFollowers({
+    policy,
+    count: isPublic ? (followers ?? (await rememberedFollowers(publisher, channel))) : null,
+    isFirst: previous === null && last === null && seq === 1,
+    isRollback: isReturn && (fixes ?? supersedes) !== null,
+    hasStopLimit: artifacts.some(({ otaJson }) => otaJson?.handover.maxUnavailable !== undefined)
+  })
 }
 
 export function reviewFollowers(facts: FollowerFacts): FollowerReview {

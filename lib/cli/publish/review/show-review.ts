@@ -51,20 +51,14 @@ import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
 import { policyTags } from '../../../core/records/authority/statement-body.ts'
 import { entriesOf, isMerged, mergedRevokeTags } from '../../../core/trust/merged-revokes.ts'
 import { networkRules, planRules, trustRules } from '../../../core/evidence/modes.ts'
-import { hasFilesOf } from '../../../core/rollout/state/release-facts.ts'
-import { admittedReleases, compareOrder } from '../../../core/trust/state/release-order.ts'
-import {
-  canHaveFollowers,
-  rememberedFollowers,
-  type FollowerCount
-} from '../../../publisher/members/known-followers.ts'
+import type { FollowerCount } from '../../../publisher/members/known-followers.ts'
 import {
   abortWithoutRollback,
   floorEffect,
   oneWayWarnings,
   type KnownFleet
 } from '../../../publisher/review/one-way.ts'
-import { reviewFollowers, type FollowerReview } from '../../../publisher/review/follower-review.ts'
+import type { FollowerReview } from '../../../publisher/review/follower-review.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -210,6 +204,7 @@ async function showRelease(
     trust === null
       ? networkRules({ isOpen: planRules(release.policy).holdsForSigners })
       : trustRules(trust)
+  const { reviewKnownFollowers } = await import('../../../publisher/review/follower-review.ts')
   const followers = await reviewKnownFollowers(input, review)
   const withFleet = {
     ...review,
@@ -228,26 +223,6 @@ async function showRelease(
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
     sentence: `${subject}, for everyone on "${release.channel}"`
   }
-}
-
-async function reviewKnownFollowers(
-  { publisher, trust, trustState, followers = null }: ReviewInput,
-  { release, previous, last, artifacts }: ReleaseReview
-): Promise<FollowerReview> {
-  const { policy, channel, fixes, supersedes, seq } = release
-  const earlier = trustState === null ? [] : admittedReleases(trustState, channel)
-  const isPublic = trust === null ? !isPrivate(release) : canHaveFollowers(trust)
-  return reviewFollowers({
-    policy,
-    count: isPublic ? (followers ?? (await rememberedFollowers(publisher, channel))) : null,
-    isFirst: previous === null && last === null && seq === 1,
-    isRollback:
-      (fixes ?? supersedes) !== null &&
-      earlier.some(
-        (known) => compareOrder(known.body, release) < 0 && hasFilesOf({ body: release }, known)
-      ),
-    hasStopLimit: artifacts.some(({ otaJson }) => otaJson?.handover.maxUnavailable !== undefined)
-  })
 }
 
 function followerData({ total, durationMs }: FollowerReview) {

@@ -118,7 +118,7 @@ export function endsRolloutOf(
 }
 
 /** Whether every tree of `release` is also one of `other`. */
-export function hasFilesOf(release: Pick<KnownRelease, 'body'>, other: KnownRelease): boolean {
+export function hasFilesOf(release: KnownRelease, other: KnownRelease): boolean {
   return release.body.artifacts.every(({ treeDigest }) =>
     other.body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
   )
