@@ -85,7 +85,15 @@ test('a node lists its peer test as broken exactly while it cannot run', async (
         (canary.record.broken?.command ?? 'none') === listed
       )
     }),
-    { numRuns: 12 }
+    {
+      numRuns: 14,
+      examples: [
+        [{ old: 'run', next: 'run', isBehindFirewall: false, seed: 1 }],
+        [{ old: 'run', next: 'none', isBehindFirewall: false, seed: 1 }],
+        [{ old: 'address', next: 'address', isBehindFirewall: false, seed: 1 }],
+        [{ old: 'none', next: 'none', isBehindFirewall: true, seed: 1 }]
+      ]
+    }
   )
   t.pass()
 })
