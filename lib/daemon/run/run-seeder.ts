@@ -70,6 +70,8 @@ class ReleaseDownloader {
   readonly #stop = new AbortController()
   /** By tree key. Aborted once a release is no longer seeded, since its peers may be gone too. */
   readonly #scheduled = new Map<string, AbortController>()
+  /** The tree keys whose last download failed. No peer may have an old release any more. */
+  readonly #failed = new Set<string>()
   readonly #downloads = new SerialQueue()
   #countAtPruning = 0
   #unsubscribe: () => void = () => undefined
@@ -94,12 +96,18 @@ class ReleaseDownloader {
     if (this.#stop.signal.aborted) return
     const artifacts = this.#wanted().flatMap(({ artifacts: all }) => all)
     const names = new Set(artifacts.map(({ tree }) => toZ32(tree.key)))
+    for (const name of this.#failed) if (!names.has(name)) this.#failed.delete(name)
+    // A retry can wait a minute for a peer, so it gives way to a new release and queues behind it.
+    const hasNew = [...names].some((name) => !this.#scheduled.has(name) && !this.#failed.has(name))
     for (const [name, download] of this.#scheduled) {
-      if (names.has(name)) continue
+      if (names.has(name) && !(hasNew && this.#failed.has(name))) continue
       download.abort()
       this.#scheduled.delete(name)
     }
-    const added = artifacts.filter((artifact) => this.#schedule(artifact))
+    const hasFailed = ({ tree }: Artifact): number => Number(this.#failed.has(toZ32(tree.key)))
+    const added = artifacts
+      .toSorted((a, b) => hasFailed(a) - hasFailed(b))
+      .filter((artifact) => this.#schedule(artifact))
     // Expected failures are retried or logged; any other ends the process.
     if (added.length > 0 || this.#scheduled.size !== this.#countAtPruning)
       void this.#downloads.run(() => this.#prune())
@@ -151,10 +159,12 @@ class ReleaseDownloader {
       // Download the blocks if the rebuild differed (another encoder) or sparse seeding skipped it.
       await this.#store.fetchCore(artifact.tree, { signal })
       if (artifact.patch !== null) await this.#store.fetchCore(artifact.patch, { signal })
+      this.#failed.delete(name)
     } catch (error) {
       if (signal.aborted) return
       if (!isOtaError(error)) throw error
       log('carry-failed', { core: name, code: error.code, message: error.message })
+      this.#failed.add(name)
       this.#scheduled.delete(name)
       clock.after(10_000, () => this.#scheduleLatest())
     } finally {
