@@ -55,13 +55,14 @@ test('a release for new nodes only starts on the nodes of every stopped release'
   t.ok(broken.every(({ attempts }) => attempts.length === 1))
 })
 
+function firstNode(counts: readonly number[]): number {
+  const { fleet } = brokenFleet(12, counts)
+  const next = fleet.release(3, compilePlan('auto', { nodes: 12 }))
+  fleet.run(HOUR, () => fleet.running(next) > 0)
+  return fleet.nodes.findIndex((node) => countOn([node], next) === 1)
+}
+
 test('a release that older nodes take keeps the drawn order, unless it names what it fixes', (t) => {
-  const firstNode = (counts: readonly number[]): number => {
-    const { fleet } = brokenFleet(12, counts)
-    const next = fleet.release(3, compilePlan('auto', { nodes: 12 }))
-    fleet.run(HOUR, () => fleet.running(next) > 0)
-    return fleet.nodes.findIndex((node) => countOn([node], next) === 1)
-  }
   const drawn = firstNode([0])
   t.ok(drawn > 0, 'the draw does not favour the first node')
   t.is(firstNode([1]), drawn)

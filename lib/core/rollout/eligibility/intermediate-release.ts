@@ -90,7 +90,6 @@ export function withMissingStep(
 }
 
 function describeStep(input: DecideInput, target: ReleaseFacts, purpose: string): string {
-  const nameOf = ({ known, id }: ReleaseFacts): string => known.body.label || toShortZ32(id)
   const isOlder = ({ known }: ReleaseFacts): boolean =>
     compareOrder(known.body, target.known.body) < 0
   const step = catchUpCandidates(input, [...missedReleases(input).filter(isOlder), target]).at(-1)
@@ -101,6 +100,10 @@ function describeStep(input: DecideInput, target: ReleaseFacts, purpose: string)
   )
   if (skipped === undefined) return `no completed release ${purpose}`
   return `${nameOf(skipped)} ${purpose}, but ${describeObstacle(input, skipped)}`
+}
+
+function nameOf({ known, id }: ReleaseFacts): string {
+  return known.body.label || toShortZ32(id)
 }
 
 function describeObstacle(input: DecideInput, facts: ReleaseFacts): string {

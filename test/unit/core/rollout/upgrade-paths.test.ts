@@ -58,13 +58,16 @@ function channelOf(...steps: readonly Step[]) {
   return { fleet, ids, absent, decide }
 }
 
-test('oneWay needs a numbered format that the program converts itself', (t) => {
+test('oneWay needs a numbered format that the program converts itself', async (t) => {
   t.is(stateOf({ class: 'append-only', schema: 2, oneWay: true }).oneWay, true)
   t.absent('oneWay' in stateOf({ class: 'external', schema: 2 }))
-  t.exception(() => stateOf({ class: 'external', oneWay: true }), /requires state.schema/)
-  t.exception(() => stateOf({ class: 'none', schema: 1, oneWay: true }), /with class none/)
-  t.exception(() => stateOf({ class: 'snapshot', schema: 1, oneWay: true }), /with class snapshot/)
-  t.exception(() => stateOf({ class: 'external', schema: 1, oneWay: 'yes' }), /true or false/)
+  await t.exception(() => stateOf({ class: 'external', oneWay: true }), /requires state.schema/)
+  await t.exception(() => stateOf({ class: 'none', schema: 1, oneWay: true }), /with class none/)
+  await t.exception(
+    () => stateOf({ class: 'snapshot', schema: 1, oneWay: true }),
+    /with class snapshot/
+  )
+  await t.exception(() => stateOf({ class: 'external', schema: 1, oneWay: 'yes' }), /true or false/)
 })
 
 const second = { epoch: 1, seq: 2 }
@@ -85,13 +88,14 @@ for (const [name, steps] of Object.entries(obstacles)) {
   })
 }
 
+function firstInstall(steps: readonly Step[]) {
+  const { fleet, absent, decide } = channelOf({ schema: 1 }, ...steps)
+  absent.running = null
+  const { about } = decide()
+  return fleet.trustState.releases.find(({ id }) => toZ32(id) === toZ32(about!))?.body.seq
+}
+
 test('a new node takes an older release only if a range requires it', (t) => {
-  const firstInstall = (steps: readonly Step[]) => {
-    const { fleet, absent, decide } = channelOf({ schema: 1 }, ...steps)
-    absent.running = null
-    const { about } = decide()
-    return fleet.trustState.releases.find(({ id }) => toZ32(id) === toZ32(about!))?.body.seq
-  }
   t.is(firstInstall(obstacles['a range']!), 2)
   t.is(firstInstall(obstacles['a requirement']!), 4)
   t.is(firstInstall(obstacles['the schema']!), 4)
