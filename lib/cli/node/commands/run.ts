@@ -220,11 +220,11 @@ async function runWith(
     const { orderOwnService } = await import('../../../daemon/systemd/stop-order.ts')
     void orderOwnService(config.app.allowActivate, log)
   }
-  let saved: Promise<void> | null = null
+  const saving: Promise<void>[] = []
   await runDaemon(home, config, {
     log: (event, facts) => {
       attempt.hasStarted ||= event === 'ready'
-      if (event === 'ready') saved ??= settings.save(own)
+      if (event === 'ready') saving.push(settings.save(own))
       log(event, facts)
     },
     signal,
@@ -232,11 +232,10 @@ async function runWith(
     origins,
     settings,
     readConfig: async () => (await validateConfig(configInputs(context))).loaded
+  }).catch((error: unknown) => {
+    throw attempt.hasStarted ? error : toFinalError(error, home)
   })
-    .finally(async () => await saved)
-    .catch((error: unknown) => {
-      throw attempt.hasStarted ? error : toFinalError(error, home)
-    })
+  await Promise.all(saving)
 }
 
 async function announceShutdown(context: CommandContext): Promise<CommandResult> {

@@ -54,9 +54,10 @@ export function isOtherInstance(listeners: readonly TcpListener[], pids: string)
   })
 }
 
+const plain = (path: string): string => basename(path).replaceAll(version, '').replace(/:$/, '')
+
 /** The name of a command's program, without its folder and version. Null for a general proxy. */
 export function programOf([program = '', ...args]: readonly string[]): string | null {
-  const plain = (path: string): string => basename(path).replaceAll(version, '').replace(/:$/, '')
   const name = plain(program)
   if (name === '' || proxies.test(name)) return null
   const script = args.find((word) => !word.startsWith('-')) ?? ''

@@ -53,20 +53,21 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
   )
 })
 
-test("a problem's remedies are the operator's own, unless the network is private", (t) => {
-  const commandsFor = (facts: object): readonly string[] => {
-    const remedies = [{ purpose: 'to stop it', command: 'ota-publish abort new' }]
-    const problems = [{ release: 'new', remedies }] as unknown as Problem[]
-    const status = {
-      problems,
-      running: { release: 'new' },
-      previous: {},
-      wayBack: 'code',
-      ...facts
-    }
-    const [problem] = forOperator(status as unknown as NodeStatus).problems ?? []
-    return problem?.remedies.map(({ command }) => command) ?? []
+const commandsFor = (facts: object): readonly string[] => {
+  const remedies = [{ purpose: 'to stop it', command: 'ota-publish abort new' }]
+  const problems = [{ release: 'new', remedies }] as unknown as Problem[]
+  const status = {
+    problems,
+    running: { release: 'new' },
+    previous: {},
+    wayBack: 'code',
+    ...facts
   }
+  const [problem] = forOperator(status as unknown as NodeStatus).problems ?? []
+  return problem?.remedies.map(({ command }) => command) ?? []
+}
+
+test("a problem's remedies are the operator's own, unless the network is private", (t) => {
   t.alike(commandsFor({}), ['ota-publish abort new'])
   t.alike(commandsFor({ isPublic: true }), ['ota-node rollback'])
   t.alike(commandsFor({ isPublic: true, wayBack: 'none' }), ['ota-node why'])

@@ -46,8 +46,9 @@ test('a start script that drops the arguments is recognised', async (t) => {
   t.absent(await ignores('node', 'drops'))
 })
 
+const isSame = (a: string, b: string) => programOf(a.split(' ')) === programOf(b.split(' '))
+
 test('programs are compared without folder and version, and scripts by name', (t) => {
-  const isSame = (a: string, b: string) => programOf(a.split(' ')) === programOf(b.split(' '))
   t.ok(isSame('/opt/geth-1.13.2 --http', './geth --port 1'))
   t.ok(isSame('java -Xmx1g -jar /opt/node-2.1.jar', 'java -jar node-2.2.jar'))
   t.ok(isSame('python3.11 -m peer', 'python3 -m peer'))
