@@ -79,8 +79,7 @@ export function whyResumeMovesNothing(
   if (facts === undefined) return noQuorum
   if (facts.superseded || hasNewerInService(fleet, facts)) return replaced
   if (facts.paused || facts.aborted || outcomeOf('known', fleet, facts) !== 'completed') return null
-  const mayMove = (report: StatusReport): boolean => report.state !== 'held'
-  return lackingNodes(fleet, facts).some(mayMove)
+  return lackingNodes(fleet, facts).some(({ state }) => state !== 'held')
     ? null
     : 'the rollout has completed, and no node is known to wait for the release'
 }

@@ -10,9 +10,27 @@
  * - `verdict`: a good release completes, and a bad one fails.
  */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { IncidentApp } from './incident-app.ts'
-import type { IncidentAction, IncidentWorld } from './incident-history.ts'
+import type { Changes, IncidentApp } from './incident-app.ts'
+import type { OutageHistory, ServiceWorld } from './outage-history.ts'
 import { Follower, type Server } from './server.ts'
+
+export const actions = [
+  'widen-all',
+  'resume',
+  'apply-now',
+  'abort',
+  'rollback',
+  'staged-rollback',
+  'reboot'
+] as const
+
+export type IncidentAction = (typeof actions)[number]
+
+interface IncidentWorld extends ServiceWorld {
+  readonly changes: OutageHistory & Changes
+  readonly isOldBroken: boolean
+  seqOf(release: unknown): number
+}
 
 const commandMs = 30 * SECOND
 const recoveryMs = 3 * MINUTE

@@ -6,22 +6,10 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { IncidentApp, type Changes } from './incident-app.ts'
-import { IncidentChecker } from './incident-checker.ts'
+import { actions, IncidentChecker, type IncidentAction } from './incident-checker.ts'
 import type { Process } from './network.ts'
 import { drawOutageHistory, ServiceWorld, type OutageHistory } from './outage-history.ts'
 import type { Server } from './server.ts'
-
-const actions = [
-  'widen-all',
-  'resume',
-  'apply-now',
-  'abort',
-  'rollback',
-  'staged-rollback',
-  'reboot'
-] as const
-
-export type IncidentAction = (typeof actions)[number]
 
 export interface IncidentHistory extends OutageHistory, Changes {
   readonly hasShadows: boolean
@@ -65,9 +53,9 @@ export function drawIncidentHistory(seed: number): IncidentHistory {
 const checkMs = 2 * SECOND
 const rebootMs = 10 * SECOND
 
-export class IncidentWorld extends ServiceWorld {
+class IncidentWorld extends ServiceWorld {
   readonly changes: IncidentHistory
-  readonly rules = new IncidentChecker(this)
+  readonly rules: IncidentChecker = new IncidentChecker(this)
   isOldBroken = false
   /** Whether the event from which the steps are timed has happened. */
   hasBegun = false

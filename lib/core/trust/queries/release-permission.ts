@@ -106,6 +106,12 @@ export function isWidenedToAll(trustState: TrustState, releaseId: Bytes): boolea
   return widensOf(trustState, releaseId).some(({ body }) => isImmediate(body))
 }
 
+/** The date of the last `widen --all`, or 0. */
+export function widenedToAllMs(trustState: TrustState, releaseId: Bytes): number {
+  const widens = widensOf(trustState, releaseId).filter(({ body }) => isImmediate(body))
+  return Math.max(0, ...widens.map(({ body }) => body.head.issuedMs))
+}
+
 /** A resume ends the widens before it, except a `widen --all`, which is often signed during a pause. */
 export function widensOf(trustState: TrustState, releaseId: Bytes): TrustState['controls'] {
   const number = resumeNumber(trustState, releaseId)

@@ -1,8 +1,7 @@
 /** Lets each `resume` and `widen --all` end the waits that this node has chosen by itself, once. */
 import { memoize } from '../../../core/base/memoize.ts'
 import { cached } from '../../../core/base/once.ts'
-import { isImmediate } from '../../../core/records/authority/pace-extension.ts'
-import { resumeNumber, widensOf } from '../../../core/trust/queries/release-permission.ts'
+import { resumeNumber, widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
@@ -47,8 +46,7 @@ function commandsOf(trustState: TrustState, channel: string): CommandsByRelease 
   const entries = admittedReleases(trustState, channel)
     .slice(0, releasesKept)
     .map(({ id }) => {
-      const widens = widensOf(trustState, id).filter(({ body }) => isImmediate(body))
-      const widenedMs = Math.max(0, ...widens.map(({ body }) => body.head.issuedMs))
+      const widenedMs = widenedToAllMs(trustState, id)
       return [toZ32(id), { resume: resumeNumber(trustState, id), widenedMs }] as const
     })
   return Object.fromEntries(entries.filter(([, one]) => one.resume > 0 || one.widenedMs > 0))
