@@ -8,6 +8,8 @@ import { blockingDisk } from '../../host/system/blocking-disk.ts'
 import { appNodeVersion } from '../../host/sandbox/jail/app-node.ts'
 import { socketPath } from '../../host/launcher/socket-path.ts'
 import { Deployer } from '../../host/deploy/deployer.ts'
+import { dataFormatOfRules } from '../../core/records/authority/data-format.ts'
+import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
 import { canMigrateDown } from '../../host/deploy/state/down-migration-check.ts'
 import { isRollbackPlan, type ReleaseFacts } from '../../host/deploy/install/file-executor.ts'
 import { describeRunningRelease } from '../../net/gossip/versions/running-release.ts'
@@ -117,7 +119,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       pool,
       ownEvidence,
       readings,
-      ...deployerDeps(deployer),
+      ...deployerDeps(deployer, context),
       ...faultDeps(context, deployer, processes, () => node.runs()),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
@@ -318,9 +320,13 @@ function faultDeps(
 }
 
 /** The dependencies of the `Node` that the deployer provides. */
-function deployerDeps(deployer: Deployer) {
+function deployerDeps(deployer: Deployer, { disk }: DaemonContext) {
   return {
     deployer,
+    async readDataFormat(release) {
+      const ota = await orNull(() => readOtaJson(disk, deployer.home.tree(release)))
+      return ota && dataFormatOfRules(ota.state)
+    },
     traffic: deployer.traffic,
     verifyCommand: deployer.folders.verifyCommand,
     responsibility: () => deployer.responsibility,

@@ -12,6 +12,7 @@ import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { SourceBuilder } from '../../host/builder/source-builder.ts'
 import type { Window } from '../../core/records/authority/policy.ts'
 import type { Pointer } from '../../core/records/current-pointer.ts'
+import type { DataFormat } from '../../core/records/authority/data-format.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import type { VerifyPort } from '../../core/rollout/analysis/verification.ts'
 import type { TrafficPort } from '../../core/records/measurement.ts'
@@ -102,6 +103,8 @@ export interface NodeDeps {
   readonly verifyCommand?: VerifyPort
   /** Whether the installed release has a down migration to the previous one. Default: false. */
   readonly canMigrateDown?: (pointer: Pointer) => Promise<boolean>
+  /** From the `ota.json` of an installed release; null if that is unreadable. */
+  readonly readDataFormat?: (release: string) => Promise<DataFormat | null>
   /** Describes the requirements of a release that this host does not meet. */
   readonly explainIneligible?: (release: string) => Promise<string>
   /** Without it the node ignores its channel's variables. */

@@ -1,11 +1,8 @@
 /** Knows the format of the app's data, and whether a one-way conversion keeps the node from going back. */
-import { orNull } from '../../core/base/errors.ts'
-import type { Disk } from '../../core/base/ports.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import {
   dataFormatOf,
-  dataFormatOfRules,
   preventsReturn,
   type DataFormat
 } from '../../core/records/authority/data-format.ts'
@@ -15,20 +12,17 @@ import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
-import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
 import type { NodeDeps } from './dependencies.ts'
 import type { PersistedState } from './persisted-state.ts'
 
 export type DataFacts = Pick<NodeFacts, 'schema' | 'isConverted' | 'convertedBy'>
 
 export class InstalledFormats {
-  readonly #disk: Disk
-  readonly #services: Pick<NodeDeps, 'authority' | 'deployer'>
+  readonly #services: Pick<NodeDeps, 'authority' | 'readDataFormat'>
   /** From the `ota.json` of the installed and the previous release; null if that is unreadable. */
   #read: ReadonlyMap<string, DataFormat | null> = new Map()
 
-  constructor(disk: Disk, services: Pick<NodeDeps, 'authority' | 'deployer'>) {
-    this.#disk = disk
+  constructor(services: Pick<NodeDeps, 'authority' | 'readDataFormat'>) {
     this.#services = services
   }
 
@@ -36,12 +30,9 @@ export class InstalledFormats {
   async update({ pointer }: CutoverState): Promise<void> {
     const releases = [pointer, pointer?.prev].flatMap((pair) => pair?.release ?? [])
     if (releases.every((release) => this.#read.has(release))) return
-    const { home } = this.#services.deployer
     const read = new Map<string, DataFormat | null>()
-    for (const release of releases) {
-      const ota = await orNull(() => readOtaJson(this.#disk, home.tree(release)))
-      read.set(release, ota && dataFormatOfRules(ota.state))
-    }
+    for (const release of releases)
+      read.set(release, (await this.#services.readDataFormat?.(release)) ?? null)
     this.#read = read
   }
 

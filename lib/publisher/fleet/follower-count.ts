@@ -5,7 +5,7 @@ import type { FollowerCount } from '../members/known-followers.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import { followerScale, runningFollowers } from './followers.ts'
 import { NodePoller } from './node-poller.ts'
-import { isNewEnough } from './node-versions.ts'
+import { isNewEnough } from '../members/reported-version.ts'
 
 /** From the reports at hand. Null without a peer. */
 export function countFollowers(

@@ -2,45 +2,23 @@
 import type { RequiredVersion } from '../../core/artifact/required-version.ts'
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { showHidden } from '../../core/base/user-text.ts'
-import { builds020, needsUpswell, VERSION } from '../../core/base/package-version.ts'
+import { needsUpswell, VERSION } from '../../core/base/package-version.ts'
 import { isAtLeast } from '../../core/base/parse.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { DAY, SECOND } from '../../core/base/units.ts'
 import { privacySince } from '../../core/records/authority/privacy.ts'
 import { groupSince } from '../../core/records/frames/group.ts'
-import type { StatusReport } from '../../core/records/status-report.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../context.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
+import { covers, isNewEnough } from '../members/reported-version.ts'
 import { NodePoller } from './node-poller.ts'
 import type { NodeList } from './types.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 
 const namedMax = 10
-const sharesFailuresSince = '0.6.0'
-
-/** Only a later version is certain to include the second build of 0.2.0. */
-function covers(bound: string, version: string): boolean {
-  return isAtLeast(bound, version === builds020.second ? '0.3.0' : version)
-}
-
-/** Whether a report shows at least `version`. Older nodes reveal theirs only by what they can do. */
-export function isNewEnough(
-  trustState: TrustState,
-  report: StatusReport,
-  version: string
-): boolean {
-  const running = report.running && findHeldRelease(trustState, report.running)
-  const bounds = [
-    report.version,
-    report.sharesFailures === true ? sharesFailuresSince : undefined,
-    running?.body.policy.targeting.requires.daemon
-  ]
-  return bounds.some((bound) => bound !== undefined && covers(bound, version))
-}
 
 /** Whether any node may be older than a version; null if the fleet is not known. */
 export type OlderNodesCheck = (version: string) => boolean | null

@@ -82,6 +82,11 @@ export function isBlamed(rollout: ObservedRollout): boolean {
   return !hasOutage(rollout) && failedNodes(rollout).some(isCertain)
 }
 
+const isWell = ({ state: now, faults = {} }: NodeRow): boolean =>
+  now === 'trial' &&
+  [faults.app, faults.errors, faults.processes].every((fault) => fault === undefined) &&
+  faults.regression?.state !== 'regressed'
+
 /** Why an open rollout is behind, if that says more than its state. */
 export function delayOf(
   rollout: ObservedRollout,
@@ -90,10 +95,6 @@ export function delayOf(
   if (!['filling', 'baking', 'hold', 'failing'].includes(state) || rollout.isSuspended) return null
   if (hasOutage(rollout)) return 'outage'
   const canaries = rollout.nodes.filter(({ release }) => release === rollout.release)
-  const isWell = ({ state: now, faults = {} }: NodeRow): boolean =>
-    now === 'trial' &&
-    [faults.app, faults.errors, faults.processes].every((fault) => fault === undefined) &&
-    faults.regression?.state !== 'regressed'
   const hasFailed = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
   const isRetry = hasFailed && failedNodes(rollout).length === 0 && canaries.length > 0
   return isRetry && canaries.every(isWell) ? 'retrying' : null

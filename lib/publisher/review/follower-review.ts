@@ -22,7 +22,7 @@ import {
   rememberedFollowers,
   type FollowerCount
 } from '../members/known-followers.ts'
-import type { ReleaseReview } from './review.ts'
+import type { FollowerReview, ReleaseReview } from './review.ts'
 
 export interface FollowerFacts {
   readonly policy: Policy
@@ -31,14 +31,6 @@ export interface FollowerFacts {
   readonly isFirst: boolean
   readonly isRollback: boolean
   readonly hasStopLimit: boolean
-}
-
-export interface FollowerReview {
-  readonly total: number
-  /** From the completion until the last follower begins. Null if there is nothing to time. */
-  readonly durationMs: number | null
-  readonly text: string | null
-  readonly warnings: readonly string[]
 }
 
 interface KnownNetwork {

@@ -10,7 +10,7 @@ import { admittedReleases, compareOrder } from '../../core/trust/state/release-o
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import { isNewEnough } from '../fleet/node-versions.ts'
+import { isNewEnough } from '../members/reported-version.ts'
 
 /** What a signer knows. `statuses` is absent if the nodes were not asked. */
 export interface KnownFleet {

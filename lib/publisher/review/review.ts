@@ -29,7 +29,6 @@ import {
   type FileChanges
 } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
-import type { FollowerReview } from './follower-review.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'
@@ -373,4 +372,12 @@ function baselinePolicy(policy: Policy): Policy {
     gate: { ...defaultPolicy.gate, riskPerStagePpm },
     targeting
   }
+}
+
+export interface FollowerReview {
+  readonly total: number
+  /** From the completion until the last follower begins. Null if there is nothing to time. */
+  readonly durationMs: number | null
+  readonly text: string | null
+  readonly warnings: readonly string[]
 }

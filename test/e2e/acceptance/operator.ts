@@ -102,9 +102,7 @@ async function release({ community, maintainer }: Story, version: string): Promi
   )
   maintainer.write('notes.txt', `Notes of ${version}`)
   const plan = hasDefaultTimers ? '' : ' --plan fast'
-  await maintainer.run(
-    `ota-publish release build --notes notes.txt --wait --timeout 40m${plan}`
-  )
+  await maintainer.run(`ota-publish release build --notes notes.txt --wait --timeout 40m${plan}`)
 }
 
 async function takeOver(story: Story): Promise<void> {

@@ -105,8 +105,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const app = new AppFolder(publisher.disk, scanned.file.folder)
   const label =
     settings.label ?? (scanned.otaJson.version || first.label || (await app.packageJson()).version)
-  for (const text of label === null ? await app.pyprojectWarnings() : [])
-    context.out.warnOnStderr(text)
+  if (label === null) for (const text of await app.pyprojectWarnings()) context.out.note(text)
   return await publishRelease(context, publisher, 'files', async (session) => ({
     ...(await draftCandidate(context, session, {
       artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),

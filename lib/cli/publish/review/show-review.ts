@@ -58,7 +58,7 @@ import {
   oneWayWarnings,
   type KnownFleet
 } from '../../../publisher/review/one-way.ts'
-import type { FollowerReview } from '../../../publisher/review/follower-review.ts'
+import type { FollowerReview } from '../../../publisher/review/review.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }

@@ -22,7 +22,7 @@ import {
 } from '../../../core/variables/current.ts'
 import type { Verdict } from '../../../core/variables/verdict.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
-import { isNewEnough } from '../../../publisher/fleet/node-versions.ts'
+import { isNewEnough } from '../../../publisher/members/reported-version.ts'
 import type { Observation } from '../../../publisher/fleet/with-observer.ts'
 import type { PublisherHome } from '../../../publisher/trust-store.ts'
 import {

@@ -13,7 +13,7 @@ export const fewFollowersMax = 20
  * On average 3.3 % of the followers begin in a minute, which leaves room for chance. Anyone can
  * forge followers, so this is also the longest that their number can delay an upgrade.
  */
-export const countSpreadMaxMs = 30 * MINUTE
+const countSpreadMaxMs = 30 * MINUTE
 
 /** The period over which this many followers begin, once nothing else holds them back. */
 export function countSpreadMs(followers: number): number {

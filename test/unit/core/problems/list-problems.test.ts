@@ -223,9 +223,10 @@ test('when both versions fail, the problem names the new release first', (t) => 
   t.is(textOn('two'), '2.0.0 failed and is still installed')
 })
 
+const row = (name: string, state: string) =>
+  makeRow(name, { ...upgraded, faults: { finding: { state, text: 'the finding' } } })
+
 test("a standstill and a follower's reading are listed after the rollout has completed", (t) => {
-  const row = (name: string, state: string) =>
-    makeRow(name, { ...upgraded, faults: { finding: { state, text: 'the finding' } } })
   t.alike(list('completed', row('a', 'unconfirmed'), row('b', 'standstill')), [
     'b: the finding, so the node keeps its version | ota-publish logs b',
     'a: the finding; it keeps 2.0.0, which the members have completed | ota-publish logs a'

@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
-import { isNewEnough } from '../../../../lib/publisher/fleet/node-versions.ts'
+import { isNewEnough } from '../../../../lib/publisher/members/reported-version.ts'
 import {
   decodeStatusReport,
   encodeStatusReport,

@@ -67,13 +67,14 @@ const neverPassed = {
   canRollBack: true
 } as const
 
+const work = (value: number): Sample => ({
+  ...emptySample,
+  metrics: new Map([['work', { count: 3, sum: 3 * value, sumOfSquares: 3 * value ** 2 }]])
+})
+
 /** A follower has installed a completed release, with which a declared reading falls to zero. */
 function followerWithoutWork(): string {
   const settings = analysisSettings(readPolicyFile({}, { nodes: 4 }).policy)
-  const work = (value: number): Sample => ({
-    ...emptySample,
-    metrics: new Map([['work', { count: 3, sum: 3 * value, sumOfSquares: 3 * value ** 2 }]])
-  })
   const old = { blocks: [work(50)], movements: noMovements, checks: null }
   const declared = beginDeclared(declarationOf(metric(), null, [])!, old, null, settings)
   const window = { ...noAnswers, isFollower: true, durationMs: MINUTE, sample: work(0) }

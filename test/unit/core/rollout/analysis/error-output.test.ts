@@ -108,12 +108,13 @@ test('an outage does not hide a broken worker from the next attempt', (t) => {
   t.is(node.upgrade().serve(worker(10)).view.state, 'regressed')
 })
 
+const retried = (minutes: number): AnalysedNode => {
+  const node = upgraded(worker()).serve(worker(5)).rollBack()
+  for (let minute = 0; minute < minutes; minute++) node.serve(worker(5), MINUTE)
+  return node.serve(worker()).upgrade()
+}
+
 test("the second attempt may repeat the errors of the old version's own restart", (t) => {
-  const retried = (minutes: number): AnalysedNode => {
-    const node = upgraded(worker()).serve(worker(5)).rollBack()
-    for (let minute = 0; minute < minutes; minute++) node.serve(worker(5), MINUTE)
-    return node.serve(worker()).upgrade()
-  }
   for (const minutes of [3, 10, 20]) {
     const node = retried(minutes)
     for (let minute = 0; minute < 1.2 * minutes; minute++) node.serve(worker(5), MINUTE)
