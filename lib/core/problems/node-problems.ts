@@ -1,13 +1,13 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
 import { followerWaitText } from '../records/authority/follower-extension.ts'
 import { isVerifyFinding } from '../rollout/analysis/verification.ts'
-import { isOutputFinding } from '../rollout/analysis/view.ts'
 import { formatShare } from '../base/quantities.ts'
-import { MINUTE, PPM, SECOND } from '../base/units.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
 import { describeReason, isHostFaultReason } from '../records/status-report.ts'
 import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
+import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
 import { graceMs, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
@@ -38,7 +38,6 @@ import { servingProblem } from './serving-problem.ts'
 import { stopWait } from './waiting-problem.ts'
 import { blockedCanary } from './canary-problem.ts'
 
-const minShownShare = 0.01
 /** A first install may have to download a large release, and to wait for a migration. */
 const installGraceMs = 15 * MINUTE
 
@@ -277,16 +276,6 @@ function failure(subject: Subject): Finding | null {
   }
 }
 
-/** Error output cannot be harmless if more requests fail too. */
-function isOnlyOutputWorse({ reason, rates }: NodeFacts): boolean {
-  const failsMore = rates !== null && errorShare(rates.new) > errorShare(rates.old)
-  return isOutputFinding(reason?.text ?? '') && !failsMore
-}
-
-function errorShare({ errors, requests }: NonNullable<NodeFacts['rates']>['new']): number {
-  return errors / Math.max(1, requests)
-}
-
 function behind(subject: Subject): Finding | null {
   const { node, channel } = subject
   const text = lag(subject)
@@ -343,18 +332,6 @@ function isUpgrading({ state }: NodeFacts): boolean {
 
 function activity({ state, reason }: NodeFacts): string {
   return reason === null ? `its state is ${state}` : describeReason(reason)
-}
-
-/** The canary's error rate with the release and before it, if it is clearly higher. */
-function errorRates(
-  { rates }: NodeFacts,
-  release: string
-): { figure: Figure | null; text: string } {
-  if (rates?.release !== release || rates.new.requests === 0) return { figure: null, text: '' }
-  const [before = 0, after = 0] = [rates.old, rates.new].map(errorShare)
-  if (after < Math.max(2 * before, minShownShare)) return { figure: null, text: '' }
-  const text = `errors ${formatShare(before * PPM)} → ${formatShare(after * PPM)}`
-  return { figure: { value: after, unit: 'ratio' }, text }
 }
 
 type Lasting = { readonly forMs: number } | undefined

@@ -1,5 +1,6 @@
 /** A finding against the version that a node serves. It is listed until the node leaves that version. */
 import { analysisCodes } from '../records/status-report.ts'
+import { errorRates } from './error-rates.ts'
 import {
   abort,
   acceptResources,
@@ -22,9 +23,12 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   if (finding?.state === 'standstill') return standstill(subject, found)
   if (finding?.state === 'unconfirmed') return unconfirmedReading(subject, release, found)
   const facts = channel.releases.find((one) => one.release === release)
+  const { text: errors } = errorRates(node, release)
+  // Nobody is advised to accept a version that also fails clearly more requests.
+  const accept = errors === '' ? [acceptResources(release)] : []
   const problem = {
     release,
-    text: `${labelOf(channel, release)} measures worse: ${found}`,
+    text: `${labelOf(channel, release)} measures worse: ${found}${errors && `; ${errors}`}`,
     figure: null,
     remedies: [
       facts?.isAborted === true
@@ -38,9 +42,8 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const outcome = channel.rollout?.release === release ? channel.rollout.outcome : 'replaced'
   // A question needs its answer even after the rollout, since the node may go back.
   const isAsking = finding?.state === 'question' && facts?.isAborted !== true
-  if (isAsking)
-    return { ...hold, remedies: [...hold.remedies, acceptResources(release), showFailure(subject)] }
-  if (outcome === null) return { ...hold, remedies: [...hold.remedies, acceptResources(release)] }
+  if (isAsking) return { ...hold, remedies: [...hold.remedies, ...accept, showFailure(subject)] }
+  if (outcome === null) return { ...hold, remedies: [...hold.remedies, ...accept] }
   const isAccepted =
     outcome === 'completed' || channel.inService?.release === release || facts?.isWidened === true
   return isAccepted ? null : hold

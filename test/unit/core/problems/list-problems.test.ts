@@ -232,3 +232,16 @@ test("a standstill and a follower's reading are listed after the rollout has com
     'a: the finding; it keeps 2.0.0, which the members have completed | ota-publish logs a'
   ])
 })
+
+test('no hint accepts error output if more requests fail too', (t) => {
+  const text = 'regression in error output (from 0 to 30 exceptions a minute)'
+  const asking = { ...upgraded, faults: { finding: { state: 'question', text } } }
+  const failed = { state: 'failed', target: 'two', reason: plainReason('HEALTH_FAILED', text) }
+  for (const node of [asking, failed]) {
+    const suggestsWiden = (more: object): boolean =>
+      listProblems({ channels: [channelOf(null, [makeRow('a', { ...node, ...more })])] })
+        .flatMap(({ remedies }) => remedies)
+        .some(({ command }) => command.includes('widen'))
+    t.alike([suggestsWiden({}), suggestsWiden({ rates })], [true, false], node.state)
+  }
+})
