@@ -165,7 +165,7 @@ test("the defaults in ota.schema.json are the validator's", (t) => {
   }
   // These do not fit this file, or stating them has a meaning of its own.
   const skipped =
-    /^(?:image|validate|activate|state\.schema|handover\.(?:drainMax|trustedProxies))\b/
+    /^(?:image|validate|activate|state\.(?:schema|oneWay)|handover\.(?:drainMax|trustedProxies))\b/
   const fields = fieldsOf(otaSchema).filter(({ path }) => !skipped.test(path))
   t.alike(
     changedByDefault(fields, file, (value) => comparableSettings(decodeOta(value))),

@@ -7,6 +7,8 @@ import type { CommandContext } from '../../shared/program.ts'
 import { askDaemon } from '../paths.ts'
 
 const pollMs = 250
+/** A quick rollback prints only its result. */
+const quietMs = 3 * SECOND
 /** The node starts the previous version again, which helps if a lock or a port was not free yet. */
 const retryMs = 10 * SECOND
 /** A down migration can take long. The release's own timeouts end a start much sooner. */
@@ -23,11 +25,15 @@ interface RollbackWatch {
 
 /** `from` is the id of the rejected release. */
 export async function awaitRollback(context: CommandContext, from: string): Promise<void> {
-  context.out.progress('waiting for the previous version', '')
+  const startMs = performance.now()
   await watchRollback(from, {
     read: () => orNull(() => askDaemon<Progress>(context, '/status')),
     nowMs: () => performance.now(),
-    pause: () => sleep(pollMs),
+    async pause() {
+      if (performance.now() - startMs >= quietMs)
+        context.out.progress('waiting for the previous version', '')
+      await sleep(pollMs)
+    },
     limitMs: context.timeoutMs ?? defaultLimitMs
   })
 }

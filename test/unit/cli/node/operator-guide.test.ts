@@ -66,7 +66,7 @@ test('the commands in docs/operating.md give the documented output', async (t) =
       await box.run(MINUTE)
       await run('ota-node apply --now --skip-window')
       box.deployer.broken.add(idOf(second))
-      await run('ota-node rollback')
+      await run('ota-node rollback --timeout 1s')
       t.is(box.deployer.state.op?.state, 'stuck')
     }
   }

@@ -227,7 +227,7 @@ test('a retry rolled back for a host reason is no longer running', (t) => {
   scenario.tell({ tag: 'unhealthy', slot: 'a' })
   scenario.upgrade(releaseB)
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(scenario.host.state.op?.state, 'back', 'the old version is still unhealthy')
+  t.is(scenario.host.state.op?.state, 'stuck', 'the old version is still unhealthy')
   scenario.tell({ tag: 'healthy', slot: 'a' })
   t.is(scenario.ownUpgrade, 'b failed 1 taken-back')
 })
