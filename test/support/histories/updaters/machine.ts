@@ -222,6 +222,7 @@ function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: (
     onChange: () => noop,
     onStream: () => noop,
     search: noop,
+    whyNoPeers: () => null,
     close: noop,
     names: { report: noop },
     status: { refresh: noop, flush: async () => false }

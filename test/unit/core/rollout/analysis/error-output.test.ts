@@ -121,12 +121,12 @@ test("the second attempt may repeat the errors of the old version's own restart"
     const { state, attempt, hold } = node.serve(worker()).serve(worker()).view
     t.alike([state, attempt, hold], ['not-measured', 2, null], `${minutes} minutes`)
   }
-  const minutesUntilRollback = (lines: number): number => {
+  const minutesUntilRollback = [5, 50].map((lines) => {
     const node = retried(3)
     const startMs = node.nowMs
     return (node.serve(worker(lines)).nowMs - startMs) / MINUTE
-  }
-  t.alike([minutesUntilRollback(5), minutesUntilRollback(50)], [7.5, 2.5], 'longer, or louder')
+  })
+  t.alike(minutesUntilRollback, [7.5, 2.5], 'longer, or louder')
 })
 
 test('beside measured requests, ERROR lines roll back only for a worker', (t) => {
