@@ -25,8 +25,10 @@ interface RollbackWatch {
 
 /** `from` is the id of the rejected release. */
 export async function awaitRollback(context: CommandContext, from: string): Promise<void> {
+  // The node waits for its hook before it begins the rollback, so the hook must not wait in turn.
+  if (context.terminal.env['OTA_OP'] !== undefined) return
   const startMs = performance.now()
-  await watchRollback(from, {
+  const hasEnded = await watchRollback(from, {
     read: () => orNull(() => askDaemon<Progress>(context, '/status')),
     nowMs: () => performance.now(),
     async pause() {
@@ -36,16 +38,17 @@ export async function awaitRollback(context: CommandContext, from: string): Prom
     },
     limitMs: context.timeoutMs ?? defaultLimitMs
   })
+  if (!hasEnded) context.out.warnOnStderr('the rollback is still going on; see: ota-node status')
 }
 
-/** Throws `TAKE_BACK_FAILED` if the rollback fails, and `APP_DOWN` if no app serves at the time limit. */
-export async function watchRollback(from: string, watch: RollbackWatch): Promise<void> {
+/** False if the rollback still goes on at the time limit. Throws `TAKE_BACK_FAILED` if it fails. */
+export async function watchRollback(from: string, watch: RollbackWatch): Promise<boolean> {
   const endMs = watch.nowMs() + watch.limitMs
   let failedMs = Infinity
   for (;;) {
     const status = await watch.read()
     // The rollback of a self-update replaces the daemon that was asked.
-    if (status === null || (status.state !== 'back' && status.state !== 'stuck')) return
+    if (status === null || (status.state !== 'back' && status.state !== 'stuck')) return true
     const nowMs = watch.nowMs()
     if (status.state === 'stuck') failedMs = Math.min(failedMs, nowMs)
     const isStarting = status.app?.health === 'starting' && status.app.restarts === 0
@@ -54,11 +57,7 @@ export async function watchRollback(from: string, watch: RollbackWatch): Promise
       (nowMs >= endMs || (nowMs >= failedMs + retryMs && !isStarting))
     )
       throw rollbackFailure(from, status)
-    if (nowMs >= endMs && status.app?.health === 'well') return
-    if (nowMs >= endMs)
-      throw new OtaError('APP_DOWN', 'the rollback goes on, and no app serves yet', {
-        hint: 'see: ota-node status'
-      })
+    if (nowMs >= endMs) return false
     await watch.pause()
   }
 }

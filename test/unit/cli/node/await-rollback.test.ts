@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import { watchRollback } from '../../../../lib/cli/node/commands/await-rollback.ts'
+import { awaitRollback, watchRollback } from '../../../../lib/cli/node/commands/await-rollback.ts'
 
 type Status = Awaited<ReturnType<Parameters<typeof watchRollback>[1]['read']>>
 type App = NonNullable<NonNullable<Status>['app']>
@@ -25,7 +25,7 @@ async function resultOf(statusAt: (second: number) => Status): Promise<readonly 
     limitMs: 100 * SECOND
   }
   const result = await watchRollback('rejected', watch).then(
-    () => 'ok',
+    (hasEnded) => (hasEnded ? 'ok' : 'goes on'),
     (error: unknown) => (isOtaError(error) ? `${error.code} ${error.hint}` : String(error))
   )
   return [result, second]
@@ -50,7 +50,12 @@ test('a rollback that leaves the rejected version serving fails', async (t) => {
   t.ok(/^TAKE_BACK_FAILED .*ota-node why$/.test(result), result)
 })
 
-test('at the time limit, a rollback that goes on fails only if no app serves', async (t) => {
-  t.alike(await resultOf(() => status('back', 'well')), ['ok', 100])
-  t.ok((await resultOf(() => status('back', 'down')))[0].startsWith('APP_DOWN'))
+test('at the time limit, a rollback that goes on is no failure', async (t) => {
+  for (const health of ['well', 'down'] as const)
+    t.alike(await resultOf(() => status('back', health)), ['goes on', 100])
+})
+
+test('a hook does not wait for the rollback, since the node waits for the hook', async (t) => {
+  const inHook = { terminal: { env: { OTA_OP: '7' } } } as never
+  await t.execution(awaitRollback(inHook, 'rejected'), 'the daemon is not asked')
 })
