@@ -1,5 +1,5 @@
 /** Finds out whether a port that the node probes belongs to another instance of the app's program. */
-import { basename } from 'node:path'
+import { basename, isAbsolute } from 'node:path'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
 import { listPidFiles } from '../../launcher/pid-files.ts'
 import {
@@ -18,6 +18,10 @@ import { hostOf } from './listen-note.ts'
 const interpreters = /^(?:node|nodejs|bun|deno|python|ruby|php|perl|java|dotnet)$/
 /** An operator may put one of these in front of an app that has its own. */
 const proxies = /^(?:nginx|haproxy|caddy|envoy|traefik|apache|httpd|socat|stunnel)$/
+/** A shell only starts other programs. */
+const shells = /^(?:sh|bash|dash|ash|zsh|busybox)$/
+/** Unrelated programs have scripts of these names. */
+const commonScripts = /^(?:server|index|main|app|start|run|cli|bundle|manage)(?:\.\w+)?$/
 const version = /[-_]?v?\d[\d.]*\d|[-_]?v?\d/g
 
 /** The sockets that receive a connection to `address`. */
@@ -45,23 +49,35 @@ export function isOtherInstance(listeners: readonly TcpListener[], pids: string)
   for (const { stop } of started)
     for (const pid of stop?.tag === undefined ? [] : findTagged(stop.tag)) own.add(pid)
   if ([...own].some(mayHold)) return false
-  const programs = new Set([...own].map((pid) => programOf(readCommand(pid))))
+  const programs = new Set([...own].map(identify))
   return listPids().some((pid) => {
-    const program = own.has(pid) ? null : programOf(readCommand(pid))
+    const program = own.has(pid) ? null : identify(pid)
     if (program === null || !programs.has(program)) return false
     // The descriptors of another user's process cannot be read, but the user of a socket can.
     return holds(pid) ?? listeners.some(({ uid }) => uid === readStatus(pid)?.uid)
   })
 }
 
+/** What a process runs. A script with a common name is known by its text, or else not at all. */
+export function identify(pid: number): string | null {
+  const command = readCommand(pid)
+  const program = programOf(command)
+  const script = scriptOf(command.slice(1))
+  if (program?.includes(' ') !== true || !commonScripts.test(basename(script))) return program
+  const text = readProc(`${pid}/${isAbsolute(script) ? 'root' : 'cwd'}/${script}`)
+  return text === '' ? null : `${program} ${text}`
+}
+
+const scriptOf = (args: readonly string[]): string =>
+  args.find((word) => !word.startsWith('-')) ?? ''
+
 const plain = (path: string): string => basename(path).replaceAll(version, '').replace(/:$/, '')
 
-/** The name of a command's program, without its folder and version. Null for a general proxy. */
+/** The name of a command's program, without its folder and version. Null for a proxy or a shell. */
 export function programOf([program = '', ...args]: readonly string[]): string | null {
   const name = plain(program)
-  if (name === '' || proxies.test(name)) return null
-  const script = args.find((word) => !word.startsWith('-')) ?? ''
-  return interpreters.test(name) ? `${name} ${plain(script)}` : name
+  if (name === '' || proxies.test(name) || shells.test(name)) return null
+  return interpreters.test(name) ? `${name} ${plain(scriptOf(args))}` : name
 }
 
 /** A process that has changed its title has all words in one argument. */

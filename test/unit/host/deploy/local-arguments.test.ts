@@ -54,4 +54,5 @@ test('programs are compared without folder and version, and scripts by name', (t
   t.ok(isSame('python3.11 -m peer', 'python3 -m peer'))
   t.absent(isSame('node proxy.js', 'node peer.js'))
   t.is(programOf(['nginx:', 'master', 'process']), null)
+  t.is(programOf(['/bin/sh', 'start.sh']), null)
 })
