@@ -59,7 +59,12 @@ export type Event =
   | { readonly tag: 'withhold'; readonly release: ReleaseName }
   | { readonly tag: 'healthy'; readonly slot: SlotName }
   | ({ readonly tag: 'unhealthy'; readonly slot: SlotName } & FailureCause)
-  | ({ readonly tag: 'start-timeout'; readonly slot: SlotName } & FailureCause)
+  /** `isExternal`: the service has its own manager, so the node cannot see whether it is starting. */
+  | ({
+      readonly tag: 'start-timeout'
+      readonly slot: SlotName
+      readonly isExternal?: true
+    } & FailureCause)
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
   | ({
       readonly tag: 'exited'

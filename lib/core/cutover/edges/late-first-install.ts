@@ -40,7 +40,7 @@ export function onFirstInstallEvent(step: StepBuilder, event: Event): boolean {
     const current = state.slots[slot]
     // A fault of the host, such as a taken port, will not pass by waiting.
     const isLate = event.tag === 'start-timeout' && event.slot === slot && event.fault === undefined
-    if (!isLate || current?.status !== 'starting') return false
+    if (!isLate || event.isExternal === true || current?.status !== 'starting') return false
     step.slot(slot, { ...current, status: 'bad' })
     step.quarantine(op.release, 'start-timeout')
     step.report(op, 'failed', 'start-timeout')

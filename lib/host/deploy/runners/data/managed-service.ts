@@ -117,6 +117,9 @@ export class ManagedService {
           : `the service was not healthy within ${startTimeoutMs} ms`
       failures.record({ release, source: 'app', message, probe, output: this.#output })
     }
-    emit({ tag: change, slot: this.#slot })
+    const slot = this.#slot
+    emit(
+      change === 'start-timeout' ? { tag: change, slot, isExternal: true } : { tag: change, slot }
+    )
   }
 }
