@@ -120,10 +120,10 @@ test(
 
 test('another instance on the probed port is noticed, but no reverse proxy', options, async (t) => {
   const serve = `require('http').createServer((q, r) => r.end()).listen(process.env.API, '127.0.0.1', () => console.log('up'))`
-  const beside = async (script: string) => {
+  const beside = async (script: string, text = `${prelude}\n${serve}`) => {
     const [probed, own] = [await reservePort(), await reservePort()]
     const path = join(await t.tmp(), script)
-    writeFileSync(path, serve)
+    writeFileSync(path, text)
     const other = spawn(process.execPath, [path], { env: { API: String(probed) } })
     t.teardown(() => void other.kill())
     await once(other.stdout, 'data')
@@ -137,6 +137,7 @@ test('another instance on the probed port is noticed, but no reverse proxy', opt
   }
   await inParallel(
     async () => t.alike((await beside('proxy.cjs')).host.daemon.deployer.probeFaults, []),
+    async () => t.alike((await beside('main.cjs', serve)).host.daemon.deployer.probeFaults, []),
     async () => {
       const { host, other, probed, own } = await beside('main.cjs')
       const fault = { part: 'probe', number: probed, code: 'EADDRINUSE', listener: 'api' }
