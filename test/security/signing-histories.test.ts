@@ -149,15 +149,15 @@ class History {
     })
     client.search()
     await sleep(this.#clock, 1_000)
-    if (client.sightings.length === 0) return
-    const sighting = random.pick(client.sightings)
-    const { draft } = await client.fetch(sighting)
+    if (client.searchResults.length === 0) return
+    const searchResult = random.pick(client.searchResults)
+    const { draft } = await client.fetch(searchResult)
     await sleep(this.#clock, random.below(3_000))
     // A stranger's signature, and a signer's on other bytes, come first.
     const wrong = [entryOf(draft.statement, 7), entryOf(network.first, random.pick(founders))]
     const answer = await this.#sign(n, draft)
     const junk = wrong.map((entry) => ({ statement: draft.id, entry }))
-    const stored = await client.submit(sighting, [...junk, answer, answer])
+    const stored = await client.submit(searchResult, [...junk, answer, answer])
     this.#require(equal(stored.draft.id, draft.id), 'another request was confirmed')
     if (stored.draft.statement.entries.some(({ bytes }) => equal(bytes, answer.entry.bytes)))
       this.#confirmed.add(markOf(n, draft))

@@ -139,14 +139,14 @@ test('a request crosses two relays, and peers beside its path see only searches'
   client.search()
   await waitFor(
     'the search',
-    () => client.sightings.length > 0 && heard(listener, FRAME.signingQuery).length > 0
+    () => client.searchResults.length > 0 && heard(listener, FRAME.signingQuery).length > 0
   )
   const search = signingQueryFrame.decode(heard(listener, FRAME.signingQuery)[0]!)
   offer(search)
   offer(queryOf(stranger, { id: search.id }))
-  const sighting = client.sightings[0]!
-  t.ok(equal((await client.read(sighting, 'manifest', idOf(1)))!, large))
-  const stored = await client.submit(sighting, [
+  const searchResult = client.searchResults[0]!
+  t.ok(equal((await client.read(searchResult, 'manifest', idOf(1)))!, large))
+  const stored = await client.submit(searchResult, [
     { statement: draft.id, entry: entryOf(draft.statement, 2) }
   ])
   t.is(stored.draft.statement.entries.length, 1)
@@ -368,7 +368,7 @@ test('an author that stalls delays the requests of others by five seconds at mos
   await driven.drive(5_000)
   t.alike(
     (await Promise.race([finding, Promise.resolve([])])).map(
-      ({ sighting }) => sighting.author.label
+      ({ searchResult }) => searchResult.author.label
     ),
     ['p1']
   )

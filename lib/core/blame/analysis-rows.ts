@@ -50,7 +50,7 @@ export interface AnalysisFacts {
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
   readonly hasOldWorker: boolean
   /** The release's author or its signers have accepted this kind of finding. */
-  readonly isAccepted: boolean
+  readonly isWaived: boolean
 }
 
 export interface AnalysisRow extends Row<
@@ -245,7 +245,7 @@ const forVariables: readonly AnalysisRow[] = [
 export const analysisRows: readonly AnalysisRow[] = [
   {
     name: 'accepted',
-    when: { isAccepted: true },
+    when: { isWaived: true },
     action: 'continue',
     fault: 'unknown',
     explanation:

@@ -1,4 +1,4 @@
-/** The problems of a node's further processes. */
+/** The problems of a node's workers and scheduled jobs. */
 import type { NodeFaults } from '../records/node-faults.ts'
 import { processNamePattern } from '../records/ota-json/process-names.ts'
 import { labelOf, onNode, replaceVersion, showFailure, type Subject } from './remedies.ts'

@@ -44,9 +44,9 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const isAsking = finding?.state === 'question' && facts?.isAborted !== true
   if (isAsking) return { ...hold, remedies: [...hold.remedies, ...accept, showFailure(subject)] }
   if (outcome === null) return { ...hold, remedies: [...hold.remedies, ...accept] }
-  const isAccepted =
+  const isWaived =
     outcome === 'completed' || channel.inService?.release === release || facts?.isWidened === true
-  return isAccepted ? null : hold
+  return isWaived ? null : hold
 }
 
 /** No version is to blame as far as the nodes can tell, but all of them may run the same faulty one. */

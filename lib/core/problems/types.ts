@@ -41,7 +41,7 @@ export type Problem = {
   readonly channel: string | null
   readonly node: { readonly key: string; readonly name: string } | null
   readonly release: string | null
-  /** The name of the further process that it concerns, if any. */
+  /** The name of the worker or scheduled job that it concerns, if any. */
   readonly process?: string
   /** What is wrong, with its figure. It follows the node's name. It quotes nodes, so escape it. */
   readonly text: string

@@ -39,7 +39,7 @@ export interface Exit {
   readonly loggedConnectionError?: boolean
 }
 
-/** One instance of a further process of the installed version, which should run all the time. */
+/** One instance of a worker of the installed version, which should run all the time. */
 export interface InstanceFacts extends Exit {
   readonly id: number
   readonly name: string

@@ -137,7 +137,7 @@ export interface AppMeasurement {
   readonly streams?: StreamCounts
   /** Absent with an old launcher. */
   readonly output?: OutputCounts
-  /** The sum for the release's further long-running processes. Absent if none runs on this server. */
+  /** The sum for the release's workers. Absent if none runs on this server. */
   readonly processOutput?: OutputCounts
   /** By name, the running processes that may take jobs from a queue. Absent if the release has none. */
   readonly workers?: Readonly<Record<string, WorkerMeasurement>>

@@ -63,7 +63,7 @@ export type NodeFaults = {
     /** Other members of its cluster may be the cause. Not sent either. */
     readonly isExcused?: true
   }
-  /** The old version could not start in a rollback. Not sent: the report's reason says so. */
+  /** The node is back on a release whose rollback failed. Not sent: the report's reason says so. */
   readonly hasReturned?: true
   /** The old version does not start after the operator's rollback. Not sent either. */
   readonly staysRolledBack?: true
@@ -93,7 +93,7 @@ export type NodeFaults = {
   readonly behind?: { readonly forMs: number }
   /** The app lacks its channel's variables: `failed`, `restart`, `unreadable` or `incomplete`. */
   readonly variables?: { readonly state: string }
-  /** What is wrong with the release's further processes, one entry for each. */
+  /** What is wrong with the release's workers and scheduled jobs, one entry for each. */
   readonly processes?: readonly {
     readonly name: string
     /** `crashing`, `unassigned`, `unknown`, or for a run `failed`, `missed`, `skipped` or `lost`. */

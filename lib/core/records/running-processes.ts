@@ -1,4 +1,7 @@
-/** The further processes that run on a node, for display. The browser code shares this file, so it has no imports. */
+/**
+ * The workers and scheduled jobs that run on a node, for display. The browser code shares this file,
+ * so it has no imports.
+ */
 export type RunningProcesses = {
   readonly entries: readonly RunningProcess[]
   /** The number of entries for which the report had no room. */

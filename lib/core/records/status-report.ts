@@ -133,7 +133,7 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   readonly variables?: Infer<typeof variables> | undefined
   /** Absent unless a process of its release runs on one server only. */
   readonly processes?: SharedProcesses | undefined
-  /** Absent if no further process runs. Older nodes omit it. */
+  /** Absent if no worker or scheduled job runs. Older nodes omit it. */
   readonly runningProcesses?: RunningProcesses | undefined
   /** It changes all the time, and so is sent only with other news. Older nodes and libraries omit it. */
   readonly pace?: NodePace | undefined

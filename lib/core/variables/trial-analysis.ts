@@ -1,6 +1,6 @@
 /** Compares an app that has new values with its own recent past, by the canary analysis. */
 import { MINUTE, SECOND } from '../base/units.ts'
-import { isAccepted, type Analysis } from '../rollout/analysis/analysis.ts'
+import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
 import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
@@ -77,5 +77,5 @@ export function trialOutcome(analysis: Analysis): TrialOutcome {
   if (activity !== null && (activity.ageMs < slowStartMs || isIdlenessUndecided(activity)))
     return 'pending'
   const isCalm = outputs.every(({ ageMs, rises, lines }) => ageMs >= quietMs && rises + lines === 0)
-  return isAccepted(analysis) && isCalm ? 'passed' : 'pending'
+  return hasPassed(analysis) && isCalm ? 'passed' : 'pending'
 }

@@ -25,7 +25,7 @@ export interface AppFacts {
   /** The app is failing, and other members cannot stop theirs until it works again. */
   readonly blocksGroup: boolean
   readonly health: 'healthy' | 'starting' | 'bad'
-  /** The further process that `health` is about, if the main process is healthy. */
+  /** The worker or scheduled job that `health` is about, if the main process is healthy. */
   readonly worker?: { readonly name: string; readonly isCrashing: boolean }
   /** The time of the serving process's last unplanned exit, or 0. */
   readonly exitMs: number
@@ -56,7 +56,7 @@ export interface Trial extends Watch {
    * jobs. `empty`: it had none, so the new values get a second trial.
    */
   readonly queue?: 'in-doubt' | 'empty'
-  /** A further process that kept crashing with the previous values too. */
+  /** A worker or scheduled job that kept crashing with the previous values too. */
   readonly brokenWorker?: string
 }
 

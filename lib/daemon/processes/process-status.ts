@@ -1,4 +1,4 @@
-/** What `status` shows about a release's further processes, and what is wrong with them. */
+/** What `status` shows about a release's workers and scheduled jobs, and what is wrong with them. */
 import { MINUTE } from '../../core/base/units.ts'
 import type { NodeFaults } from '../../core/records/node-faults.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
@@ -35,7 +35,7 @@ export interface ProcessFacts {
   readonly processes: readonly OneProcess[]
 }
 
-/** A further process, in `machine.processes` of the status. */
+/** A worker or scheduled job, in `machine.processes` of the status. */
 export interface ProcessRow {
   readonly name: string
   /** `elsewhere`: another server runs it; `off`: `[app] processes` leaves it out; `removed`: only an earlier release has it. */

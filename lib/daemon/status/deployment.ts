@@ -56,7 +56,7 @@ export interface DeploymentView extends RunnerStatus {
   readonly written?: readonly string[]
   /** Present while the next release's command runs or waits for its turn. */
   readonly releaseCommand?: CommandPhase
-  /** The further processes of the installed release. Absent if it has none. */
+  /** The workers and scheduled jobs of the installed release. Absent if it has none. */
   readonly processes?: readonly ProcessRow[]
   /** Those that this server runs, with the main one. Older daemons omit it. */
   readonly localProcesses?: readonly LocalProcess[]

@@ -482,7 +482,8 @@ function detachBlocker(
   pid: number | null,
   others: ProcessSet
 ): string | null {
-  if (!others.isIdle) return "the release's further processes cannot run without the launcher"
+  if (!others.isIdle)
+    return "the release's workers and scheduled jobs cannot run without the launcher"
   if (slots.length > 1) return 'a hand-over is in progress'
   if (pid === null) return 'no app is running'
   const isProxied = slots.some(({ serving }) => serving === 'relay' || serving === 'hold')

@@ -36,7 +36,7 @@ export class TimedOutputLog {
     this.#hasProcesses = existsSync(this.#folder)
   }
 
-  /** Call it before a release with further processes starts. */
+  /** Call it before a release with workers and scheduled jobs starts. */
   expectProcesses(): void {
     this.#hasProcesses = true
   }
@@ -47,7 +47,7 @@ export class TimedOutputLog {
     if (this.#hasProcesses) this.#logOf(mainProcess).write(bytes, release)
   }
 
-  /** For whole lines of one further process, with their prefix. */
+  /** For whole lines of one worker or scheduled job, with their prefix. */
   writeLines(bytes: Uint8Array, release: string): void {
     this.#shared.writeLines(bytes, release)
     const name = processOfLine(String.fromCodePoint(...bytes.subarray(0, prefixBytesMax)))

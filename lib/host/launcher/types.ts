@@ -42,7 +42,7 @@ export interface LaunchConfig {
 
 /**
  * Receives what the app writes to stdout and stderr, in chunks that need not be whole lines.
- * The further processes send whole lines.
+ * The workers and scheduled jobs send whole lines.
  */
 export type OutputListener = (source: 'a' | 'b' | 'further', bytes: Uint8Array) => void
 
@@ -94,7 +94,7 @@ export interface SpawnOrder {
   /** Fixed numbers for all of `ports`. The process then gets a network namespace of its own. */
   readonly containerPorts?: Readonly<Record<string, number>>
   readonly signal: (typeof stopSignals)[number]
-  /** By default, and with older launchers, `group` for a slot and `process` for a further process. */
+  /** By default, and with older launchers, `group` for a slot and `process` for a worker or job. */
   readonly stopTarget?: StopTarget
   /** Queue requests while no process serves. */
   readonly hold?: boolean
@@ -108,7 +108,7 @@ export interface SpawnOrder {
   readonly limits?: Limits
   /** 022 by default. Older launchers ignore it and pass on their own. */
   readonly umask?: number | undefined
-  /** The release's further processes. An older launcher would ignore them. */
+  /** The release's workers and scheduled jobs. An older launcher would ignore them. */
   readonly processes?: readonly ProcessOrder[]
 }
 
@@ -130,7 +130,7 @@ export interface ProcessOrder {
 /** Why a scheduled run was stopped. `limit`: too many later runs have left background tasks too. */
 export type StopCause = 'timeout' | 'request' | 'limit'
 
-/** How a further process ended, or why it did not start. */
+/** How a worker or scheduled job ended, or why it did not start. */
 export interface ProcessExit {
   readonly code: number | null
   readonly signal: string | null
@@ -146,7 +146,7 @@ export interface ProcessExit {
   readonly output: string
 }
 
-/** One instance of a further process. */
+/** One instance of a worker or scheduled job. */
 export interface ProcessView {
   /** Unique among those of this launcher. */
   readonly id: number
@@ -175,7 +175,7 @@ export interface ProcessView {
 }
 
 export interface ProcessesView {
-  /** The slot whose further processes run, and its release. */
+  /** The slot whose workers and scheduled jobs run, and its release. */
   readonly active: { readonly slot: 'a' | 'b'; readonly release: string } | null
   /** The names in the daemon's last `elect` request, until that expires. */
   readonly elected: readonly string[]
@@ -231,7 +231,7 @@ export interface SlotRequests {
   readonly outcomes?: OutcomeTotals
   readonly output?: OutputCounts
   readonly streams?: StreamCounts
-  /** The sum over the further processes that have no schedule; absent if there are none. */
+  /** The sum over the workers; absent if there are none. */
   readonly processOutput?: OutputCounts
   /** The same by name. Launchers before 0.23.0 omit it. */
   readonly outputByProcess?: Readonly<Record<string, OutputCounts>>

@@ -49,7 +49,7 @@ interface ClientDeps {
 }
 
 /** An author's reply to a search. */
-export interface Sighting extends RequestSummary {
+export interface SearchResult extends RequestSummary {
   readonly author: Member
   readonly path: { readonly search: Bytes; readonly author: Bytes }
 }
@@ -63,7 +63,7 @@ interface Received {
 export class RequestClient {
   readonly #deps: ClientDeps
   readonly #session: BoxPair
-  readonly #sightings = new Map<string, Sighting>()
+  readonly #searchResults = new Map<string, SearchResult>()
   #searchedMs = -Infinity
 
   constructor(deps: ClientDeps) {
@@ -72,51 +72,56 @@ export class RequestClient {
   }
 
   /** The newest of each request and author. */
-  get sightings(): readonly Sighting[] {
-    return [...this.#sightings.values()]
+  get searchResults(): readonly SearchResult[] {
+    return [...this.#searchResults.values()]
   }
 
-  /** Asks every author. Their replies appear in `sightings`. */
+  /** Asks every author. Their replies appear in `searchResults`. */
   search(): void {
     this.#send(null, ({ author, reply, content }) => {
       const summary = orNull(() => decodeSummary(content))
       if (summary === null) return
-      const sighting = { ...summary, author, path: { search: reply.id, author: reply.session } }
-      const { length } = this.sightings.filter((other) => equal(other.author.key, author.key))
-      if (length < requestsPerAuthorMax || this.#sightings.has(nameOf(sighting)))
-        this.#sightings.set(nameOf(sighting), sighting)
+      const searchResult = { ...summary, author, path: { search: reply.id, author: reply.session } }
+      const { length } = this.searchResults.filter((other) => equal(other.author.key, author.key))
+      if (length < requestsPerAuthorMax || this.#searchResults.has(nameOf(searchResult)))
+        this.#searchResults.set(nameOf(searchResult), searchResult)
     })
   }
 
   /** Throws `HASH_MISMATCH` unless the author sends the statement that it has named. */
-  async fetch(sighting: Sighting): Promise<OpenRequest> {
+  async fetch(searchResult: SearchResult): Promise<OpenRequest> {
     // An author that has restarted has only its current offer.
     const bytes =
-      (await this.read(sighting, 'offer', sighting.offer)) ??
-      (await this.read(sighting, 'offer', (await this.#deliver(sighting, [])).offer))
+      (await this.read(searchResult, 'offer', searchResult.offer)) ??
+      (await this.read(searchResult, 'offer', (await this.#deliver(searchResult, [])).offer))
     const request = bytes && decodeOpenRequest(bytes)
-    if (request === null || !equal(request.draft.id, sighting.statement)) throw mismatch(sighting)
+    if (request === null || !equal(request.draft.id, searchResult.statement))
+      throw mismatch(searchResult)
     if (equal(request.draft.network, this.#deps.authority.trustState.network)) return request
-    throw new OtaError('WRONG_NETWORK', `${requestName(sighting)} is for another network`)
+    throw new OtaError('WRONG_NETWORK', `${requestName(searchResult)} is for another network`)
   }
 
   /** Returns the request as the author has stored it afterwards. */
-  async submit(sighting: Sighting, answers: readonly Answer[]): Promise<OpenRequest> {
-    let { offer } = sighting
+  async submit(searchResult: SearchResult, answers: readonly Answer[]): Promise<OpenRequest> {
+    let { offer } = searchResult
     for (let at = 0; at < answers.length; at += callAnswersMax)
-      offer = (await this.#deliver(sighting, answers.slice(at, at + callAnswersMax))).offer
-    return await this.fetch({ ...sighting, offer })
+      offer = (await this.#deliver(searchResult, answers.slice(at, at + callAnswersMax))).offer
+    return await this.fetch({ ...searchResult, offer })
   }
 
   /** Null if the author lacks the part. The caller verifies every part but an offer. */
-  async read(sighting: Sighting, part: ReviewPart | 'offer', digest: Bytes): Promise<Bytes | null> {
+  async read(
+    searchResult: SearchResult,
+    part: ReviewPart | 'offer',
+    digest: Bytes
+  ): Promise<Bytes | null> {
     const { clock, signal } = this.#deps
     const readAt = async (offset: number): Promise<ReturnType<typeof decodeChunk>> =>
-      decodeChunk(await this.#call(sighting, { answers: [], read: { part, digest, offset } }))
+      decodeChunk(await this.#call(searchResult, { answers: [], read: { part, digest, offset } }))
     const first = await readAt(0)
     if (first === null) return null
     if (first.size > (part === 'offer' ? offerBytesMax : manifestBytesMax))
-      throw new OtaError('OVER_LIMIT', `${requestName(sighting)} has ${first.size} bytes`)
+      throw new OtaError('OVER_LIMIT', `${requestName(searchResult)} has ${first.size} bytes`)
     const chunks = [first.bytes]
     const total = Math.ceil(first.size / chunkBytes)
     while (chunks.length < total) {
@@ -127,26 +132,26 @@ export class RequestClient {
       chunks.push(...next.flatMap((chunk) => chunk?.bytes ?? []))
     }
     const bytes = concat(chunks)
-    if (part === 'offer' && !equal(hash([bytes]), digest)) throw mismatch(sighting)
+    if (part === 'offer' && !equal(hash([bytes]), digest)) throw mismatch(searchResult)
     return bytes
   }
 
-  async #deliver(sighting: Sighting, answers: readonly Answer[]): Promise<RequestSummary> {
-    return decodeSummary(await this.#call(sighting, { answers, read: null }))
+  async #deliver(searchResult: SearchResult, answers: readonly Answer[]): Promise<RequestSummary> {
+    return decodeSummary(await this.#call(searchResult, { answers, read: null }))
   }
 
   /** Throws `NO_PEERS` if the author does not reply. Every call can safely be repeated. */
-  async #call(sighting: Sighting, call: SigningCall): Promise<Bytes> {
+  async #call(searchResult: SearchResult, call: SigningCall): Promise<Bytes> {
     const { clock, signal, authority } = this.#deps
     const answered = new AbortController()
     const replies: Bytes[] = []
     const stop = AbortSignal.any([signal, answered.signal])
     for (const waitMs of attemptsMs) {
-      const { path } = this.#sightings.get(nameOf(sighting)) ?? sighting
+      const { path } = this.#searchResults.get(nameOf(searchResult)) ?? searchResult
       this.#send(
         { ...path, sealed: seal(encodeCall(call), path.author) },
         ({ author, content }) => {
-          if (!equal(author.key, sighting.author.key)) return
+          if (!equal(author.key, searchResult.author.key)) return
           replies.push(content)
           answered.abort()
         }
@@ -156,9 +161,9 @@ export class RequestClient {
       await sleep(clock, waitMs / 2, stop)
       signal.throwIfAborted()
       if (replies[0] !== undefined) return replies[0]
-      if (isPublished(authority.trustState, { id: sighting.statement })) break
+      if (isPublished(authority.trustState, { id: searchResult.statement })) break
     }
-    throw new OtaError('NO_PEERS', `the author of ${requestName(sighting)} no longer answers`, {
+    throw new OtaError('NO_PEERS', `the author of ${requestName(searchResult)} no longer answers`, {
       hint: "a request is open only while its author's command runs; once it does, repeat this command"
     })
   }
@@ -187,17 +192,17 @@ export class RequestClient {
   }
 }
 
-function nameOf({ statement, author }: Sighting): string {
+function nameOf({ statement, author }: SearchResult): string {
   return `${toHex(statement)} ${toHex(author.key)}`
 }
 
-function requestName({ statement }: Sighting): string {
+function requestName({ statement }: SearchResult): string {
   return `request ${toShortZ32(statement)}`
 }
 
-function mismatch(sighting: Sighting): OtaError {
+function mismatch(searchResult: SearchResult): OtaError {
   return new OtaError(
     'HASH_MISMATCH',
-    `the content of ${requestName(sighting)} differs from its id`
+    `the content of ${requestName(searchResult)} differs from its id`
   )
 }

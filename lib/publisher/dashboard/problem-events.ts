@@ -12,7 +12,7 @@ const intervalMs = MINUTE
 /** A problem that returns within this time is still the same. */
 const resolveMs = MINUTE
 
-interface Sighting {
+interface SeenProblem {
   readonly node: string | undefined
   readonly firstMs: number
   lastMs: number
@@ -21,7 +21,7 @@ interface Sighting {
 
 /** Decides when the list of problems is news: once for each new problem, and when all have ended. */
 export class ProblemEvents {
-  readonly #sightings = new Map<string, Sighting>()
+  readonly #seen = new Map<string, SeenProblem>()
   /** The nodes that were named since the list was last empty. */
   readonly #named = new Set<string | undefined>()
   #announcedMs = -Infinity
@@ -31,15 +31,15 @@ export class ProblemEvents {
     // Without a peer, a problem that is no longer listed need not have ended.
     if (fleet.peers === 0 && !isUnheard(fleet)) return null
     const current = fleet.problems.map((problem) => this.#see(problem, nowMs))
-    for (const [id, { lastMs }] of this.#sightings)
-      if (nowMs - lastMs >= resolveMs) this.#sightings.delete(id)
+    for (const [id, { lastMs }] of this.#seen)
+      if (nowMs - lastMs >= resolveMs) this.#seen.delete(id)
     const isDue =
       nowMs - this.#announcedMs >= intervalMs &&
       current.some(({ isAnnounced, firstMs }) => !isAnnounced && nowMs - firstMs >= confirmMs)
     if (isDue || isSent) {
-      for (const sighting of current) {
-        sighting.isAnnounced = true
-        this.#named.add(sighting.node)
+      for (const seen of current) {
+        seen.isAnnounced = true
+        this.#named.add(seen.node)
       }
     }
     if (isDue && !isSent) {
@@ -50,20 +50,20 @@ export class ProblemEvents {
         pluralize(distinctProblems(fleet.problems).length, 'problem')
       )
     }
-    if (this.#sightings.size > 0 || this.#named.size === 0) return null
+    if (this.#seen.size > 0 || this.#named.size === 0) return null
     const gone = fleet.nodes.filter(({ key, state }) => state === 'offline' && this.#named.has(key))
     const offline = gone.length === 0 ? '' : `; offline now: ${gone.length} of the affected nodes`
     this.#named.clear()
     return eventOf(fleet, 'problems-ended', `no problems are reported any more${offline}`)
   }
 
-  #see(problem: Problem, nowMs: number): Sighting {
+  #see(problem: Problem, nowMs: number): SeenProblem {
     const id = `${problemId(problem)} ${problem.severity}`
     const fresh = { node: problem.node?.key, firstMs: nowMs, lastMs: nowMs, isAnnounced: false }
-    const sighting = this.#sightings.get(id) ?? fresh
-    sighting.lastMs = nowMs
-    this.#sightings.set(id, sighting)
-    return sighting
+    const seen = this.#seen.get(id) ?? fresh
+    seen.lastMs = nowMs
+    this.#seen.set(id, seen)
+    return seen
   }
 }
 

@@ -58,7 +58,7 @@ export type NodeRow = {
   readonly rollout: { readonly release: string; readonly phase: string } | null
   /** What the node finds wrong with itself. Absent if nothing, or if its report is too old. */
   readonly faults?: NodeFaults
-  /** Its further processes, of any release. */
+  /** Its workers and scheduled jobs, of any release. */
   readonly processes?: RunningProcesses
   /** Its traffic, and what its analysis awaits. Absent for older nodes, or if the report is too old. */
   readonly pace?: NodePace

@@ -18,7 +18,7 @@ const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
 export const retentionMs = 7 * DAY
 
-export interface Sighting {
+export interface PollResult {
   readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
   /** Already verified. */
   readonly memberships: readonly { readonly wire: Bytes }[]
@@ -77,7 +77,7 @@ export async function readWatchedTime(publisher: PublisherContext): Promise<Watc
 /** `isComplete`: the statuses are all that the peers have. */
 export async function rememberNodes(
   publisher: PublisherContext,
-  seen: Sighting & { readonly isComplete?: boolean },
+  seen: PollResult & { readonly isComplete?: boolean },
   trustState: Revocations
 ): Promise<void> {
   const nowMs = publisher.clock.wallMs()
@@ -92,7 +92,7 @@ export async function rememberNodes(
 /** When there are too many, members are kept first, and then the most recently seen. */
 export function mergeNodes(
   known: readonly KnownNode[],
-  { statuses, memberships }: Sighting,
+  { statuses, memberships }: PollResult,
   nowMs: number
 ): readonly KnownNode[] {
   const nodes = new Map(known.map((entry) => [entry.key, entry]))
@@ -145,7 +145,7 @@ export function shownName(name: string): string {
 /** An invite keeps its last node, by which it can be revoked or carried over to a new enrol key. */
 export function withoutDeparted(
   nodes: readonly KnownNode[],
-  { memberships }: Pick<Sighting, 'memberships'>,
+  { memberships }: Pick<PollResult, 'memberships'>,
   trustState: Revocations,
   nowMs: number
 ): readonly KnownNode[] {

@@ -108,8 +108,8 @@ async function countPrograms(
     list = poller.read()
   }
   const answered = list.nodes.filter(({ ageMs }) => ageMs <= poller.connectedForMs)
-  const sighting = { statuses: peer.gossip?.names.list() ?? [], memberships: peer.memberships() }
-  const known = mergeNodes(await readKnownNodes(publisher), sighting, list.atMs)
+  const polled = { statuses: peer.gossip?.names.list() ?? [], memberships: peer.memberships() }
+  const known = mergeNodes(await readKnownNodes(publisher), polled, list.atMs)
   const online = list.peers > 0 && { online: new Set(answered.map(({ key }) => key)) }
   return countInstallations(known, authority.trustState, { channel, nowMs: list.atMs, ...online })
 }

@@ -1,4 +1,4 @@
-/** What a signer should know about a release's further processes. */
+/** What a signer should know about a release's workers and scheduled jobs. */
 import type { Bytes } from '../../core/base/bytes.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { blankComments } from '../../core/records/ota-json/editor-forms.ts'

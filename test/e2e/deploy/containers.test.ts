@@ -93,7 +93,7 @@ const job = (version: string) =>
     `trap 'sleep 1; echo ${version} ends >> jobs; exit' INT; echo ${version} $(id -u) $COLOUR $(ls /sys/class/net) >> jobs; while :; do sleep 0.1; done`
   )
 
-test('each further process has a container, and finishes its job', options, async (t) => {
+test('each worker or scheduled job has a container, and finishes its job', options, async (t) => {
   const health = { probe: { command: sh('echo $OTA_PROCESS $COLOUR > probed') } }
   const worker = { stop: { signal: 'SIGINT' }, health }
   const node = await openNode(t, {

@@ -1,6 +1,6 @@
 /** A good release and one outage, which the canary analysis sees in requests, output or activity. */
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import { isAccepted } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { hasPassed } from '../../../lib/core/rollout/analysis/analysis.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { AnalysedNode, route, type Behaviour } from './analysis.ts'
 import { activityAt, queues } from './queues.ts'
@@ -57,7 +57,7 @@ export function playMeasuredOutage(seed: number): string | null {
   for (let nowMs = 0; nowMs < fromMs + forMs + 70 * MINUTE; nowMs = switchedMs + node.nowMs) {
     const { state } = node.analysis
     const isOver = nowMs > fromMs + forMs + 2 * MINUTE
-    if (isOver && isAccepted(node.analysis) && node.view.hold === null) return null
+    if (isOver && hasPassed(node.analysis) && node.view.hold === null) return null
     if (state === 'regressed' || state === 'retrying') {
       ;[isNew, switchedMs] = [state === 'retrying', nowMs]
       if (isNew) node.upgrade(precedent)

@@ -10,7 +10,7 @@ import type { PeerAnswer, PeerRequest } from '../../../lib/core/records/frames/p
 import type { AppMeasurement } from '../../../lib/core/records/measurement.ts'
 import type { OtaJson } from '../../../lib/core/records/ota-json/types.ts'
 import {
-  isAccepted,
+  hasPassed,
   isUndecided,
   type Analysis
 } from '../../../lib/core/rollout/analysis/analysis.ts'
@@ -336,7 +336,7 @@ export class PeerFleet {
     await this.run(historyMs)
     for (const width of smallSteps(this.policy, { isMeasured: true }).slice(0, steps)) {
       const admitted = this.members.slice(0, (this.#admitted += width))
-      while (!admitted.every(({ analysis }) => analysis && isAccepted(analysis))) {
+      while (!admitted.every(({ analysis }) => analysis && hasPassed(analysis))) {
         if (admitted.some(({ analysis }) => analysis?.state === 'failed')) return 'halted'
         if (this.ms > 6 * HOUR) return 'stuck'
         await this.run(windowMs)

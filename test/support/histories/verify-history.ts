@@ -4,7 +4,7 @@
  */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
-import { isAccepted, noPrecedent } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { hasPassed, noPrecedent } from '../../../lib/core/rollout/analysis/analysis.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { sampleBetween } from '../../../lib/core/rollout/analysis/sample.ts'
 import { isVerificationDue } from '../../../lib/core/rollout/analysis/verification.ts'
@@ -51,13 +51,13 @@ const settings = analysisSettings(compilePlan('auto', { nodes: 1 }))
 export function runVerifyHistory(history: VerifyHistory, verifies = true) {
   const { release, old, outageMs, requestsPerWindow, runMs, canRollBack } = history
   let [canary, running, nowMs, dueMs] = [driver.emptyCanary, 'old', -HOUR, Infinity]
-  let [upgrades, hasPassed] = [0, false]
+  let [upgrades, hasCommandPassed] = [0, false]
   const install = (next: string): void => {
     const upgrade = { release: newRelease, previous: 'old', id: ++upgrades, settings }
     const installation = { running: next, verifies, precedent: () => noPrecedent }
     const own = { ...installation, upgrade: next === newRelease ? upgrade : null }
     canary = { ...canary, attempt: driver.followInstallation(canary, own) }
-    ;[running, dueMs, hasPassed] = [next, Infinity, false]
+    ;[running, dueMs, hasCommandPassed] = [next, Infinity, false]
   }
   const serve = (durationMs: number): driver.TrafficWindow => {
     const isBad = running === newRelease && release === 'worse'
@@ -76,7 +76,7 @@ export function runVerifyHistory(history: VerifyHistory, verifies = true) {
   for (let step = 0; step < stepsMax; step++) {
     let attempt = canary.attempt!
     const { state } = attempt.analysis
-    if (isAccepted(attempt.analysis) || state === 'failed' || state === 'inconclusive') break
+    if (hasPassed(attempt.analysis) || state === 'failed' || state === 'inconclusive') break
     if (state === 'retrying' || (state === 'regressed' && canRollBack)) {
       install(state === 'retrying' ? newRelease : 'old')
       continue
@@ -88,28 +88,29 @@ export function runVerifyHistory(history: VerifyHistory, verifies = true) {
       const failure = fails ? 'exited with code 1' : null
       const result = { failure, hasOwnCommand: isNew || old === 'own command' }
       attempt = driver.observeVerification(attempt, result, settings)
-      ;[dueMs, hasPassed] = [Infinity, isNew && !fails]
+      ;[dueMs, hasCommandPassed] = [Infinity, isNew && !fails]
       const stored = json.stringify(daemonFormat, { ...driver.emptyCanary, attempt })
       attempt = json.parse(daemonFormat, stored, 'the file').attempt!
     } else attempt = driver.observeTraffic(attempt, serve(settings.windowMs), settings)
     canary = { ...canary, attempt }
   }
-  return { analysis: canary.attempt!.analysis, endMs: nowMs, hasPassed }
+  return { analysis: canary.attempt!.analysis, endMs: nowMs, hasCommandPassed }
 }
 
 /** The rule that the history of this seed breaks, or null. */
 export function playVerify(seed: number): string | null {
   const history = drawVerifyHistory(seed)
   const { release, outageMs, runMs } = history
-  const { analysis, endMs, hasPassed } = runVerifyHistory(history)
+  const { analysis, endMs, hasCommandPassed } = runVerifyHistory(history)
   const { state } = analysis
   const busy = { ...history, release: 'good', requestsPerWindow: 1_000 } as const
   const rules: Record<string, () => boolean> = {
-    'a version is accepted only after it has passed': () => !isAccepted(analysis) || hasPassed,
+    'a version is accepted only after it has passed': () =>
+      !hasPassed(analysis) || hasCommandPassed,
     'an outage does not fail a good release': () => release !== 'good' || state === 'passed',
     'a broken release fails': () => release !== 'broken' || state === 'failed',
     'real traffic that looks worse wins over a pass': () =>
-      release !== 'worse' || !isAccepted(analysis),
+      release !== 'worse' || !hasPassed(analysis),
     'a broken release does not pass for an outage for long': () =>
       release !== 'broken' ||
       endMs <= outageMs + (history.old === 'no route' ? 40 : 20) * MINUTE + 15 * runMs,

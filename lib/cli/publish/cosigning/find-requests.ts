@@ -9,7 +9,7 @@ import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { OperationOptions, PublisherContext } from '../../../publisher/context.ts'
 import { isIdOf, isLabelOf, subjectOf } from '../../../publisher/cosigning/describe-request.ts'
 import { isPublished, type OpenRequest } from '../../../publisher/cosigning/open-request.ts'
-import { RequestClient, type Sighting } from '../../../publisher/cosigning/request-client.ts'
+import { RequestClient, type SearchResult } from '../../../publisher/cosigning/request-client.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -24,7 +24,7 @@ const slowAuthorRounds = 5
 
 export interface FoundRequest {
   readonly client: RequestClient
-  readonly sighting: Sighting
+  readonly searchResult: SearchResult
   readonly request: OpenRequest
   /** Further authors that hold the same request open. */
   readonly others?: readonly FoundRequest[]
@@ -57,7 +57,7 @@ export async function findRequests(
 }
 
 interface Fetch {
-  readonly sighting: Sighting
+  readonly searchResult: SearchResult
   /** Undefined while the author is still sending. */
   result?: FoundRequest | Error
 }
@@ -83,8 +83,8 @@ export async function collectRequests(
     signal.throwIfAborted()
     for (const client of clients) startFetches(client, fetches)
     // An id comes first, since an author could use another request's id as a label.
-    const byId = [...fetches.values()].filter(({ sighting }) =>
-      isIdOf(name ?? '', { id: sighting.statement })
+    const byId = [...fetches.values()].filter(({ searchResult }) =>
+      isIdOf(name ?? '', { id: searchResult.statement })
     )
     const wanted = byId.length > 0 ? byId : [...fetches.values()]
     const all = wanted.flatMap(({ result }) =>
@@ -97,9 +97,11 @@ export async function collectRequests(
         ? round >= (isSending ? slowAuthorRounds : searches.least)
         : round >= rounds && !isSending
     if (!isOver) continue
-    for (const { sighting, result = new Error('its author is slow to send it') } of wanted) {
+    for (const { searchResult, result = new Error('its author is slow to send it') } of wanted) {
       if (result instanceof Error)
-        out.warn(`ignored a request from ${escapeText(sighting.author.label)}: ${result.message}`)
+        out.warn(
+          `ignored a request from ${escapeText(searchResult.author.label)}: ${result.message}`
+        )
     }
     return found
   }
@@ -114,7 +116,7 @@ export function requireOne(
   const [first, ...others] = found
   if (found.every(({ request }) => equal(request.draft.id, first.request.draft.id)))
     return { ...first, others }
-  const choices = found.map(({ request: { draft }, sighting: { author } }) => {
+  const choices = found.map(({ request: { draft }, searchResult: { author } }) => {
     const id = isIdOf(name, draft) ? toZ32(draft.id) : toShortZ32(draft.id)
     return `${id} (${subjectOf(authority.trustState, draft).text}, from ${escapeText(author.label)})`
   })
@@ -141,13 +143,13 @@ export async function pinShortId(
 }
 
 function startFetches(client: RequestClient, fetches: Map<string, Fetch>): void {
-  for (const sighting of client.sightings) {
-    const key = toHex(sighting.statement) + toHex(sighting.author.key)
+  for (const searchResult of client.searchResults) {
+    const key = toHex(searchResult.statement) + toHex(searchResult.author.key)
     if (fetches.has(key)) continue
-    const fetch: Fetch = { sighting }
+    const fetch: Fetch = { searchResult }
     fetches.set(key, fetch)
-    client.fetch(sighting).then(
-      (request) => (fetch.result = { client, sighting, request }),
+    client.fetch(searchResult).then(
+      (request) => (fetch.result = { client, searchResult, request }),
       (error: unknown) => (fetch.result = new Error(errorMessage(error)))
     )
   }

@@ -64,14 +64,14 @@ export async function listRequests(context: CommandContext): Promise<CommandResu
   const { trustState } = home.authority
   const rows = [['ID', 'REQUEST', 'FROM', 'SIGNATURES']]
   const requests = []
-  for (const { request, sighting } of found) {
-    const [{ draft }, author] = [request, sighting.author.label]
+  for (const { request, searchResult } of found) {
+    const [{ draft }, author] = [request, searchResult.author.label]
     const [progress, { kind, text }] = [
       progressOf(trustState, request),
       subjectOf(trustState, draft)
     ]
     const id = (await pinShortId(home.publisher, draft)) ? out.id(draft.id) : toZ32(draft.id)
-    const authorHasSigned = isSignedBy(draft, sighting.author.key)
+    const authorHasSigned = isSignedBy(draft, searchResult.author.key)
     const from = `${escapeText(author)}${authorHasSigned ? '' : ' (has not signed)'}`
     rows.push([id, text, from, describeCount(progress, '')])
     requests.push({ ...requestData(draft, progress), kind, subject: text, author, authorHasSigned })
@@ -113,7 +113,7 @@ export async function answerRequest(
   const reviewed = await reviewRequest(context, view, found, loaded)
   if (action === 'review') return { data: reviewed.data }
   // Any author can choose any label, so only the id or the signer's own files say what is meant.
-  const mayBuild = draft.body.tag === 'release' && isSignedBy(draft, found.sighting.author.key)
+  const mayBuild = draft.body.tag === 'release' && isSignedBy(draft, found.searchResult.author.key)
   const isBuilt = mayBuild && flags.has('build') && reviewed.unbuilt?.length === 0
   if (context.yes && !isIdOf(name, draft) && !isBuilt) {
     const build = mayBuild ? ', or --build for each platform' : ''
@@ -127,7 +127,7 @@ export async function answerRequest(
 async function reviewRequest(
   context: CommandContext,
   view: SyncedView,
-  { client, sighting, request }: FoundRequest,
+  { client, searchResult, request }: FoundRequest,
   loaded: LoadedDraft
 ): Promise<ReviewResult> {
   const { out } = context
@@ -135,9 +135,9 @@ async function reviewRequest(
   const { trustState } = session.authority
   const { id, body } = request.draft
   const count = describeCount(progressOf(trustState, request))
-  out.note(`request ${out.id(id)} from ${escapeText(sighting.author.label)} has ${count}`)
+  out.note(`request ${out.id(id)} from ${escapeText(searchResult.author.label)} has ${count}`)
   const publisher = withFetchedParts(session.publisher, (part, digest) =>
-    client.read(sighting, part, digest)
+    client.read(searchResult, part, digest)
   )
   const statuses = peer.gossip?.names.list() ?? []
   const reviewed = await showReview(context, {
@@ -164,9 +164,9 @@ async function reviewRequest(
       `the author did not supply ${releaseName(last)}, so the review cannot show what has changed`
     )
   // A copy of a signer's key folder is enough to offer a draft in that signer's name.
-  if (!isSignedBy(request.draft, sighting.author.key))
+  if (!isSignedBy(request.draft, searchResult.author.key))
     out.warn(
-      `${escapeText(sighting.author.label)} has not signed this request: ask whether it is theirs`
+      `${escapeText(searchResult.author.label)} has not signed this request: ask whether it is theirs`
     )
   if (body.tag === 'trust') warnOfEndings(context, trustState, body.trust)
   for (const release of request.dropped)
@@ -221,7 +221,7 @@ async function signReviewed(
       `${draftName(draft)} is published`
     )
   const progress = progressOf(trustState, stored)
-  const author = escapeText(found.sighting.author.label)
+  const author = escapeText(found.searchResult.author.label)
   const text = `sent to ${author}: request ${out.id(draft.id)} has ${describeCount(progress)}`
   const result = out.conclude('sign', { ...requestData(draft, progress), files }, text)
   if (!progress.isComplete) out.note(`not published yet: it waits for ${describeAwaited(progress)}`)
@@ -250,14 +250,14 @@ async function signAll(
 /** Returns the request as its author has stored it, or null if it was published meanwhile. */
 async function deliver(
   { session: { authority } }: SyncedView,
-  { client, sighting, request, others = [] }: FoundRequest,
+  { client, searchResult, request, others = [] }: FoundRequest,
   answers: readonly Answer[]
 ): Promise<OpenRequest | null> {
   const { trustState } = authority
   const [stored] = await Promise.all([
-    attempt(() => client.submit(sighting, answers), 'NO_PEERS'),
+    attempt(() => client.submit(searchResult, answers), 'NO_PEERS'),
     // Otherwise a signer could offer a copy of the request, and keep the signatures from its author.
-    ...others.map((other) => attempt(() => other.client.submit(other.sighting, answers)))
+    ...others.map((other) => attempt(() => other.client.submit(other.searchResult, answers)))
   ])
   if (isOtaError(stored)) {
     if (isPublished(authority.trustState, request.draft)) return null

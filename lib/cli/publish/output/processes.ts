@@ -1,4 +1,4 @@
-/** The rows of `status` for the further processes that run on a channel's nodes. */
+/** The rows of `status` for the workers and scheduled jobs that run on a channel's nodes. */
 import { escapeText, listFirst, pluralize } from '../../../core/base/format-text.ts'
 import type { RunningProcess } from '../../../core/records/running-processes.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'

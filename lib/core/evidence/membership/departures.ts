@@ -8,7 +8,7 @@ export const forgetAfterMs = 30 * DAY
 /** The newest certificates always count, so a small fleet needs no sign of life. */
 export const newestKept = 16
 
-export interface Sighting {
+export interface SeenMembership {
   /** The node's key, in hex. */
   readonly node: string
   readonly slotId: string
@@ -23,7 +23,7 @@ export interface Sighting {
  * slot is judged as a whole, so that a clash is passed on with both of its claims.
  */
 export function findSilentSlots(
-  memberships: readonly Sighting[],
+  memberships: readonly SeenMembership[],
   isSeen: (node: string) => boolean,
   nowMs: number
 ): ReadonlySet<string> {
@@ -36,10 +36,10 @@ export function findSilentSlots(
   return slotsOf(memberships.filter(({ slotId }) => !seen.has(slotId) && !recent.has(slotId)))
 }
 
-function slotsOf(memberships: readonly Sighting[]): ReadonlySet<string> {
+function slotsOf(memberships: readonly SeenMembership[]): ReadonlySet<string> {
   return new Set(memberships.map(({ slotId }) => slotId))
 }
 
-function newestFirst(a: Sighting, b: Sighting): number {
+function newestFirst(a: SeenMembership, b: SeenMembership): number {
   return b.issuedMs - a.issuedMs || (a.slotId < b.slotId ? -1 : 1)
 }

@@ -12,7 +12,7 @@ import type { MemberNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { toPoolMember, type PoolMember } from './pool-member.ts'
 import { HOUR, SECOND } from '../../base/units.ts'
-import { findSilentSlots, forgetAfterMs, newestKept, type Sighting } from './departures.ts'
+import { findSilentSlots, forgetAfterMs, newestKept, type SeenMembership } from './departures.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -31,7 +31,7 @@ const reviewEveryMs = 10 * SECOND
 /** Finding the members that must stay reads all evidence, so it is rare. */
 const forgetEveryMs = HOUR
 
-interface StoredMembership extends Sighting {
+interface StoredMembership extends SeenMembership {
   readonly wire: Bytes
   /** Set for the first view, and kept because gossip recognises ids by identity. */
   id?: Bytes

@@ -43,7 +43,7 @@ export type ProbeOf<Tag extends Probe['tag']> = Extract<Probe, { tag: Tag }>
 /** The listen entries and port variables that a probe may refer to. */
 export interface ProbeScope extends CommandScope {
   readonly listen: readonly { readonly name: string }[]
-  /** A further process has no listen entries, so its probe names a port by number. */
+  /** A worker or scheduled job has no listen entries, so its probe names a port by number. */
   readonly namesPort?: boolean
 }
 

@@ -9,7 +9,7 @@ export const processNamePattern = /^[a-z0-9][a-z0-9_-]{0,31}$/
 const prefixPattern = /^([a-z0-9][a-z0-9_-]{0,31})\.\d{1,2} \| /
 export const prefixBytesMax = 38
 
-/** Starts each line that a further process prints. Instances are numbered from 1. */
+/** Starts each line that a worker or scheduled job prints. Instances are numbered from 1. */
 export function logPrefix(name: string, instance: number): string {
   return `${name}.${instance} | `
 }

@@ -9,7 +9,7 @@ import { stopTargets } from './stop-target.ts'
 import type { FurtherProcess, OtaJson } from './types.ts'
 import { readHealth } from './service-sections.ts'
 
-/** The first version whose nodes run further processes. */
+/** The first version whose nodes run workers and scheduled jobs. */
 export const processesSince = '0.20.0'
 /** The first version whose nodes probe them. */
 export const processHealthSince = '0.23.0'
@@ -86,7 +86,7 @@ function readProcess(name: string, field: Field, isImage: boolean): FurtherProce
 }
 
 function readProcessHealth(field: Field, isImage: boolean): NonNullable<FurtherProcess['health']> {
-  // A further process has no control stream, and so no watchdog.
+  // A worker or scheduled job has no control stream, and so no watchdog.
   field.object('probe', 'interval', 'timeout', 'badFor')
   const scope = { listen: [], namesPort: true, ports: [], isImage }
   const { watchdogMs: _, ...health } = readHealth(field, scope)

@@ -34,7 +34,7 @@ export interface Verification {
 }
 
 /** A finding that blocks the rollout until it ends or the signers answer. */
-export interface Question {
+export interface BlockingFinding {
   readonly text: string
   /** False for a fact on a node that cannot roll back. */
   readonly isGuess: boolean
@@ -85,7 +85,7 @@ export interface Analysis extends Precedent {
   readonly outputs: readonly OutputCheck[]
   /** Tells after a rollback whether the old version's workers take jobs again. */
   readonly oldWorkers: ActivityCheck | null
-  readonly question: Question | null
+  readonly question: BlockingFinding | null
   /** Whether the node has rolled back because nobody answered, so that it need not ask again. */
   readonly wasUnanswered: boolean
   /** The name of the last row of the table of blame that this attempt has carried out. */
@@ -134,7 +134,7 @@ export function isUndecided({ state }: Pick<Analysis, 'state'>): boolean {
 }
 
 /** Whether the analysis has let the version stay. */
-export function isAccepted({ state }: Pick<Analysis, 'state'>): boolean {
+export function hasPassed({ state }: Pick<Analysis, 'state'>): boolean {
   return state === 'passed' || state === 'not-measured'
 }
 

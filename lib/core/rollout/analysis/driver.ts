@@ -7,7 +7,7 @@ import { cached } from '../../base/once.ts'
 import { MINUTE } from '../../base/units.ts'
 import {
   endedChecks,
-  isAccepted,
+  hasPassed,
   isUndecided,
   usesSplit,
   enter,
@@ -189,7 +189,7 @@ export function withoutSplit(attempt: Attempt, settings: AnalysisSettings): Atte
 /** Whether a version that has its result is still compared with the old one. */
 function isWatching(analysis: Analysis): boolean {
   return (
-    isAccepted(analysis) &&
+    hasPassed(analysis) &&
     (analysis.watchMs > 0 || hasProcessChecks(analysis) || hasOpenPause(analysis))
   )
 }
@@ -315,15 +315,21 @@ function verifyNewVersion(
   context: AnalysisContext
 ): Analysis {
   if (isSkipped) return compareWithBaseline({ ...before, verification: null }, settings)
-  const hasPassed = failure === null
-  const verification = { ...last, failure, result: hasPassed ? 'passed' : 'failed' } as const
+  const hasCommandPassed = failure === null
+  const verification = { ...last, failure, result: hasCommandPassed ? 'passed' : 'failed' } as const
   const analysis = { ...before, verification }
   const isFirstInstall = previous === ''
-  if (isFirstInstall && hasPassed) return { ...enter(analysis, 'passed'), signal: null }
-  if (before.state === 'measuring') return hasPassed ? analysis : regress(analysis, verifySignal)
+  if (isFirstInstall && hasCommandPassed) return { ...enter(analysis, 'passed'), signal: null }
+  if (before.state === 'measuring')
+    return hasCommandPassed ? analysis : regress(analysis, verifySignal)
   // A first install is not part of a rollout, so it only waits for a pass.
   if (isFirstInstall) return analysis
-  return attributeWithoutRollback(analysis, hasPassed ? 'recovered' : 'affected', settings, context)
+  return attributeWithoutRollback(
+    analysis,
+    hasCommandPassed ? 'recovered' : 'affected',
+    settings,
+    context
+  )
 }
 
 function verifyOldVersion(
@@ -379,7 +385,7 @@ export function beginAnalysis(
   const { isFirstStage = true, isFirstNode = true, resources = null, outputs = [] } = start
   const retried = previous?.state === 'retrying' ? previous : null
   // A node that accepted the release and then followed a halt has no regression to retry.
-  const isContinued = previous !== null && previous.state !== 'failed' && !isAccepted(previous)
+  const isContinued = previous !== null && previous.state !== 'failed' && !hasPassed(previous)
   const oldWorkers = retried?.oldWorkers ?? start.oldWorkers ?? null
   const analysis: Analysis = {
     state: 'measuring',
@@ -425,7 +431,7 @@ export function observeWindow(
 ): Analysis {
   const { state, watchMs } = analysis
   if (state === 'measuring') return measure(analysis, window, settings)
-  if (isAccepted(analysis)) return watchMs > 0 ? watch(analysis, window, settings) : analysis
+  if (hasPassed(analysis)) return watchMs > 0 ? watch(analysis, window, settings) : analysis
   if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
   const isRolledBack = state === 'verifying' || state === 'outage'
   return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis

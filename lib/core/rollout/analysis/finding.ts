@@ -107,7 +107,7 @@ function analysisFacts(
     hasReleaseCommand,
     isUnconfirmedOnFollower: seen.of === 'follower' && isCompleted,
     hasOldWorker: seen.of === 'beside-old-worker',
-    isAccepted: accepted.includes(signal)
+    isWaived: accepted.includes(signal)
   }
 }
 

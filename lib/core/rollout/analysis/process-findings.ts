@@ -4,7 +4,7 @@
  */
 import { guessedSignals, type BlameSignal, type AnalysisFacts } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
-import { enter, isAccepted, regress, type Analysis } from './analysis.ts'
+import { enter, hasPassed, regress, type Analysis } from './analysis.ts'
 import { applyBlame, attemptsMax, attribute, countedAttempts } from './attribution.ts'
 import {
   checkOutputRecovery,
@@ -120,7 +120,7 @@ function countedErrorLines(usage: Usage, window: ProcessWindow): number | null {
 }
 
 function isWatchOver(analysis: Analysis, ageMs: number, settings: AnalysisSettings): boolean {
-  return isAccepted(analysis) && ageMs >= settings.periodMs + settings.watchMs
+  return hasPassed(analysis) && ageMs >= settings.periodMs + settings.watchMs
 }
 
 /** Output is compared for as long as resources are. */

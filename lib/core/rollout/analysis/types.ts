@@ -3,7 +3,7 @@
 /**
  * - `measuring`: the new version is being compared with the old one.
  * - `regressed`: the new version is worse. The node rolls back if it can do so without data loss.
- * - `verifying`: rolled back; checking whether the old version recovers.
+ * - `verifying`: rolled back; checking whether the old version recovers. Unrelated to `verify.run`.
  * - `outage`: the old version is affected too; waiting for it to recover.
  * - `retrying`: ready for another attempt.
  * - `failed`: the regression is attributed to the release.

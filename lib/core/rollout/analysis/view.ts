@@ -1,7 +1,7 @@
 /** Describes a canary analysis for `status` and `why`. */
 import { formatDuration } from '../../base/quantities.ts'
 import type { RouteCounts } from '../../records/measurement.ts'
-import { holdOf, type Analysis, type Question, type Verification } from './analysis.ts'
+import { holdOf, type Analysis, type BlockingFinding, type Verification } from './analysis.ts'
 import { comparesRequests } from './coverage.ts'
 import { peerSignal } from './declared/checks.ts'
 import { declaredGaps, declaredNotes } from './declared/text.ts'
@@ -64,7 +64,7 @@ export function analysisView(
 }
 
 /** The finding, and what the node does if nobody answers. */
-export function describeQuestion({ text, limitMs }: Question): string {
+export function describeQuestion({ text, limitMs }: BlockingFinding): string {
   if (limitMs === null) return text
   return `${text}; the node goes back if this lasts ${formatDuration(limitMs)} without an answer`
 }

@@ -214,9 +214,9 @@ function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
   if (nowMs < endMs + 7 * DAY) return null
   const { done, failed, held } = pool.aggregate(hex)
   const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
-  const isAccepted =
+  const isWaived =
     widenTo >= body.policy.plan.stages.length && unacceptedFailures(input, facts).length === 0
-  if (rollout.rules.doubtsOutlastAge && hasDoubts && !isAccepted) return null
+  if (rollout.rules.doubtsOutlastAge && hasDoubts && !isWaived) return null
   return failed === 0 || done > failed ? 'completed' : null
 }
 

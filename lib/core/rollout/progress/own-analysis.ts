@@ -17,7 +17,8 @@ export function analysisOutcome(
   if (state === 'failed') return 'fail'
   // A result that nobody waits for can still halt the rollout. Every plan waits for `verify`.
   const isAwaited =
-    context.facts.rollout.rules.awaitsAnalysis || context.input.node.analysis?.isVerifying === true
+    context.facts.rollout.rules.awaitsAnalysis ||
+    context.input.node.analysis?.isRunningVerifyCommand === true
   const isSkipped = state === 'measuring' && !isAwaited
   const hasNoData = state === null || state === 'not-measured' || isSkipped
   return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'

@@ -22,7 +22,7 @@ import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/c
 import { networkRules } from '../../evidence/modes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { responsibilitiesOf } from './responsibility.ts'
-import { isAccepted } from '../state/accepted-failures.ts'
+import { isWaived } from '../state/accepted-failures.ts'
 
 /**
  * A node may miss its turn only because its group made it wait. It stays ahead of the nodes with the
@@ -65,7 +65,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   let tries = 0
   for (const reporter of reporters) {
     const state = stateOf(context, run, reporter)
-    const isExcused = isAccepted(input, facts, reporter)
+    const isExcused = isWaived(input, facts, reporter)
     // A node that has passed its retry keeps reporting, so its failure cannot be dated.
     const isOvercome =
       hasSucceeded(reporter) && !networkRules(input.pool).reportsCanHalt && facts.widenTo > 0

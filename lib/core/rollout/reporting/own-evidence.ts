@@ -446,7 +446,7 @@ function dueSuccessReport(
   // No failure can follow the last report, so that waits until none could halt the rollout.
   const watchedMs = 4 * analysisSettings(context.facts.rollout.policy).watchMs
   const isTooEarly = passed === reportSeq.last && !context.wakeup.reached(sinceMs + watchedMs)
-  const isEarly = outcome === 'measured' || hasFollowed(context, sinceMs)
+  const isEarly = outcome === 'measured' || wasObservedLongEnough(context, sinceMs)
   const reached = reachedSeq(context, isTooEarly ? reportSeq.watch : passed, isEarly)
   if (reached === 0) return null
   const verdict = canaryVerdictOn(context)
@@ -473,7 +473,7 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
 }
 
 /** Whether a node that has nothing to measure has been observed for long enough. */
-function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
+function wasObservedLongEnough(context: RolloutContext, sinceMs: number): boolean {
   const { rules } = context.facts.rollout
   if (rules.earlySuccessBy === 'handover') {
     const { pool, node, nowMs } = context.input

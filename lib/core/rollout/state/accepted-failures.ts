@@ -28,7 +28,7 @@ export function acceptanceMs({ widenedMs }: ReleaseFacts): number {
 }
 
 /** Whether a `widen` covers the node's latest report. `widen --all` covers later reports too. */
-export function isAccepted(input: MembersInput, facts: ReleaseFacts, node: Reporter): boolean {
+export function isWaived(input: MembersInput, facts: ReleaseFacts, node: Reporter): boolean {
   const { pool, trustState, nowMs } = input
   if (facts.widenTo === 0 || networkRules(pool).reportsCanHalt) return false
   if (isWidenedToAll(trustState, facts.id)) return true
@@ -44,5 +44,5 @@ export function failedCanaries({ pool }: MembersInput, { hex }: ReleaseFacts): r
 }
 
 export function unacceptedFailures(input: MembersInput, facts: ReleaseFacts): readonly Reporter[] {
-  return failedCanaries(input, facts).filter((node) => !isAccepted(input, facts, node))
+  return failedCanaries(input, facts).filter((node) => !isWaived(input, facts, node))
 }

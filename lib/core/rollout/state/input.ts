@@ -169,7 +169,7 @@ export interface NodeFacts {
     /** No node had succeeded when it began. */
     readonly isFirstNode?: boolean
     /** The release's `verify` command has yet to end. */
-    readonly isVerifying?: boolean
+    readonly isRunningVerifyCommand?: boolean
   } | null
   /** Whether the running version has been measured enough for a policy's analysis. */
   readonly hasBaseline?: (policy: Policy) => boolean

@@ -44,7 +44,7 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
       policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
     isFirstNode: analysis.isFirstNode,
     isRising: isRising(analysis),
-    isVerifying: awaitsVerification(analysis) || delaysHotfix(analysis)
+    isRunningVerifyCommand: awaitsVerification(analysis) || delaysHotfix(analysis)
   }
   if (policy === undefined || findRollback(trustState, attempt.release) === null) return facts
   const state = analysis.state === 'regressed' ? 'not-measured' : analysis.state

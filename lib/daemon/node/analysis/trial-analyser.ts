@@ -1,6 +1,6 @@
 import type { ReportedFailure } from '../../../core/records/failure-report.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
-import type { Question } from '../../../core/rollout/analysis/analysis.ts'
+import type { BlockingFinding } from '../../../core/rollout/analysis/analysis.ts'
 import { afterRollback } from '../../../core/rollout/analysis/attribution.ts'
 import {
   emptyCanary,
@@ -62,7 +62,7 @@ export class TrialAnalyser {
     this.#traffic = traffic
   }
 
-  get question(): Question | null {
+  get question(): BlockingFinding | null {
     return this.#running?.attempt.analysis.question ?? null
   }
 

@@ -468,7 +468,7 @@ export class StopController {
     if (pointer === null) return null
     const app = this.#isStopping ? 'switching' : appState(state)
     const passing = this.#health.isSettling(this.#limit) ? 'starting' : 'serving'
-    // Members whose further processes all fail must still be able to take turns with a fix.
+    // Members whose workers and scheduled jobs all fail must still be able to take turns with a fix.
     const isDegraded = this.#want === null && isFailing(versionHealth(state).status)
     const probed = isDegraded || this.#deps.port.hasFailedProbe() ? 'failing' : passing
     return {

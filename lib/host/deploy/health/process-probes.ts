@@ -20,7 +20,7 @@ interface Probing {
   monitor: HealthMonitor | null
 }
 
-/** Runs the probes of further processes, one for each instance. */
+/** Runs the probes of workers and scheduled jobs, one for each instance. */
 export class ProcessProbes {
   readonly #deps: ProcessProbesDeps
   readonly #byId = new Map<number, Probing>()

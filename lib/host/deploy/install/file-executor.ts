@@ -81,7 +81,7 @@ export interface FileExecutorOptions {
   readonly renews?: () => boolean
   /** Whether the launcher lacks `anyEnvironment`; false by default. */
   readonly isLauncherOld?: () => boolean
-  /** Whether the launcher runs further processes; true by default. */
+  /** Whether the launcher runs workers and scheduled jobs; true by default. */
   readonly runsProcesses?: () => boolean
   /** Whether the launcher has `stopSettings`; true by default. */
   readonly knowsStopSettings?: () => boolean
@@ -326,7 +326,7 @@ export class FileExecutor {
   async #needsRestart(spec: RunSpec, from: string): Promise<boolean> {
     const { release, level } = spec
     if (this.#options.runners.of(spec).program?.restartsForParams === true) return true
-    // Further processes have no control stream.
+    // Workers and scheduled jobs have no control stream.
     if (spec.processes !== undefined) return true
     const { kind } = this.#expected(release)
     if (kind !== 'params' || level < 2 || this.#options.renews?.() !== true) return true

@@ -75,7 +75,7 @@ export type RunnerCheck = (
 /** A release in a slot of the launcher. */
 export interface RunningApp extends Installation {
   readonly slot: SlotName
-  /** Names the container of a further process. That of the main process has the slot's name. */
+  /** Names the container of a worker or scheduled job. The main one has the slot's name. */
   readonly container?: string | undefined
   /** Of the process that the launcher spawned. */
   readonly pid: number | null

@@ -32,7 +32,7 @@ export function checkOlderLauncher(app: Installation): void {
   if (feature !== null) refuseOlderLauncher(feature)
 }
 
-/** Throws `HELD` for a start whose further processes a launcher before 0.20.0 would leave out. */
+/** Throws `HELD` if a launcher before 0.20.0 would leave out the workers and scheduled jobs. */
 export function checkWithoutProcesses({ spec }: Installation): void {
   if (selectedProcesses(spec).length > 0) refuseOlderLauncher('"processes"')
 }

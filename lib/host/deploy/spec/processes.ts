@@ -1,4 +1,4 @@
-/** The part of a run spec that concerns a release's further processes. */
+/** The part of a run spec that concerns a release's workers and scheduled jobs. */
 import { isDeepStrictEqual } from 'node:util'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
@@ -94,12 +94,12 @@ export function lostProcess(before: RunSpec, after: RunSpec): string | null {
   return old.find((one) => unknown.includes(one.name) && (isIdle || isRenamed(one)))?.name ?? null
 }
 
-/** The further processes that this server may run. */
+/** The workers and scheduled jobs that this server may run. */
 export function selectedProcesses(spec: RunSpec): readonly ProcessSpec[] {
   return (spec.processes ?? []).filter(({ name }) => isSelected(spec, name))
 }
 
-/** The run spec that one further process would have as an app of its own. */
+/** The run spec that one worker or scheduled job would have as an app of its own. */
 export function specOfProcess(spec: RunSpec, own: ProcessSpec): RunSpec {
   const { name, argv, runnerSettings, env, signal, limits } = own
   const literalEnv = spec.literalEnv?.filter((key) => !Object.hasOwn(env, key)) ?? []

@@ -66,7 +66,7 @@ const furtherProcess = json.struct({
   limits
 })
 
-/** A further process of a release. */
+/** A worker or scheduled job of a release. */
 export type ProcessSpec = json.Infer<typeof furtherProcess>
 
 const stored = json.struct({

@@ -18,7 +18,7 @@ interface ProcessMonitorDeps extends ProcessHealthDeps {
 }
 
 /**
- * Follows the further processes, which the launcher runs and restarts. It asks instead of receiving
+ * Follows the workers and scheduled jobs, which the launcher runs and restarts. It asks instead of receiving
  * events, which an older daemon could not read, and only while the release has such processes.
  */
 export class ProcessMonitor {

@@ -20,7 +20,7 @@ export interface InstanceOptions extends Omit<RunOptions, 'stop' | 'onStarted' |
   readonly dueMs: number | null
 }
 
-/** Keeps one instance of a further process running until it is stopped. */
+/** Keeps one instance of a worker or scheduled job running until it is stopped. */
 export class ProcessInstance {
   readonly options: InstanceOptions
   /** Resolves once nothing of it runs, or will run again. */

@@ -1,4 +1,4 @@
-/** Starts one further process, and cleans up after it. */
+/** Starts one worker or scheduled job, and cleans up after it. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../../core/base/errors.ts'
 import { logPrefix } from '../../../core/records/ota-json/process-names.ts'
@@ -14,7 +14,7 @@ import type { ProcessExit, ProcessOrder } from '../types.ts'
 import { PrefixedLines } from './prefixed-lines.ts'
 import { followCommand } from './running-command.ts'
 
-/** What further processes need from the launcher. */
+/** What workers and scheduled jobs need from the launcher. */
 export interface ProcessHost {
   readonly pids: string
   readonly confinement: Pick<Confinement, 'confine' | 'oom' | 'sweep'>

@@ -18,7 +18,7 @@ const backgroundRunsMax = 16
 const leftoverNote =
   'this run failed while background tasks of an earlier run were running; if they are in its way, end them in the job, or give the process a timeout'
 
-/** The further processes of what was last started in a slot. */
+/** The workers and scheduled jobs of what was last started in a slot. */
 interface Version {
   readonly slot: SlotName
   readonly release: string
@@ -28,7 +28,7 @@ interface Version {
 }
 
 /**
- * Runs the further processes of the routed slot, once the daemon has found that slot healthy. They
+ * Runs the workers and scheduled jobs of the routed slot, once the daemon has found that slot healthy. They
  * belong to no slot, so a handover need not wait for an old worker to finish its job.
  */
 export class ProcessSet {

@@ -1,4 +1,4 @@
-/** Follows a further process and what it starts, on the host or in a container. */
+/** Follows a worker or scheduled job and what it starts, on the host or in a container. */
 import type { Socket } from 'node:net'
 import { noop } from '../../../core/base/noop.ts'
 import { signalNumber } from '../../container/signals.ts'

@@ -60,7 +60,7 @@ test('events received during startup are handled in order', async (t) => {
     daemon = socket
     let hasExited = false
     onLines(socket, ({ id, do: command }) => {
-      // Like a launcher that cannot run further processes.
+      // Like a launcher that cannot run workers and scheduled jobs.
       sendLine(socket, { id, ok: command !== 'processes', ...viewOf('r', port) })
       if (hasExited) return
       hasExited = true

@@ -1,6 +1,6 @@
 /** Gives each window to the declared checks, and their facts to the table of blame. */
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
-import { isAccepted, regress, type Analysis } from '../analysis.ts'
+import { hasPassed, regress, type Analysis } from '../analysis.ts'
 import { applyBlame, attribute, attributeWithoutRollback, type Recovery } from '../attribution.ts'
 import {
   type Observation,
@@ -97,7 +97,7 @@ export function questionsOf(analysis: Analysis): Questions {
 
 /** All nodes are watched at once, and a slow chain is usually in a pause, so the watch asks seldom. */
 function watchedEveryMs(analysis: Analysis, progress: readonly ProgressCheck[]): number | null {
-  const isWatched = isAccepted(analysis) && (analysis.watchMs > 0 || hasOpenPause(analysis))
+  const isWatched = hasPassed(analysis) && (analysis.watchMs > 0 || hasOpenPause(analysis))
   return isWatched ? (progress.find(needsAnswers)?.graceMs ?? null) : null
 }
 
@@ -193,7 +193,7 @@ function hasRegressed(
 ): boolean {
   const { state, name, bad, unpassedMs, graceMs } = check
   // The whole fleet is watched at once, so only a difference from other nodes is a finding.
-  if (isAccepted(analysis) && analysis.declared?.unconfirmed === null)
+  if (hasPassed(analysis) && analysis.declared?.unconfirmed === null)
     return state === 'failed' && sharedTrend(trends ?? [], name, bad) !== null
   if (state !== 'shared') return state === 'failed'
   const isBelieved = areTrusted || unpassedMs < (analysis.isFirstNode ? periodMs : graceMs)

@@ -95,7 +95,7 @@ export async function createContainerSpec(
   }
 }
 
-/** A further process gets a container of its own. Only an isolated one needs a network too. */
+/** A worker or scheduled job gets a container of its own. Only an isolated one needs a network too. */
 function containerProcess(
   spec: ProcessSpec,
   ota: OtaJson,
