@@ -97,6 +97,78 @@ for (const [name, [world, rollbacks]] of Object.entries(good)) {
   })
 }
 
+/** A reading that takes the next of `values` every four minutes, and the last from five minutes before the release. */
+const stepping = (...values: readonly number[]): World => ({
+  keys: metric(),
+  reading: (_, ms) =>
+    values.at(Math.min(-1, Math.floor((ms + MINUTE) / (4 * MINUTE)))) ?? values[0]!
+})
+const events = (...minutes: readonly number[]): World => ({
+  keys: counter(),
+  reading: (_, ms) => (minutes.includes(ms / MINUTE) ? 0.1 : 0)
+})
+
+/** The longest time of the rollout in minutes, and the first node's result. */
+const noHeights: Readonly<Record<string, readonly [World, number, string]>> = {
+  'a level that has risen once': [stepping(500, 501), 5, 'passed'],
+  'a level that has risen twice': [stepping(500, 501, 502), 5, 'passed'],
+  'a level that the release lowers a little': [
+    { keys: metric(), reading: (node, ms) => (node.isNew ? 498 : ms < -5 * MINUTE ? 500 : 501) },
+    5,
+    'passed'
+  ],
+  'a constant 50,000': [stepping(50_000), 5, 'passed'],
+  'a level of 50,000 that has risen once': [stepping(50_000, 50_001), 5, 'passed'],
+  'a constant that may be a height': [stepping(5e6), 11, 'not-measured'],
+  'such a level that has risen twice': [stepping(5e6, 5e6 + 1, 5e6 + 2), 19, 'not-measured'],
+  'a counter with one event': [events(-5), 11, 'not-measured'],
+  'a counter with two events': [events(-9, -5), 19, 'not-measured']
+}
+
+for (const [name, [world, minutes, state]] of Object.entries(noHeights)) {
+  test(`no long wait for ${name}`, async (t) => {
+    const fleet = fleetOf(world)
+    t.is(await fleet.rollOut(), 'completed')
+    t.ok(fleet.ms <= minutes * MINUTE, `${fleet.ms / MINUTE} min`)
+    await fleet.run(20 * MINUTE)
+    const { canary, rollbacks } = fleet
+    t.alike([canary.analysis?.state, rollbacks, problemOf(canary)], [state, 0, ''], canary.text)
+  })
+}
+
+test('no long wait for a counter that rises every hour', async (t) => {
+  const fleet = fleetOf({ ...events(-200, -140, -80, -20), members: 1 })
+  fleet.ms = -4 * HOUR
+  await fleet.run(226 * MINUTE)
+  t.alike([await fleet.rollOut(), fleet.ms <= 8 * MINUTE], ['completed', true])
+})
+
+test('a height with a short record is halted if the others rise without it', async (t) => {
+  for (const [first, isGauge] of [
+    [500, true],
+    [2e6, true],
+    [0, false]
+  ] as const) {
+    const heights = new Map<number, number>()
+    const reading = ({ index, isNew }: Member, ms: number): number => {
+      const before = heights.get(index) ?? first
+      const height = isNew ? before : first + Math.floor((ms + 19 * MINUTE) / (10 * MINUTE))
+      heights.set(index, height)
+      return isGauge ? height : height - before
+    }
+    const fleet = fleetOf({ keys: isGauge ? metric() : counter(), reading })
+    await fleet.rollOut(1)
+    await fleet.run(2 * HOUR)
+    t.is(fleet.canary.analysis?.state, 'failed', fleet.canary.text)
+    if (first !== 500) t.absent(fleet.canary.hasPassed)
+  }
+})
+
+test('a large constant that the release loses is a regression', async (t) => {
+  const fleet = fleetOf({ keys: metric(), reading: ({ isNew }) => (isNew ? 0 : 5e6) })
+  t.alike([await fleet.rollOut(), fleet.upgraded, fleet.ms < 20 * MINUTE], ['halted', 1, true])
+})
+
 test('a stall in the watch is a regression while other nodes advance', async (t) => {
   const fleet = fleetOf(blocks(12, { follows: ({ isNew }, ms) => !isNew || ms < 20 * MINUTE }))
   await fleet.rollOut(1)

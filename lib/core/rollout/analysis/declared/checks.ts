@@ -228,16 +228,22 @@ export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean
   )
 }
 
+/** Like a reading without a steady baseline, it does not keep the others from giving a pass. */
+function isRareCounter({ isGauge, usual, state }: ProgressCheck): boolean {
+  return !isGauge && usual.kind === 'unproven' && state === 'unknown'
+}
+
 /**
  * The directions of the readings that have passed, if all have. A reading that is always zero shows no
  * work, and nor do those that are left after a removal.
  */
 function passedReadings({ readings, progress, removed }: DeclaredChecks): readonly Direction[] {
-  if (removed.length > 0 || [...readings, ...progress].some(({ state }) => state !== 'passed'))
+  const counted = progress.filter((check) => !isRareCounter(check))
+  if (removed.length > 0 || [...readings, ...counted].some(({ state }) => state !== 'passed'))
     return []
   return [
     ...readings.filter(({ usual }) => usual !== 0).map(({ bad }) => bad),
-    ...progress.filter(({ hasRisen }) => hasRisen).map(() => 'down' as const)
+    ...counted.filter(({ hasRisen }) => hasRisen).map(() => 'down' as const)
   ]
 }
 

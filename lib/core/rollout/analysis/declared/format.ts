@@ -37,7 +37,7 @@ const progress: json.Format<ProgressCheck> = json.struct({
   name: json.string,
   isGauge: json.boolean,
   usual: json.struct({
-    kind: json.oneOf('rising', 'large', 'constant'),
+    kind: json.oneOf('rising', 'unproven', 'constant'),
     gapMs: json.number,
     gaps: json.count,
     longestPauseMs: json.number

@@ -256,7 +256,8 @@ const resultsWorstFirst: readonly Result[] = [
 /** The result of the check behind `signal`. A reading with two checks must pass both. */
 function resultOf({ peers, readings, progress }: DeclaredChecks, signal: string | null): Result {
   if (signal === peerSignal) return peers?.state ?? 'untested'
-  const checks = [...readings, ...progress].filter((check) => signalOf(check) === signal)
+  const rising = progress.filter(({ usual }) => usual.kind !== 'unproven')
+  const checks = [...readings, ...rising].filter((check) => signalOf(check) === signal)
   return (
     resultsWorstFirst.find((result) => checks.some(({ state }) => state === result)) ?? 'untested'
   )

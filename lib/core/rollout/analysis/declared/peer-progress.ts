@@ -27,6 +27,8 @@ export interface OtherNodes {
   readonly value: number | null
   /** Whether each has a value of its own, as with a total since the start. */
   readonly haveOwnValues: boolean
+  /** Whether most of them have risen since this node last did, on either version. */
+  readonly haveRisen: boolean
   /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
   readonly haveAdvanced: boolean
   /** Whether most of them have not risen for most of this node's pause. */
@@ -74,9 +76,11 @@ export function compareProgress(
   const controls = all.filter(({ isControl }) => isControl)
   const nodes = controls.length >= answersNeeded ? controls : all
   const value = agreedValue(nodes)
+  // Rare scrapes make the span longer, and delay each node's notice of a rise.
+  const delayMs = Math.max(toleranceMs, spanMs)
+  const risen = nodes.filter(({ agesMs: [lastMs = Infinity] }) => lastMs < wholePauseMs - delayMs)
   const advanced = nodes.filter(({ agesMs }) => {
-    // Rare scrapes make the span longer, and delay each node's notice of a rise.
-    const missed = agesMs.filter((ms) => ms < pauseMs - Math.max(toleranceMs, spanMs))
+    const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
     return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
   })
   const still = nodes.filter(
@@ -90,6 +94,7 @@ export function compareProgress(
     areIndependent: chance === Infinity && nodes.length >= answersNeeded,
     value,
     haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
+    haveRisen: isMajority(risen, nodes),
     haveAdvanced: isMajority(advanced, nodes),
     standStill: 2 * still.length > nodes.length
   }

@@ -8,7 +8,13 @@ import { changeOf, risesOf, type Movement } from './movement.ts'
 import { compareProgress, type OtherNodes, type ProgressAnswer } from './peer-progress.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
 import { meanOf } from './usual-readings.ts'
-import { countMax, pauseLimitMs, usualProgress, type UsualProgress } from './usual-progress.ts'
+import {
+  countMax,
+  pauseLimitMs,
+  slowestGapMs,
+  usualProgress,
+  type UsualProgress
+} from './usual-progress.ts'
 
 /**
  * - `pending`: it has yet to rise after the node caught up, or is in a pause.
@@ -114,6 +120,7 @@ export function beginProgress(
 
 /** A pause of this length is far longer than any before. */
 function standstillMs({ usual, graceMs }: Pick<ProgressCheck, 'usual' | 'graceMs'>): number {
+  if (usual.kind !== 'rising') return Infinity
   return Math.max(graceMs, pauseLimitMs(usual, falseAlarmOneIn.firstRise))
 }
 
@@ -178,7 +185,7 @@ function withOthers(
   const { value, pauseMs, ageMs, spanMs, graceMs } = before
   const hasRestartedLow = value !== null && value < before.oldValue / 2
   const isTotal = before.isTotal || (hasRestartedLow && others?.haveOwnValues === true)
-  const othersValue = isTotal ? null : others === null ? before.othersValue : others.value
+  const othersValue = isTotal ? null : valueToReach(before, others)
   const isBelow = value !== null && othersValue !== null && changeOf(value, othersValue) > 0
   const started = before.lag ?? { forMs: -durationMs, own: value ?? 0, others: othersValue ?? 0 }
   const lag = isBelow ? { ...started, forMs: started.forMs + durationMs } : null
@@ -191,10 +198,18 @@ function withOthers(
   const check = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
   return {
     ...check,
+    ...(isBehind && { usual: { ...before.usual, kind: 'rising' as const } }),
     hadStopped: before.hadStopped && !isPauseShared,
     slowestMs: Math.max(before.slowestMs, lag?.forMs ?? (isPauseShared ? 0 : pauseMs)),
     ...(isLagging(check) && !before.hasRisen && { catchUpMs: ageMs + spanMs })
   }
+}
+
+/** A gauge that may be a level can differ from node to node, so only a rise of the others starts a lag. */
+function valueToReach(check: ProgressCheck, others: OtherNodes | null): number | null {
+  if (others === null) return check.othersValue
+  const isCompared = check.usual.kind === 'rising' || check.lag !== null || others.haveRisen
+  return isCompared ? others.value : null
 }
 
 /** A shorter lag is the time that a block takes to reach all nodes. */
@@ -213,7 +228,7 @@ function stateOf(
   if (usual.kind === 'constant' && lag === null) return 'passed'
   if (hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
   if (check.isPauseShared && wholePauseMs(check) >= standstillMs(check)) return 'shared'
-  const isOver = check.state === 'unknown' || check.ageMs >= waitMs(check, others, settings)
+  const isOver = check.state === 'unknown' || hasWaited(check, others, window, settings)
   return isOver && !(check.isBehind && !check.hadStopped && pauseMs > 0) ? 'unknown' : 'pending'
 }
 
@@ -233,18 +248,35 @@ function hasStalled(
   return usual.kind === 'rising' && pauseMs >= Math.max(graceMs, pauseLimitMs(usual, oneIn))
 }
 
+function hasWaited(
+  check: ProgressCheck,
+  others: OtherNodes | null,
+  { isFirstNode }: ProgressWindow,
+  settings: AnalysisSettings
+): boolean {
+  const { usual, ageMs, pauseMs, spanMs, graceMs, lag } = check
+  if (usual.kind === 'rising' || lag !== null || (!check.isGauge && others?.haveRisen === true)) {
+    // The old version's pause counts too, so that each step of a rollout does not repeat the wait.
+    const waitedMs = others?.standStill === true ? Math.max(ageMs, wholePauseMs(check)) : ageMs
+    return ageMs >= graceMs && waitedMs >= waitMs(check, others, settings)
+  }
+  // Nothing says that it will rise again, so only the first node gives it time.
+  const isRepeated = usual.gaps > 1 && usual.gapMs <= slowestGapMs
+  const firstNodeMs = isRepeated ? settings.periodMs : graceMs
+  return pauseMs >= (isFirstNode ? firstNodeMs : spanMs) || ageMs >= settings.periodMs + graceMs
+}
+
 /** How long the node waits for a rise. A reading that follows the node's own demand may not get one. */
 function waitMs(
   check: ProgressCheck,
   others: OtherNodes | null,
   { periodMs, extendedMs }: AnalysisSettings
 ): number {
-  const { usual, isGauge, isTotal, hadStopped, graceMs, pauseMs, lag } = check
+  const { isGauge, isTotal, hadStopped, graceMs, pauseMs, lag } = check
   if (hadStopped) return graceMs
   const isCatchingUp = lag !== null && pauseMs === 0
   const followsDemand = isTotal || (!isGauge && others?.areIndependent === true)
-  const isShort = isCatchingUp || followsDemand || (usual.kind !== 'rising' && lag === null)
-  if (isShort) return Math.max(graceMs, periodMs)
+  if (isCatchingUp || followsDemand) return Math.max(graceMs, periodMs)
   // A chain will go on, so only a standstill ends the wait early.
   return Math.max(graceMs, (others?.areInStep === true ? 2 : 1) * extendedMs)
 }

@@ -8,11 +8,11 @@ import { meansOf } from './usual-readings.ts'
 
 export interface UsualProgress {
   /**
-   * - `rising`: it has only ever risen.
-   * - `large`: a gauge that has not moved in a short record, and is probably a height.
-   * - `constant`: the same with a value that a level, such as a count of peers, can also have.
+   * - `rising`: it has only ever risen, and often enough to wait for the next rise.
+   * - `unproven`: it may be a height, but has risen too seldom to tell. It gives no pass without a rise.
+   * - `constant`: a gauge that has hardly moved, with a value that a level can also have.
    */
-  readonly kind: 'rising' | 'large' | 'constant'
+  readonly kind: 'rising' | 'unproven' | 'constant'
   /** The mean time between two rises, and the number of gaps behind that mean. */
   readonly gapMs: number
   readonly gaps: number
@@ -21,11 +21,15 @@ export interface UsualProgress {
 
 /** A count of peers also rises after a start, but rarely beyond the first value, and never beyond the second. */
 export const countMax = { usual: 100, ever: 10_000 }
-/** So many rises show progress in a gauge up to the usual count, and in one above that. */
-const risesNeeded = { small: 6, larger: 12 }
+/** So many rises show progress: in a counter or a large gauge, in a smaller gauge, and in one that has settled. */
+const risesNeeded = { large: 3, small: 6, settled: 12 }
+/** No rollout waits for a reading that rises less often than this. */
+export const slowestGapMs = 30 * MINUTE
+/** Chains with slow blocks are higher than this, and most levels are lower. */
+const slowChainMin = 100_000
 /** A count of peers has settled after a pause of this length. */
 const settledMs = 30 * MINUTE
-/** A gauge that has not moved for this long is a level. */
+/** A gauge that has hardly moved in a record of this length is a level. */
 const constantMs = 3 * HOUR
 /** A pause is unusual only beyond this multiple of the longest one. */
 const pauseSlack = 3
@@ -38,28 +42,32 @@ export function usualProgress(
   blocks: readonly Sample[]
 ): UsualProgress | null {
   const rises = risesOf(movement, isGauge)
-  const kind = rises && (isGauge ? gaugeKind(movement, rises) : counterKind(rises))
-  if (rises === null || kind === null) return null
+  if (rises === null) return null
   const { list, longestPauseMs } = rises
   const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
+  const found = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
+  if (found === null) return null
+  const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
   const gapMs = Math.min(meanMs, gapFromRegularity(meansOf(blocks, name), isGauge))
   return { kind, gapMs, gaps: list.length, longestPauseMs }
 }
 
-function counterKind({ list }: Rises): 'rising' | null {
-  return list.length > 0 ? 'rising' : null
+function counterKind({ list }: Rises): UsualProgress['kind'] | null {
+  if (list.length === 0) return null
+  return list.length >= risesNeeded.large ? 'rising' : 'unproven'
 }
 
 function gaugeKind(
   { value, fromMs, seenMs }: Movement,
   { list, pauseMs }: Rises
 ): UsualProgress['kind'] | null {
-  const isMoving = pauseMs < settledMs
-  if (value <= countMax.usual) return isMoving && list.length >= risesNeeded.small ? 'rising' : null
-  const isLarge = value >= countMax.ever
-  if (list.length >= (isMoving || isLarge ? 1 : risesNeeded.larger)) return 'rising'
+  const [rises, isMoving, isLarge] = [list.length, pauseMs < settledMs, value >= countMax.ever]
+  if (isMoving && rises >= risesNeeded.small) return 'rising'
+  if (value <= countMax.usual) return null
+  if (rises >= (isLarge ? risesNeeded.large : risesNeeded.settled)) return 'rising'
+  if (isMoving && rises >= risesNeeded.large) return 'unproven'
   if (seenMs - fromMs >= constantMs) return null
-  return isLarge ? 'large' : 'constant'
+  return value >= slowChainMin ? 'unproven' : 'constant'
 }
 
 /**
