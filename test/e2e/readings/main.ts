@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import sodium from 'sodium-native'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { PeerFleet } from '../../support/daemon/peer-fleet.ts'
 import {
   chain,
@@ -23,11 +24,14 @@ const qualities: readonly Quality[] = ['good', 'stalls', 'stalls-later']
 /** Shares of the runs. */
 const targets = { rolledBack: 0.02, notHalted: 0.05 }
 
+const gapsS = [2, 12, 150, 600]
+const standstillCell = 'standstill'
+
 type Cell = (quality: Quality, seed: number) => Model
 
 const cells = new Map<string, Cell>([
   ...(['gauge', 'counter'] as const).flatMap((as) =>
-    [2, 12, 150, 600].map((seconds): [string, Cell] => [
+    gapsS.map((seconds): [string, Cell] => [
       `${as}-${seconds}s`,
       (quality, seed) => chain({ meanGapMs: seconds * SECOND, as, quality }, seed)
     ])
@@ -35,8 +39,18 @@ const cells = new Map<string, Cell>([
   ...[60, 200, 600, 3_000].map((perHour): [string, Cell] => [
     `downloads-${perHour}/h`,
     (quality, seed) => downloads(perHour, quality, seed)
-  ])
+  ]),
+  [standstillCell, (_, seed) => stoppingChain(seed)]
 ])
+
+/** A good release of a chain that stops on all nodes, during the rollout or the hour after it. */
+function stoppingChain(seed: number): Model {
+  const random = new SeededRandom(seed)
+  const meanGapMs = gapsS[Math.floor(random.next() * gapsS.length)]! * SECOND
+  const as = random.next() < 0.5 ? 'gauge' : 'counter'
+  const stopMs = random.next() * HOUR - 5 * MINUTE
+  return chain({ meanGapMs, as, quality: 'good', isHalted: (ms) => ms > stopMs }, seed)
+}
 
 interface Outcome {
   readonly isHalted: boolean
@@ -130,7 +144,7 @@ if (flags.help || !(runs >= 1) || !Number.isInteger(first) || chosen.length === 
 }
 skipEncryption()
 for (const [name, cell] of chosen) {
-  for (const quality of qualities) {
+  for (const quality of name === standstillCell ? qualities.slice(0, 1) : qualities) {
     const outcomes: Outcome[] = []
     for (let seed = first; seed < first + runs; seed++) {
       const outcome = await play(cell, quality, seed, flags.open)

@@ -169,6 +169,32 @@ test('a large constant that the release loses is a regression', async (t) => {
   t.alike([await fleet.rollOut(), fleet.upgraded, fleet.ms < 20 * MINUTE], ['halted', 1, true])
 })
 
+/** Each node needs from 10 to 20 minutes to find its peers after any start. */
+const hasPeers = ({ index, uptimeMs }: Member): boolean =>
+  uptimeMs > (10 + ((5 * index) % 11)) * MINUTE
+const slowPeers: Readonly<Record<string, World>> = {
+  'count of peers': { keys: metric(), reading: (node) => (hasPeers(node) ? 50 : 2) },
+  height: blocks(12, { follows: hasPeers }),
+  'counter of blocks': blocks(12, { as: 'counter', follows: hasPeers })
+}
+
+for (const [name, world] of Object.entries(slowPeers)) {
+  test(`only the first node rolls back if a ${name} recovers slowly after any start`, async (t) => {
+    const fleet = fleetOf({ ...world, members: 4 })
+    t.is(await fleet.rollOut(), 'completed')
+    const results = fleet.members.map(
+      ({ analysis, rollbacks }) => `${analysis?.state} ${rollbacks}`
+    )
+    t.alike(results, ['passed 1', 'passed 0', 'passed 0', 'passed 0'])
+  })
+}
+
+test('a slow start on the first node excuses no stall on a later one', async (t) => {
+  const follows = (node: Member): boolean => hasPeers(node) && !(node.isNew && node.index === 1)
+  const fleet = fleetOf(blocks(12, { follows }))
+  t.alike([await fleet.rollOut(), fleet.members[1]!.hasPassed], ['halted', false])
+})
+
 test('a stall in the watch is a regression while other nodes advance', async (t) => {
   const fleet = fleetOf(blocks(12, { follows: ({ isNew }, ms) => !isNew || ms < 20 * MINUTE }))
   await fleet.rollOut(1)
@@ -182,6 +208,8 @@ test('a standstill of all nodes is a problem until it ends, and switches no vers
   const worlds: readonly (readonly [Chain, Partial<World>, number])[] = [
     [{}, {}, -10 * MINUTE],
     [{ as: 'counter' }, {}, 0],
+    [{}, {}, 21 * MINUTE],
+    [{ as: 'counter' }, {}, 30 * MINUTE],
     [{}, { isOpen: true }, 15 * MINUTE],
     [{}, { members: 4, claims: lying(3, 'ahead') }, 0]
   ]

@@ -66,6 +66,8 @@ const progress = struct({
   kind: within(u8, { min: progressKind, max: progressKind }),
   /** 1 if the node runs another release than the one in the request. */
   isControl: within(u8, { min: 0, max: 1 }),
+  /** If it has accepted that release: the seconds that its slowest reading needed after the start. Else 0. */
+  startS: uint,
   readings: inOrder(
     readingsMax,
     struct({

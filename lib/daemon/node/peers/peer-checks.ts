@@ -6,10 +6,12 @@ import { networkRules, planRules } from '../../../core/evidence/modes.ts'
 import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
+import { hasPassed } from '../../../core/rollout/analysis/analysis.ts'
 import {
   declarationOf,
   declaredReadings,
   peerSignal,
+  slowestStartMs,
   type CheckFault,
   type Declaration
 } from '../../../core/rollout/analysis/declared/checks.ts'
@@ -275,13 +277,15 @@ export class PeerChecks {
   /** A node answers in any state, so that a standstill of all nodes is seen as one. */
   async #progress(release: string): Promise<ProgressReply | null> {
     const { clock, store } = this.#deps
-    const { movements = noMovements } = store.canary
+    const { movements = noMovements, attempt } = store.canary
     const running = [...movements.values()].toSorted((a, b) => b.seenMs - a.seenMs)[0]?.release
     const [own, tried] = [this.#admitted(running ?? null), this.#admitted(release)]
     if (running === undefined || own === undefined || own.channel !== tried?.channel) return null
     const declared = declaredReadings(await this.#declaredBy(running))
+    const isJudged = attempt?.release === release && hasPassed(attempt.analysis)
     return progressReply(declared, movements, {
       isControl: running !== release,
+      startMs: isJudged ? slowestStartMs(attempt.analysis.declared) : 0,
       nowMs: clock.wallMs()
     })
   }

@@ -19,7 +19,11 @@ const overdueMs = 90 * SECOND
 export function progressReply(
   declared: readonly DeclaredReading[],
   movements: Movements,
-  { isControl, nowMs }: { readonly isControl: boolean; readonly nowMs: number }
+  {
+    isControl,
+    startMs,
+    nowMs
+  }: Pick<ProgressAnswer, 'isControl' | 'startMs'> & { readonly nowMs: number }
 ): ProgressReply | null {
   const rises = Math.min(progressLimits.rises, progressLimits.risesInAll / declared.length)
   const readings = declared.flatMap(({ name, bad, source, intervalMs }) => {
@@ -34,15 +38,22 @@ export function progressReply(
     const value = progress.value === null ? null : String(Number(progress.value.toPrecision(15)))
     return { name, value, agesS }
   })
-  return readings.length === 0 ? null : { kind: progressKind, isControl: +isControl, readings }
+  const startS = Math.min(progressLimits.ageS, Math.round(startMs / SECOND))
+  if (readings.length === 0 && startS === 0) return null
+  return { kind: progressKind, isControl: +isControl, startS, readings }
 }
 
 /** The reply comes from another node, so its numbers are checked and its ages sorted. */
-export function progressAnswer({ isControl, readings }: ProgressReply): ProgressAnswer {
+export function progressAnswer({ isControl, startS, readings }: ProgressReply): ProgressAnswer {
   const entries = readings.map(({ name, value, agesS }) => {
     const agesMs = agesS.map((seconds) => seconds * SECOND).toSorted((a, b) => a - b)
     const isNumber = value !== null && Number.isFinite(Number(value))
     return [name, { value: isNumber ? Number(value) : null, agesMs }] as const
   })
-  return { isControl: isControl === 1, ageMs: 0, readings: new Map(entries) }
+  return {
+    isControl: isControl === 1,
+    startMs: startS * SECOND,
+    ageMs: 0,
+    readings: new Map(entries)
+  }
 }

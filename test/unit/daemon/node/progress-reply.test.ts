@@ -29,13 +29,13 @@ function replyOf(names: readonly string[], { movements }: Canary, nowMs: number)
   const declared = names.map(
     (name) => ({ name, bad: 'down', source: 'gauge', intervalMs: SECOND }) as const
   )
-  return progressReply(declared, movements!, { isControl: true, nowMs })
+  return progressReply(declared, movements!, { isControl: true, startMs: 0, nowMs })
 }
 
 test('the bytes of a progress reply, which older nodes refuse', async (t) => {
   const canary = recorded(['h'], [500, 501, 501, 502], MINUTE)
   const bytes = progressReplyFormat.encode(replyOf(['h'], canary, 3 * MINUTE + 5 * SECOND)!)
-  t.is(toHex(bytes), '0401010168010335303202057d')
+  t.is(toHex(bytes), '040100010168010335303202057d')
   await t.exception(() => peerReplyFormat.decode(bytes))
 })
 
@@ -49,12 +49,12 @@ test('the largest reply fits an answer', (t) => {
   const values = Array.from({ length: 80 }, (_, step) => -1.23456789012345e100 / (1 + step))
   const reply = replyOf(names, recorded(names, values, 9 * MINUTE), 712 * MINUTE)!
   t.is(reply.readings.length, readingsMax)
-  t.ok(progressReplyFormat.encode(reply).byteLength + sealBytes <= 2_048)
+  t.ok(progressReplyFormat.encode({ ...reply, startS: 65_535 }).byteLength + sealBytes <= 2_048)
 })
 
 test("another node's value counts only if it is a finite number", (t) => {
   const readings = ['1e999', 'x', '7'].map((value) => ({ name: value, value, agesS: [9, 2] }))
-  const answer = progressAnswer({ kind: 4, isControl: 0, readings })
+  const answer = progressAnswer({ kind: 4, isControl: 0, startS: 0, readings })
   t.alike(
     [...answer.readings.values()],
     [null, null, 7].map((value) => ({ value, agesMs: [2_000, 9_000] }))

@@ -6,7 +6,13 @@ import type { Sample } from '../sample.ts'
 import type { Movements } from './movement.ts'
 import { beginPeerCheck, type PeerCheck } from './peer-test.ts'
 import { beginProgress, unobserved, wholePauseMs, type ProgressCheck } from './progress-check.ts'
-import { beginReading, unmeasured, type DeclaredReading, type ReadingCheck } from './readings.ts'
+import {
+  beginReading,
+  boundedGraceMs,
+  unmeasured,
+  type DeclaredReading,
+  type ReadingCheck
+} from './readings.ts'
 import type { Direction } from './usual-readings.ts'
 
 export const peerSignal = 'peer test'
@@ -80,10 +86,12 @@ export function declarationOf(
   return { readings, removed, testers: ota.peerTest === undefined ? null : testers }
 }
 
-/** A later attempt gets this multiple of the time that the old version needed after its restart. */
-const restartSlack = 3
-
-/** The same for the time that it needed when it was new itself. */
+/**
+ * A version gets this multiple of the time that an earlier start needed: that of the old version after a
+ * rollback, or that of another node.
+ */
+export const startSlack = 3
+/** The same for the old version's own upgrade, after which a release is more likely to differ. */
 const earlierStartSlack = 2
 /** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
 const steadyGapMs = 1.25 * MINUTE
@@ -103,16 +111,20 @@ export function beginDeclared(
   retried: DeclaredChecks | null,
   settings: AnalysisSettings
 ): DeclaredChecks {
-  const { minWarmUpMs, periodMs } = settings
+  const { minWarmUpMs } = settings
   const graceFor = (slowStartMs: number): number =>
-    Math.max((retried === null ? 1 : 2) * minWarmUpMs, Math.min(2 * periodMs, slowStartMs))
-  const graceMs = graceFor(restartSlack * (retried?.oldVersionMs ?? 0))
+    Math.max((retried === null ? 1 : 2) * minWarmUpMs, boundedGraceMs(slowStartMs, settings))
+  const graceMs = graceFor(startSlack * (retried?.oldVersionMs ?? 0))
   const progress = wanted.flatMap((one) => {
     const before = retried?.progress.find(({ name }) => name === one.name)
     const movement = old.movements.get(one.name)
     const check = beginProgress(one, { movement, blocks: old.blocks }, settings)
-    if (before === undefined) return check ?? []
-    const slowMs = graceFor(restartSlack * before.slowestMs)
+    if (before === undefined) {
+      const earlier = old.checks?.progress.find(({ name }) => name === one.name)
+      const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
+      return check ? { ...check, graceMs: Math.max(check.graceMs, earlierMs) } : []
+    }
+    const slowMs = graceFor(startSlack * before.slowestMs)
     return repeatedProgress(before, { graceMs: slowMs, isTotal: check?.isTotal === true })
   })
   // The old version's history now includes a restart, and perhaps an outage.
@@ -167,6 +179,13 @@ export function withoutMeaninglessLevels(
   return readings.filter(
     ({ name }) => !progress.some((one) => one.name === name && hasNoLevel(one))
   )
+}
+
+/** The longest time that a reading needed after the start, among those that have passed. */
+export function slowestStartMs(declared: DeclaredChecks | null): number {
+  const { readings = [], progress = [] } = declared ?? {}
+  const passed = [...readings, ...progress.filter(({ hasRisen }) => hasRisen)]
+  return Math.max(0, ...passed.map(({ startMs }) => startMs ?? 0))
 }
 
 interface Subject {

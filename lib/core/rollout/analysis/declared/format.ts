@@ -59,7 +59,8 @@ const progress: json.Format<ProgressCheck> = json.struct({
   lag: json.nullable(json.struct({ forMs: json.number, own: json.number, others: json.number })),
   isBehind: json.boolean,
   isPauseShared: json.boolean,
-  slowestMs: json.number
+  slowestMs: json.number,
+  startMs: json.withDefault(json.number, 0)
 })
 
 const rises: json.Format<Rises> = json.struct({

@@ -12,6 +12,7 @@ import {
 import {
   hasOpenPause,
   peerSignal,
+  startSlack,
   withoutMeaninglessLevels,
   type DeclaredChecks,
   type UnreadMetric
@@ -25,6 +26,7 @@ import {
   type ProgressWindow
 } from './progress-check.ts'
 import {
+  boundedGraceMs,
   needsTrends,
   observeReading,
   recentValue,
@@ -55,7 +57,7 @@ export const noAnswers: PeerAnswers = {
 }
 
 /** Its sample is of the version that serves. */
-type DeclaredWindow = PeerAnswers & ReadingWindow
+type DeclaredWindow = PeerAnswers & Omit<ReadingWindow, 'startGraceMs'>
 
 interface Regression {
   readonly signal: string
@@ -106,11 +108,17 @@ function observe(
   window: DeclaredWindow,
   settings: AnalysisSettings
 ): DeclaredChecks {
+  const othersMs = Math.max(0, ...(window.progress ?? []).map(({ startMs }) => startMs))
+  const seen = {
+    ...window,
+    isFirstNode,
+    startGraceMs: boundedGraceMs(startSlack * othersMs, settings)
+  }
   const progress = declared.progress.flatMap(
-    (check) => observeProgress(check, { ...window, isFirstNode }, settings) ?? []
+    (check) => observeProgress(check, seen, settings) ?? []
   )
   const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
-    const next = observeReading(check, window)
+    const next = observeReading(check, seen)
     // Nodes without a result give no trends, but they do say that their counter stands still.
     const isShared = progress.some(
       ({ name, isGauge, isPauseShared, pauseMs, spanMs }) =>

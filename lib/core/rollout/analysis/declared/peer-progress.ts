@@ -13,6 +13,8 @@ export interface Progress {
 export interface ProgressAnswer {
   /** Whether that node runs another release than the one in question. */
   readonly isControl: boolean
+  /** If it has accepted that release: the time that its slowest reading needed after the start. */
+  readonly startMs: number
   /** The time since the answer arrived. It is not included in the ages of the rises. */
   readonly ageMs: number
   readonly readings: ReadonlyMap<string, Progress>
@@ -31,7 +33,7 @@ export interface OtherNodes {
   readonly haveRisen: boolean
   /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
   readonly haveAdvanced: boolean
-  /** Whether most of them have not risen for most of this node's pause. */
+  /** Whether most of them had not risen for most of this node's pause when they answered. */
   readonly standStill: boolean
 }
 
@@ -83,10 +85,12 @@ export function compareProgress(
     const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
     return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
   })
-  const still = nodes.filter(
-    ({ ageMs, agesMs: [lastMs = Infinity] }) =>
-      2 * ageMs < wholePauseMs && 2 * lastMs > wholePauseMs
-  )
+  const still = nodes.filter(({ ageMs, value: theirs, agesMs: [lastMs = Infinity] }) => {
+    const [theirPauseMs, pauseThenMs] = [lastMs - ageMs, wholePauseMs - ageMs]
+    // A reading that rises all the time is recorded once in half a span, and a gauge half as often.
+    const recordedEveryMs = theirs === null ? spanMs / 2 : spanMs
+    return pauseThenMs > 0 && theirPauseMs > Math.max(pauseThenMs / 2, recordedEveryMs)
+  })
   const valued = nodes.filter((node) => node.value !== null)
   const chance = chanceOfSameRises(nodes)
   return {

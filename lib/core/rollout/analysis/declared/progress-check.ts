@@ -62,6 +62,8 @@ export interface ProgressCheck {
   readonly isPauseShared: boolean
   /** The longest time for which the version has kept the node waiting. */
   readonly slowestMs: number
+  /** The time after the start for which other nodes were ahead. */
+  readonly startMs: number
 }
 
 export const unobserved = {
@@ -76,7 +78,8 @@ export const unobserved = {
   lag: null,
   isBehind: false,
   isPauseShared: false,
-  slowestMs: 0
+  slowestMs: 0,
+  startMs: 0
 } as const
 
 /**
@@ -137,6 +140,8 @@ export interface ProgressWindow {
   /** False if anyone can join the network, and so claim to have advanced. */
   readonly areTrusted: boolean
   readonly isFirstNode: boolean
+  /** The grace time after a start, going by what other nodes needed on this release. */
+  readonly startGraceMs: number
 }
 
 /** Null once the gauge has turned out to be a level, such as a count of peers. */
@@ -196,8 +201,10 @@ function withOthers(
       : pauseMs >= graceMs && others?.areInStep === true && others.haveAdvanced
   const isPauseShared = lag === null && !isBehind && others?.standStill === true
   const check = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
+  const hasMissedRise = before.catchUpMs === null && others?.areInStep === true && others.haveRisen
   return {
     ...check,
+    ...(!before.hasRisen && (hasMissedRise || isLagging(check)) && { startMs: ageMs }),
     ...(isBehind && { usual: { ...before.usual, kind: 'rising' as const } }),
     hadStopped: before.hadStopped && !isPauseShared,
     slowestMs: Math.max(before.slowestMs, lag?.forMs ?? (isPauseShared ? 0 : pauseMs)),
@@ -234,11 +241,12 @@ function stateOf(
 
 function hasStalled(
   check: ProgressCheck,
-  { areTrusted, isFirstNode }: ProgressWindow,
+  { areTrusted, isFirstNode, startGraceMs }: ProgressWindow,
   { watchMs, extendedMs }: AnalysisSettings
 ): boolean {
   const { usual, pauseMs, graceMs, isBehind } = check
   if (check.hadStopped || check.isPauseShared) return false
+  if (!check.hasRisen && check.ageMs < startGraceMs) return false
   if (isBehind && (areTrusted || pauseMs >= extendedMs)) return true
   // Long after the upgrade, a pause is more likely a lull than the work of the release.
   if (check.ageMs > 2 * extendedMs + watchMs && check.state !== 'failed') return false
@@ -251,14 +259,14 @@ function hasStalled(
 function hasWaited(
   check: ProgressCheck,
   others: OtherNodes | null,
-  { isFirstNode }: ProgressWindow,
+  { isFirstNode, startGraceMs }: ProgressWindow,
   settings: AnalysisSettings
 ): boolean {
   const { usual, ageMs, pauseMs, spanMs, graceMs, lag } = check
   if (usual.kind === 'rising' || lag !== null || (!check.isGauge && others?.haveRisen === true)) {
     // The old version's pause counts too, so that each step of a rollout does not repeat the wait.
     const waitedMs = others?.standStill === true ? Math.max(ageMs, wholePauseMs(check)) : ageMs
-    return ageMs >= graceMs && waitedMs >= waitMs(check, others, settings)
+    return ageMs >= Math.max(graceMs, startGraceMs) && waitedMs >= waitMs(check, others, settings)
   }
   // Nothing says that it will rise again, so only the first node gives it time.
   const isRepeated = usual.gaps > 1 && usual.gapMs <= slowestGapMs

@@ -59,6 +59,11 @@ const stretchSlack = 2
 /** A reading that varies by more than this share can be worse for minutes by chance, and gets twice the time. */
 const evenShare = 1 / 3
 
+/** However slow a version has been before, a fault must be found within two periods. */
+export function boundedGraceMs(wantedMs: number, { periodMs }: AnalysisSettings): number {
+  return Math.min(2 * periodMs, wantedMs)
+}
+
 export function spanOf({ intervalMs }: DeclaredReading, { windowMs }: AnalysisSettings): number {
   return Math.max(spanWindows * windowMs, minScrapes * intervalMs)
 }
@@ -73,7 +78,7 @@ export function beginReading(
   const [range, spanMs] = [usualRange(blocks, name, bad), spanOf(reading, settings)]
   if (range === null || spanMs > settings.periodMs) return null
   const { usual, worst, stretchMs } = range
-  const stretchLimitMs = Math.min(2 * settings.periodMs, spanMs + stretchSlack * stretchMs)
+  const stretchLimitMs = boundedGraceMs(spanMs + stretchSlack * stretchMs, settings)
   const isUneven = Math.abs(worst - usual) > Math.abs(usual) * evenShare && usual !== 0
   const graceMs = Math.max((isUneven ? 2 : 1) * settings.maxWarmUpMs, spanMs, stretchLimitMs)
   return { name, bad, usual, worst, spanMs, graceMs, ...unmeasured }
@@ -105,6 +110,8 @@ export interface ReadingWindow {
   readonly trends: readonly Trends[] | null
   /** False if anyone can join the network. Trends may then delay a result, but not decide it. */
   readonly areTrusted: boolean
+  /** The grace time after a start, going by what other nodes needed on this release. */
+  readonly startGraceMs: number
 }
 
 export function observeReading(before: ReadingCheck, window: ReadingWindow): ReadingCheck {
@@ -126,7 +133,7 @@ function lastSlices(slices: readonly Slice[], spanMs: number): readonly Slice[] 
 /** The span and its second half must agree, so that neither a burst nor a change under way decides. */
 function stateOf(
   check: ReadingCheck,
-  { trends, areTrusted }: ReadingWindow
+  { trends, areTrusted, startGraceMs }: ReadingWindow
 ): ReadingCheck['state'] {
   const { name, bad, worst, recent, spanMs, graceMs, unpassedMs, failedValue } = check
   const half = lastSlices(recent, spanMs / 2)
@@ -143,5 +150,6 @@ function stateOf(
   if (!results.includes(false)) return 'passed'
   if (results.includes(true)) return 'pending'
   if (!isComparable) return 'shared'
-  return unpassedMs < graceMs + (trends === null ? spanMs : 0) ? 'worse' : 'failed'
+  const limitMs = Math.max(graceMs, check.startMs === null ? startGraceMs : 0)
+  return unpassedMs < limitMs + (trends === null ? spanMs : 0) ? 'worse' : 'failed'
 }
