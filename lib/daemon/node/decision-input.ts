@@ -125,6 +125,7 @@ function networkFacts(
     peers: peers.length,
     nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
     holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
+    versionOf: (key) => gossip.status?.table.versionOf(key) ?? null,
     responsibilities: () => gossip.status?.table.responsibilities(),
     countFollowers: (channel) => gossip.status?.table.countFollowers(channel) ?? 0,
     settledSince: (sinceMs, which) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), which),

@@ -131,7 +131,7 @@ export interface NodeDeps {
     readonly status?: {
       readonly table: Pick<
         StatusTable,
-        'nameOf' | 'holdOf' | 'list' | 'responsibilities' | 'countFollowers'
+        'nameOf' | 'holdOf' | 'versionOf' | 'list' | 'responsibilities' | 'countFollowers'
       >
     }
   }

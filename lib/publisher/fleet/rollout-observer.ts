@@ -388,6 +388,7 @@ export class RolloutObserver {
         peers: gossip?.peers().length ?? 0,
         nameOf: (key) => gossip?.names.nameOf(key) ?? this.nodes.rememberedName(toZ32(key)),
         holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
+        versionOf: (key) => gossip?.status.table.versionOf(key) ?? null,
         responsibilities: () => gossip?.status.table.responsibilities(),
         settledSince: () => this.#peer.isSettled(0),
         coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,

@@ -79,8 +79,6 @@ type DraftRequest = ReleaseSettings &
     readonly counted?: ChannelCount | null
     /** A rollout that can never finish, or that a hotfix replaces. The release ends it, unless it ends another. */
     readonly blocked?: Bytes | null
-    /** Adapts the release to what peers have just said about the fleet. */
-    readonly adapt?: (release: Release) => Promise<Release>
   }
 
 export interface ProposedRelease {
@@ -102,9 +100,8 @@ export async function draftRelease(
   const size = await sizeFleet(publisher, trustState, request)
   const { nodes, warning, ageMs = 0 } = size
   const proposal = await toProposal(publisher, trustState, request, size)
-  const planned = releaseOf(proposeRelease(trustState, proposal))
-  const release = (await request.adapt?.(planned)) ?? planned
-  const plain = createDraft(trustState.network, { tag: 'release', release })
+  const plain = proposeRelease(trustState, proposal)
+  const release = releaseOf(plain)
   // A rollback returns to files that the channel has carried.
   if (request.force !== true && request.rollsBack === undefined) {
     await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })

@@ -16,7 +16,7 @@ import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { StateRules } from '../../../lib/core/records/ota-json/types.ts'
 import { releasesToSeed } from '../../../lib/core/rollout/outcome/in-service.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { asFix, findBrokenMembers } from '../../../lib/publisher/release/broken-members.ts'
+import { findBrokenMembers } from '../../../lib/publisher/review/broken-members.ts'
 import type { Build } from './app.ts'
 import { accepts, FormatApp, type BuildFormat, type FormatsWorld } from './format-app.ts'
 import type { FormatAction, FormatHistory, FormatRelease } from './format-history.ts'
@@ -231,8 +231,8 @@ export class FormatWorld extends World implements FormatsWorld {
     await this.team.release({ tag: 'release', quality, via: 'laptop', startMs: 8 * SECOND })
   }
 
-  /** Gives the release its format, as `ota.json` would, and lets it start on the broken members. */
-  async #declare(body: Release, build: Build): Promise<Release> {
+  /** Gives the release its format, as `ota.json` would. */
+  #declare(body: Release, build: Build): Release {
     const { schema: choice, limit, quality } = this.#next
     const served = this.#inService()
     const all = this.checker.releases.map((one) => this.formatOf(one.build).schema)
@@ -263,9 +263,8 @@ export class FormatWorld extends World implements FormatsWorld {
       release: runs,
       state: 'running'
     }))
-    const broken = findBrokenMembers(fleet, 'stable', rows)
-    if (broken.length > 0) this.count('fix for broken members')
-    return await asFix(declared, { ...fleet, broken, hasOlderNodes: async () => false })
+    if (findBrokenMembers(fleet, 'stable', rows).length > 0) this.count('fix for broken members')
+    return declared
   }
 
   async #abort(): Promise<void> {

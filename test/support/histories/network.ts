@@ -7,6 +7,7 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import { PPM, SECOND } from '../../../lib/core/base/units.ts'
+import { VERSION } from '../../../lib/core/base/package-version.ts'
 import type { OfferResult, SetView } from '../../../lib/core/evidence/gossip-interface.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
@@ -178,6 +179,8 @@ interface Link {
   isRepairing?: boolean
 }
 
+const noResponsibilities: ReadonlyMap<string, number> = new Map()
+
 /** One run of a program, and its end of the gossip. */
 export class Process {
   readonly host: Host
@@ -185,6 +188,17 @@ export class Process {
   readonly pool: Pool
   readonly clock: Clock
   readonly links = new Map<Host, Link>()
+  /** Status reports are not modelled, except that every node has this version. */
+  readonly status = {
+    table: {
+      nameOf: () => null,
+      holdOf: () => null,
+      versionOf: () => VERSION,
+      list: () => [],
+      responsibilities: () => noResponsibilities,
+      countFollowers: () => 0
+    }
+  }
   isAlive = true
   readonly #listeners = new Set<(change: 'peers' | 'evidence') => void>()
   #rounds: SyncRound[] = []

@@ -1,6 +1,7 @@
 /** Seeders and publishers: they store and relay, and follow rollouts with the real observer. */
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
+import { VERSION } from '../../../lib/core/base/package-version.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
 import type { PublisherContext } from '../../../lib/publisher/context.ts'
 import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
@@ -144,6 +145,7 @@ export function observerOf(
     estimatedNodes: 0,
     list: statuses,
     holdOf: () => null,
+    versionOf: () => VERSION,
     responsibilities: () => undefined
   }
   const gossip = {

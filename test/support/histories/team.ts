@@ -56,7 +56,7 @@ export class Team {
   /** Whether its releases, other than rollbacks, have a `release` command. */
   migrates = false
   /** Changes a release just before it is signed. */
-  adapt: ((body: Release, build: Build) => Promise<Release>) | null = null
+  adapt: ((body: Release, build: Build) => Release) | null = null
   readonly #world: TeamWorld
   readonly #history: HardHistory
   readonly #networkId: Bytes
@@ -340,7 +340,7 @@ export class Team {
   }
 
   async #publish(home: Publisher, made: Build, body: Release): Promise<Published> {
-    const release = await this.#sign(home, made, this.adapt ? await this.adapt(body, made) : body)
+    const release = await this.#sign(home, made, this.adapt?.(body, made) ?? body)
     if (body.seq > 1)
       this.wait(fromZ32(release.name), () => home !== this.laptop && home.kill(), home)
     return release

@@ -57,8 +57,7 @@ import {
   resolveReleaseArgument
 } from '../../../publisher/home/release-argument.ts'
 import { reloadStatements, requireAuthority } from '../../../publisher/trust-store.ts'
-import { startOnBrokenMembers } from '../../../publisher/operations/fix-first.ts'
-import { type Artifact, type Release, treesKey } from '../../../core/records/authority/release.ts'
+import { type Artifact, treesKey } from '../../../core/records/authority/release.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
@@ -333,16 +332,7 @@ export async function draftCandidate(
   await reloadStatements(publisher, authority)
   const blocked = findBlockedRollout(session, settings.channel) ?? unfinished()?.id ?? null
   const label = settings.label ?? defaultLabel
-  const adapt = (release: Release) => startOnBrokenMembers(context, session, release)
-  const request = {
-    ...settings,
-    label,
-    ...content,
-    counted,
-    blocked,
-    adapt,
-    defaultKind: 'code' as const
-  }
+  const request = { ...settings, label, ...content, counted, blocked, defaultKind: 'code' as const }
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)

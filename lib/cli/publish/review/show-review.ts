@@ -186,6 +186,17 @@ async function render(
   }
 }
 
+/** Empty if the nodes were not asked. */
+async function describeBrokenMembers(
+  { publisher, trustState, pool, nodes, statuses }: ReviewInput,
+  release: Release
+): Promise<readonly string[]> {
+  if (!trustState || !pool || !nodes) return []
+  const { brokenMemberLines } = await import('../../../publisher/review/broken-members.ts')
+  const nowMs = publisher.clock.wallMs()
+  return brokenMemberLines({ trustState, pool, nowMs, nodes, statuses }, release)
+}
+
 async function showRelease(
   { out, dryRun }: CommandContext,
   input: ReviewInput,
@@ -217,7 +228,8 @@ async function showRelease(
     data: { ...releaseData(draft, review), ...followerData(followers) },
     lines: [
       ...releaseLines(out, draft, withFleet, publisher.clock.wallMs()),
-      ...oneWayWarnings(input, release).map((text) => `! ${text}`)
+      ...oneWayWarnings(input, release).map((text) => `! ${text}`),
+      ...(await describeBrokenMembers(input, release))
     ],
     unbuilt: review.artifacts.filter((one) => one.ownBuild === null).map((one) => one.artifact),
     secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),

@@ -301,7 +301,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     const results = chosen.results()
     return eligibilityConditions.every((id) => results[id]?.ok === true)
   }
-  const isDue = isBaselineDue(context, run, position.stage)
+  const isDue = turn.isEarly !== true && isBaselineDue(context, run, position.stage)
   let updated = run
   if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
     const request = { arm: 'baseline', stage: run.stage, position } as const

@@ -17,6 +17,7 @@ import { runsNewerRelease } from '../outcome/release-queue.ts'
 import { countSpreadMs } from '../plan/follower-spread.ts'
 import { suspensionCause, type RolloutContext } from '../progress/context.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
+import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { hasMembers } from '../state/channel-members.ts'
 import type { ConditionId } from '../state/decision.ts'
 import { includesId } from '../state/input.ts'
@@ -113,7 +114,9 @@ function isSpread({ input: { pool, self }, facts }: RolloutContext): boolean {
 function plannedTurnMs({ input, facts }: RolloutContext, run: Run | null): number | null {
   const spreadMs = followerSpreadOf(facts.rollout.policy)
   const { running } = input.node
-  if (spreadMs === 0 || (running !== null && toHex(running) === facts.repairs)) return null
+  if (spreadMs === 0) return null
+  const own = running && { hex: toHex(input.self.nodeKey), running: toHex(running) }
+  if (own !== null && findBrokenNodes(input, facts)(own)) return null
   const isCompleted = run === null || run.phase === 'completed'
   if (!isCompleted && hasMembers(input, facts.rollout)) return Infinity
   // A follower that hears of the completion late does not begin the period again.

@@ -12,6 +12,7 @@ import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { networkRules } from '../../evidence/modes.ts'
+import { wasBroken } from '../state/broken-reporters.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 
 interface Knowledge {
@@ -67,6 +68,12 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
 
   const stages = stagePlan.list.filter(({ population }) => population === 0)
   const startMs = Math.max(facts.known.body.head.issuedMs, policy.time.startAtMs)
+  // Passes against a broken version do not end the first stage, unless no other node turns up.
+  const isTried =
+    facts.known.body.fixes !== null ||
+    rules.skipsBakes ||
+    passes.some(({ node }) => !wasBroken(facts.rollout, node)) ||
+    nowMs >= startMs + overdueBakes * (stages[0]?.bakeMs ?? 0)
   let dueMs = startMs
   for (const [index, stage] of stages.entries()) {
     const next = stages[index + 1]
@@ -84,10 +91,10 @@ export function intermittentProgress(input: Knowledge, facts: ReleaseFacts): Int
     const isFull = networkRules(pool).trustsSuccesses && passed >= places && bad.length === 0
     const isBaked = rules.skipsBakes || nowMs >= dueMs || (isFull && nowMs >= briefMs)
     const isApproved = next?.approve !== 1 && !facts.paused
-    const isProven = isClean && passed >= quota && isBaked && isApproved
+    const isProven = isTried && isClean && passed >= quota && isBaked && isApproved
     if (isProven && next !== undefined) continue
 
-    const waiting = passed >= quota && isClean ? 'baking' : 'filling'
+    const waiting = isTried && passed >= quota && isClean ? 'baking' : 'filling'
     const running = isHeld ? 'hold' : isProven ? 'completed' : waiting
     const phase = mustHalt(input, facts, bad, results) ? 'halted' : running
     const changesMs = [briefMs, dueMs, overdueMs]

@@ -2,13 +2,10 @@
  * Finds the nodes that a bad release has left broken. The next release starts on them, but a pass
  * there is measured against a broken version, and so says little about the healthy nodes.
  */
-import { isAtLeast } from '../../base/parse.ts'
-import { cached } from '../../base/once.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
-import type { Rollout } from '../../evidence/rollouts.ts'
-import { populationOf } from '../../evidence/stage-plan.ts'
-import { dataFormatOf, oneWaySince, preventsReturn } from '../../records/authority/data-format.ts'
+import { cached, once } from '../../base/once.ts'
+import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import type { Release } from '../../records/authority/release.ts'
+import { readsSchema } from '../../trust/queries/conversions.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { outcomeOf, type FleetKnowledge } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
@@ -29,13 +26,7 @@ export function findBadReleases(
   fleet: FleetKnowledge,
   earlier: readonly ReleaseFacts[]
 ): (node: RunningNode) => ReleaseFacts | null {
-  const served = earlier.findLastIndex((facts) => !facts.aborted && wasInService(fleet, facts))
-  const inService = earlier[Math.max(0, served)]
-  const format = inService === undefined ? null : dataFormatOf(inService.known.body)
-  const failures = earlier
-    .slice(served + 1)
-    .filter(({ known }) => preventsReturn(dataFormatOf(known.body), format))
-    .map((facts) => ({ facts, nodes: new Set(failedNodes(fleet, facts)) }))
+  const failures = once(() => failedConversions(fleet, earlier))
   const stopped = new Map<string, ReleaseFacts | null>()
   const findStopped = (running: string): ReleaseFacts | null => {
     const facts = earlier.find(({ hex }) => hex.startsWith(running))
@@ -43,8 +34,20 @@ export function findBadReleases(
   }
   return ({ hex, running }) =>
     cached(stopped, running, () => findStopped(running)) ??
-    failures.findLast(({ nodes }) => nodes.has(hex))?.facts ??
+    failures().findLast(({ nodes }) => nodes.has(hex))?.facts ??
     null
+}
+
+/** The one-way releases since the release in service, each with the nodes on which it has failed. */
+function failedConversions(fleet: FleetKnowledge, earlier: readonly ReleaseFacts[]) {
+  if (!earlier.some(({ known }) => dataFormatOf(known.body)?.isOneWay === true)) return []
+  const served = earlier.findLastIndex((facts) => !facts.aborted && wasInService(fleet, facts))
+  const inService = earlier[Math.max(0, served)]
+  const format = inService === undefined ? null : dataFormatOf(inService.known.body)
+  return earlier
+    .slice(served + 1)
+    .filter(({ known }) => preventsReturn(dataFormatOf(known.body), format))
+    .map((facts) => ({ facts, nodes: new Set(failedNodes(fleet, facts)) }))
 }
 
 function failedNodes({ pool }: FleetKnowledge, { hex }: ReleaseFacts): readonly string[] {
@@ -52,36 +55,32 @@ function failedNodes({ pool }: FleetKnowledge, { hex }: ReleaseFacts): readonly 
   return reporters.filter(({ arm, live }) => arm === 'canary' && live.tries > 0).map((n) => n.hex)
 }
 
-/** Returns a function that tells whether a node goes first in the rollout of `facts`. */
+/** `findBadReleases` for the releases of the channel that precede `facts`. */
+export function badReleasesBefore(
+  fleet: FleetKnowledge,
+  facts: ReleaseFacts
+): (node: RunningNode) => ReleaseFacts | null {
+  const releases = channelReleases(fleet.trustState, facts.known.body.channel)
+  const index = releases.findIndex(({ hex }) => hex === facts.hex)
+  return findBadReleases(fleet, releases.slice(0, Math.max(0, index)))
+}
+
+/** Returns a function that tells whether a node is broken in the rollout of `facts`. */
 export function findBrokenNodes(
   fleet: FleetKnowledge,
   facts: ReleaseFacts
 ): (node: RunningNode) => boolean {
-  const isNamed = ({ running }: RunningNode): boolean => facts.repairs?.startsWith(running) === true
-  if (!excludesOlderNodes(facts.known.body)) return isNamed
-  const releases = channelReleases(fleet.trustState, facts.known.body.channel)
-  const earlier = releases.slice(
-    0,
-    Math.max(
-      0,
-      releases.findIndex(({ hex }) => hex === facts.hex)
-    )
-  )
-  const badReleaseOf = findBadReleases(fleet, earlier)
-  return (node) => isNamed(node) || badReleaseOf(node) !== null
+  const badReleaseOf = badReleasesBefore(fleet, facts)
+  return (node) => runsNamedRelease(facts, node) || badReleaseOf(node) !== null
 }
 
-/**
- * Older nodes know only the release that the statement names. Nodes with two different orders would
- * wait for each other, so the others count only if no older node can install the release.
- */
-export function excludesOlderNodes({ policy }: Pick<Release, 'policy'>): boolean {
-  return isAtLeast(policy.targeting.requires.daemon.replace(/^>=\s*/, ''), oneWaySince)
+/** Whether the node runs the release that `facts` fixes or rolls back. Older nodes know only that. */
+export function runsNamedRelease({ repairs }: ReleaseFacts, { running }: RunningNode): boolean {
+  return repairs?.startsWith(running) === true
 }
 
-/** Whether the reporter was broken before it took the release. */
-export function wasBroken({ known }: Rollout, { stratum }: Pick<Reporter, 'stratum'>): boolean {
-  // In a release for older nodes too, a node on a superseded release reports the same stratum.
-  const isUnambiguous = known.body.supersedes === null || excludesOlderNodes(known.body)
-  return populationOf(stratum) === 1 || ((stratum & 0x0f) === 3 && isUnambiguous)
+/** Whether a release can take over the data that the bad one may have left. */
+export function helpsNodesOf(release: Release, bad: Release): boolean {
+  const format = dataFormatOf(bad)
+  return format?.isOneWay !== true || readsSchema(release, format.schema)
 }

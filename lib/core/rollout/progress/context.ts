@@ -12,7 +12,13 @@ import {
 import { drawPosition, type U64, jitterMs } from '../../evidence/draws.ts'
 import type { PoolMember } from '../../evidence/membership/pool-member.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
-import { excludesOlderNodes, findBrokenNodes } from './broken-nodes.ts'
+import {
+  excludesOlderNodes,
+  hasBrokenCanaries,
+  marksSupersededNodes,
+  wasBroken
+} from '../state/broken-reporters.ts'
+import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
 import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
@@ -171,9 +177,11 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
     if (have === undefined || (isTiny && have.canaries === 0)) return isTiny
     const expected = Math.min(planned.maxCanaries, (nodes * canariesPpm) / PPM)
     const assigned = () => countAssignedNodes(input, rollout, planned.stage) ?? expected
+    // Broken nodes that have upgraded early are missing from the baseline.
+    const baseline = hasBrokenCanaries(input.pool, rollout) ? 0 : (nodes * baselinePpm) / PPM
     return (
       (isFilled(have.canaries, need, expected) || isFilled(have.canaries, need, assigned())) &&
-      isFilled(have.baseline, need, Math.min(planned.maxBaseline, (nodes * baselinePpm) / PPM))
+      isFilled(have.baseline, need, Math.min(planned.maxBaseline, baseline))
     )
   })
 }
@@ -249,6 +257,8 @@ export interface RolloutPosition {
   readonly u: U64
   readonly member: PoolMember | null
   readonly stratum: number
+  /** The stages by which its tier delays it. */
+  readonly lag: number
   readonly stage: number | null
 }
 
@@ -265,7 +275,7 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
   const population = populationOf(stratum)
   const isLast = population === 0 && followsAllStages(input, facts.rollout)
   const stage = isLast ? null : stageOf(facts.rollout.stagePlan, { u, population, lag })
-  return { u, member, stratum, stage }
+  return { u, member, stratum, lag, stage }
 }
 
 /**
@@ -278,7 +288,7 @@ export function stageByWeight(context: RolloutContext): number {
   const delayedNodes = input.pool.heldByWeight(facts.hex)
   if (delayedNodes.size === 0) return 0
   const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
-  return stage === 0 || populationOf(stratumOf(context)) === 1 ? 0 : stage
+  return stage === 0 || wasBroken(facts.rollout, { stratum: stratumOf(context) }) ? 0 : stage
 }
 
 /** The comparison group: previous version in the low nibble, platform and label in the high one. */
@@ -297,17 +307,21 @@ export function nodeLabels({ self, pool }: DecideInput): Labels {
   return { ...self.labels, ...pool.memberOf(self.nodeKey)?.labels, platform: self.platform }
 }
 
-/** Classifies the running release: 1 last completed, 2 broken, 3 broken or superseded, else 0. */
+/**
+ * Classifies the running release: 1 the last completed, 2 broken and with stages of its own, 3 broken
+ * or superseded, else 0.
+ */
 function versionBefore({ input, facts }: RolloutContext): number {
   const { running } = input.node
   if (running === null) return 0
   const { body } = facts.known
   const own = { hex: toHex(input.self.nodeKey), running: toHex(running) }
-  // Without a stage of their own, the broken nodes could not report as such.
-  if (!equal(running, facts.id) && findBrokenNodes(input, facts)(own))
-    return body.fixes !== null && facts.rollout.rules.hasFixStages ? 2 : 3
-  if (body.supersedes !== null && equal(running, body.supersedes) && !excludesOlderNodes(body))
-    return 3
+  if (!equal(running, facts.id) && findBrokenNodes(input, facts)(own)) {
+    const hasFixStages = body.fixes !== null && facts.rollout.rules.hasFixStages
+    return hasFixStages && (runsNamedRelease(facts, own) || excludesOlderNodes(body)) ? 2 : 3
+  }
+  const isSuperseded = body.supersedes !== null && equal(running, body.supersedes)
+  if (isSuperseded && marksSupersededNodes(facts.rollout)) return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
       compareOrder(other.known.body, facts.known.body) < 0 &&
@@ -322,15 +336,22 @@ export function stageAt({ facts }: RolloutContext, stage: number): PlannedStage 
 }
 
 /** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
-export function haltStageOf({ input, facts }: RolloutContext): number {
+export function haltStageOf(context: RolloutContext): number {
+  const { input, facts } = context
   if (!facts.rollout.rules.hasStages) return 1
+  const healthyStages = (): readonly number[] =>
+    canariesOf(context).flatMap((node) => (wasBroken(facts.rollout, node) ? [] : node.stage))
   const { stages } = input.pool.aggregate(facts.hex)
+  // Broken nodes enrol in their own stages before those open.
+  const opened = hasBrokenCanaries(input.pool, facts.rollout)
+    ? Math.max(1, input.memory.runs[facts.hex]?.stage ?? 1, ...healthyStages())
+    : Infinity
   let highest = 1
   for (const planned of facts.rollout.stagePlan.list) {
     const need = Math.max(1, Math.floor(planned.minCanaries / 4))
     if ((stages[planned.stage]?.canaries ?? 0) >= need) highest = planned.stage
   }
-  return highest
+  return Math.min(highest, opened)
 }
 
 /**

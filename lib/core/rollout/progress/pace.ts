@@ -2,7 +2,7 @@
 import type { Precedent } from '../analysis/analysis.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { wasBroken } from './broken-nodes.ts'
+import { wasBroken } from '../state/broken-reporters.ts'
 import type { DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'

@@ -7,7 +7,9 @@ import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
-import { excludesOlderNodes, findBrokenNodes, wasBroken } from './broken-nodes.ts'
+import { doBrokenMembersGoFirst, runningNode } from './broken-members.ts'
+import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
+import { wasBroken } from '../state/broken-reporters.ts'
 import { requiresData } from './own-analysis.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { Run } from '../state/memory.ts'
@@ -156,9 +158,7 @@ function queueOf(
   const order = upgradeOrder(context, channelMembers(input, facts.rollout))
   const newer = newerReleasePrefixes(context)
   const { presence } = input.pool
-  // A census entry is up to an hour old.
-  const runningOn = ({ hex, running }: CensusMember): string =>
-    presence.get(hex)?.running ?? running
+  const runningOn = (member: CensusMember): string => runningNode(context, member).running
   const pending = order.filter(
     (member) =>
       (withdrawn.has(member.hex) || (!enrolled.has(member.hex) && runningOn(member) !== prefix)) &&
@@ -171,11 +171,9 @@ function queueOf(
   const standsBy = ({ hex }: CensusMember): boolean =>
     withdrawn.has(hex) && presence.get(hex)?.state === 'waiting'
   const needsFix = findBrokenNodes(input, facts)
-  const broken = new Set(pending.filter((one) => needsFix({ ...one, running: runningOn(one) })))
-  // Older nodes know only the drawn order, and two orders would wait for each other.
-  const knowsOrder =
-    excludesOlderNodes(facts.known.body) || pending.every(({ hex }) => presence.has(hex))
-  const isBroken = (member: CensusMember): boolean => knowsOrder && broken.has(member)
+  const broken = new Set(pending.filter((member) => needsFix(runningNode(context, member))))
+  const first = firstMembers(context, run, pending, broken)
+  const isBroken = (member: CensusMember): boolean => first.has(member)
   const rank = (member: CensusMember): number => {
     const { hex, heldBack } = member
     if (standsBy(member)) return Number.MAX_SAFE_INTEGER
@@ -202,6 +200,21 @@ function queueOf(
   const waiting = [...new Set([...ready, ...sorted])]
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
   return { waiting, required, members: order.length, ready, broken }
+}
+
+/** The broken members that every node of the queue puts first. */
+function firstMembers(
+  context: RolloutContext,
+  run: Run,
+  pending: readonly CensusMember[],
+  broken: ReadonlySet<CensusMember>
+): ReadonlySet<CensusMember> {
+  if (broken.size === 0 || doBrokenMembersGoFirst(context, run)) return broken
+  // A node without a presence record is so old that it knows only the drawn order.
+  if (!pending.every(({ hex }) => context.input.pool.presence.has(hex))) return new Set()
+  return new Set(
+    pending.filter((one) => runsNamedRelease(context.facts, runningNode(context, one)))
+  )
 }
 
 /** Whether a waiting node is likely to take its turn. */

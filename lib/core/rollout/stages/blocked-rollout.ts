@@ -126,6 +126,7 @@ function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
  * quota.
  */
 function cannotFill(context: RolloutContext, run: Run): boolean {
+  if (run.staged.awaitsBroken === true) return false
   if (run.staged.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
   if (!haveTurnsPassed(context, run)) return false
   const missing = nodesYetToUpgrade(context, run)
@@ -179,6 +180,8 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
 
   const { rules } = facts.rollout
   if (rules.progress === 'by-reports') return isActive(run) ? intermittentWait(context) : null
+  if (run.staged.awaitsBroken === true && isActive(run))
+    return 'waiting for the result of a member that a stopped release has left broken'
   if (rules.progress === 'by-stage' && (isActive(run) || run.phase === 'stalled')) {
     const isFilling =
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)

@@ -20,6 +20,7 @@ import {
   type Canary,
   type IntermittentProgress
 } from '../outcome/intermittent-progress.ts'
+import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
 import { holdRemedy } from './open-hold.ts'
 
@@ -89,8 +90,10 @@ function mayInstall(
   const ownKey = toHex(input.self.nodeKey)
   const self = canaries.find(({ node }) => node.hex === ownKey)
   if (self !== undefined && self.result !== 'pending') return true
+  // Broken installations have as many places again, so that they keep no healthy one from its trial.
+  const isBroken = wasBroken(facts.rollout, position)
   const others = canaries.filter(
-    (other) => other !== self && stageAt(context, other.node.stage)?.population === 0
+    (other) => other !== self && wasBroken(facts.rollout, other.node) === isBroken
   )
   const ahead = others.filter((other) => self === undefined || isAhead(other, self))
   const taken = ahead.filter(
@@ -98,7 +101,7 @@ function mayInstall(
   )
   const places = placesOf(facts, stage)
   const hasRoom = (limit: number): boolean => taken.length < limit && ahead.length < 2 * limit
-  if (self !== undefined || own.stage <= stage.stage) return hasRoom(places)
+  if (self !== undefined || isBroken || own.stage <= stage.stage) return hasRoom(places)
   // The draw may have picked too few, or programs that nobody uses. Others then fill the stage.
   const isDrawOver = places <= tinyNodes || wakeup.reached(openedMs + stage.bakeMs / 2)
   const counts = isReporter(context, { arm: 'canary', stage: own.stage, position })
@@ -133,8 +136,10 @@ export function intermittentWait({ input, facts }: RolloutContext): string | nul
   if (phase === 'baking' && next?.approve === 1)
     return `stage ${next.stage} needs a widen by the signers`
   if (phase !== 'filling') return null
-  return passed < quota
-    ? `${passed} of the ${quota} installations that stage ${stage.stage} needs have passed`
+  if (passed < quota)
+    return `${passed} of the ${quota} installations that stage ${stage.stage} needs have passed`
+  return doubts.length === 0
+    ? 'only installations that a stopped release had left broken have passed'
     : `waiting for more results, because ${doubts.length} of the first ones are bad`
 }
 

@@ -3,6 +3,7 @@ import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
+import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { countOnlineNodes, isStageEmpty } from '../progress/presence.ts'
 import { hasSucceeded } from '../progress/small-plan-progress.ts'
@@ -150,8 +151,12 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
   if (run.phase === 'shadow') return `first shadows: ${results}`
+  if (run.staged.awaitsBroken === true)
+    return 'a member that a stopped release has left broken upgrades first'
   if (run.staged.solo && run.staged.unchecked !== true)
-    return 'one node runs the release command first'
+    return runsReleaseCommand(facts.rollout.policy)
+      ? 'one node runs the release command first'
+      : 'one node upgrades first'
   if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
   if (run.staged.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
   return `unchecked, no shadow passed: ${results}${run.staged.solo ? '; one node upgrades first' : ''}`

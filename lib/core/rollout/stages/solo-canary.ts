@@ -1,17 +1,25 @@
 /**
  * If no shadow passed, or the release has a release command, a single node upgrades before
- * the first stage opens.
+ * the first stage opens. A fix has one such solo canary among the broken nodes, and another among the
+ * healthy ones.
  */
-import { hasMembers } from '../state/channel-members.ts'
+import { channelMembers, hasMembers } from '../state/channel-members.ts'
 import { equal } from '../../base/bytes.ts'
-import { SECOND } from '../../base/units.ts'
-import type { U64 } from '../../evidence/draws.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
-import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
-import { checkpointMs, stageAt, type RolloutContext } from '../progress/context.ts'
+import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
+import { findBrokenNodes } from '../progress/broken-nodes.ts'
+import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
+import {
+  checkpointMs,
+  stageAt,
+  type RolloutContext,
+  type RolloutPosition
+} from '../progress/context.ts'
 import { assignedNodes } from '../progress/stage-size.ts'
 import { isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
@@ -19,7 +27,9 @@ import { hasOpenHoldEnded } from './open-hold.ts'
 import { networkRules, rulesOf } from '../../evidence/modes.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
-const canariesMax = 2
+export const canariesMax = 2
+/** How long the first nodes may take to download a release, however short the bake. */
+export const downloadWaitMs = 15 * MINUTE
 /** Leaves room for clock differences under plans that settle in a second. */
 const leastSlotMs = 4 * SECOND
 
@@ -31,15 +41,35 @@ interface SoloProgress {
   readonly nextMs: number
 }
 
-/**
- * The reporters whose result can open the current stage. A fix has one solo canary among the broken
- * nodes, and another among the healthy ones.
- */
+/** The canaries whose result can open the current stage. */
 function soloReporters(context: RolloutContext, run: Run): readonly Reporter[] {
-  const reporters = context.input.pool.reporters(context.facts.hex)
-  if (!awaitsHealthyCanary(context)) return reporters
+  return activeCanaries(context).filter(soloGroup(context, run))
+}
+
+/** Returns a function that tells by a node's stratum whether it could be the solo canary now. */
+function soloGroup(
+  context: RolloutContext,
+  run: Run
+): (node: Pick<Reporter, 'stratum'>) => boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  if (!awaitsHealthyCanary(context)) return () => true
+  if (run.staged.awaitsBroken === true) return (node) => wasBroken(rollout, node)
+  if (hasBrokenCanaries(input.pool, rollout) && hasHealthyCandidate(context, run))
+    return (node) => !wasBroken(rollout, node)
   const population = stageAt(context, run.stage)?.population ?? 0
-  return reporters.filter(({ stratum }) => populationOf(stratum) === population)
+  return ({ stratum }) => populationOf(stratum) === population
+}
+
+/** Whether a healthy node has upgraded, or one of the current stage is expected to. */
+function hasHealthyCandidate(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  if (activeCanaries(context).some((node) => !wasBroken(rollout, node))) return true
+  const members = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
+  const isBroken = findBrokenNodes(input, facts)
+  const healthy = members.filter((member) => !isBroken(runningNode(context, member)))
+  return pendingMembers(context, run, healthy).length > 0 && !isTurnOverdue(context, run.startMs)
 }
 
 /** A release command needs only one run, and a hotfix one success. */
@@ -53,7 +83,7 @@ function isFixProven(context: RolloutContext, run: Run): boolean {
   return isFixStage && soloReporters(context, run).some(hasBaked)
 }
 
-function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
+export function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
   const bakeMs = checkpointMs({ input, facts, wakeup }, checkpoint.success)
@@ -61,7 +91,6 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of soloReporters({ input, facts, wakeup }, run)) {
-    if (reporter.arm !== 'canary' || isWithdrawn(reporter)) continue
     const hasFailed = reporter.live.result === 'fail'
     // Another node replaces it at once. Repeated silence halts the rollout.
     if (!hasFailed && isGone(livenessOf({ input, facts, wakeup }, run, reporter))) continue
@@ -79,7 +108,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  if (!run.staged.solo) return run
+  if (!run.staged.solo || run.staged.awaitsBroken === true) return run
   const isExpired = rulesOf(context).holdsExpire && hasOpenHoldEnded(context, run.startMs)
   const isWaived = !facts.rollout.rules.needsFirstSuccess
   const isTooEarly = awaitsHealthyCanary(context) && stageAt(context, run.stage)?.population === 1
@@ -88,7 +117,8 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   return mayOpen ? withStaged({ ...run, startMs: input.nowMs }, { solo: false }) : run
 }
 
-function hasBaked({ live }: Reporter): boolean {
+/** Whether a canary has a measured pass, or has reached the success checkpoint. */
+export function hasBaked({ live }: Reporter): boolean {
   const mark = markOf(live)
   return (
     mark === 'measured' ||
@@ -110,9 +140,12 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  * nobody knows which nodes are online. A bound on the position therefore doubles every `settle`
  * period, until some node falls below it.
  */
-export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
+export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutPosition): boolean {
   const { input, facts, wakeup } = context
   if (run.enrolments.some(({ arm }) => arm === 'canary') || isFixProven(context, run)) return true
+  // A broken node needs no healthy one to go before it.
+  if (facts.known.body.fixes === null && !soloGroup(context, run)(position))
+    return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasBaked)
   // A follower's result would tell nobody anything.
   if (input.pool.memberOf(input.self.nodeKey) === null && hasMembers(input, facts.rollout))
     return false
@@ -123,7 +156,27 @@ export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
   wakeup.reached(nextMs + (ticks + 1) * settleMs)
-  return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.stagePlan.nodes)
+  const share = run.staged.awaitsBroken === true ? brokenShare(context) : 1
+  const nodes = Math.max(1, Math.round(share * facts.rollout.stagePlan.nodes))
+  return position.u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(nodes)
+}
+
+/** The share of the members that are broken, or were so before they took the release. */
+export function brokenShare(context: RolloutContext): number {
+  const { input, facts } = context
+  const members = channelMembers(input, facts.rollout)
+  const isBroken = findBrokenNodes(input, facts)
+  const upgraded = activeCanaries(context).filter((node) => wasBroken(facts.rollout, node))
+  const keys = new Set(upgraded.map(({ hex }) => hex))
+  const broken = members.filter((one) => keys.has(one.hex) || isBroken(runningNode(context, one)))
+  return broken.length / Math.max(1, members.length)
+}
+
+/** Whether every node has had its turn as the solo canary since `sinceMs`, and time to download. */
+export function isTurnOverdue({ facts, wakeup }: RolloutContext, sinceMs: number): boolean {
+  const { stagePlan, policy } = facts.rollout
+  const turnsMs = Math.ceil(Math.log2(stagePlan.nodes)) * policy.gate.settleMs
+  return wakeup.reached(sinceMs + turnsMs + downloadWaitMs)
 }
 
 /**

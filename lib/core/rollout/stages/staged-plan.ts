@@ -8,7 +8,7 @@
  * mislead.
  */
 import { unreachable } from '../../base/assert.ts'
-import { MINUTE, PPM } from '../../base/units.ts'
+import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../progress/own-analysis.ts'
@@ -27,7 +27,14 @@ import {
 } from '../progress/presence.ts'
 import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
-import { endSoloIfPassed, soloStallReason, hasFirstCommandFailed } from './solo-canary.ts'
+import { hasBrokenCanaries } from '../state/broken-reporters.ts'
+import { waitForBrokenCanary, withHealthyCanary } from './broken-first.ts'
+import {
+  downloadWaitMs,
+  endSoloIfPassed,
+  soloStallReason,
+  hasFirstCommandFailed
+} from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
@@ -58,14 +65,17 @@ import { rulesOf } from '../../evidence/modes.ts'
 export const stallBakes = 3
 /** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
-/** How long the first nodes may take to download a release, however short the bake. */
-const downloadWaitMs = 15 * MINUTE
 
 /**
  * One pure transition. The caller repeats it until the run stops changing, so a node that was
  * offline catches up within one decision.
  */
 export function stepStaged(context: RolloutContext, run: Run): Run {
+  const next = stepPhase(context, run)
+  return next.stage > run.stage ? withHealthyCanary(context, next) : next
+}
+
+function stepPhase(context: RolloutContext, run: Run): Run {
   switch (run.phase) {
     case 'waiting':
       return leaveWaiting(context, run)
@@ -125,7 +135,8 @@ function stepActive(context: RolloutContext, run: Run): Run {
   }
   const lg = holdLg(aggregate, facts.rollout, input.nowMs)
   const held = run.staged.held ? lg >= bounds.holdExit : lg >= bounds.hold
-  const next = endSoloIfPassed(context, held === run.staged.held ? run : withStaged(run, { held }))
+  const judged = held === run.staged.held ? run : withStaged(run, { held })
+  const next = endSoloIfPassed(context, waitForBrokenCanary(context, judged))
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   const isOver = facts.rollout.rules.skipsBakes && hasImmediateSucceeded(context, next)
@@ -156,7 +167,7 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
 function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const planned = stageAt(context, run.stage)
-  if (planned === undefined) return followMajority(context, run)
+  if (planned === undefined || run.staged.awaitsBroken === true) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
   const canaries = counts?.canaries ?? 0
@@ -237,7 +248,8 @@ function maySkip(context: RolloutContext, run: Run, planned: PlannedStage): bool
 
 /** Caps the quota at half the online nodes of later stages, if presence records show who they are. */
 function baselineQuota(context: RolloutContext, run: Run, { minBaseline }: PlannedStage): number {
-  if (minBaseline === 0) return 0
+  // Broken nodes that have upgraded early are missing from the baseline.
+  if (minBaseline === 0 || hasBrokenCanaries(context.input.pool, context.facts.rollout)) return 0
   if (!hasMajority(context, run))
     return Math.floor(minBaseline * promptShare(context.input, context.facts.rollout))
   const later = context.facts.rollout.stagePlan.list.slice(run.stage)

@@ -4,6 +4,7 @@ import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
+import { earlyStageOf } from './broken-first.ts'
 import { isSoloTurn } from './solo-canary.ts'
 import {
   checkpointMs,
@@ -56,6 +57,8 @@ export interface Turn {
   readonly isAllowedUnderHold: boolean
   /** The release replaces a failing app out of turn. The node does not enrol, and keeps its place. */
   readonly isRepair?: boolean
+  /** The node is broken, and so upgrades before its own stage. It is no baseline node. */
+  readonly isEarly?: boolean
 }
 
 export const manualText = 'applied manually, out of turn; its reports are not counted'
@@ -215,14 +218,17 @@ function followerTurn(context: RolloutContext, run: Run, { stage }: RolloutPosit
 }
 
 function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+  const early = earlyStageOf(context, run, position)
   // Staying on a release that this one fixes is no safer.
   if (
     position.member === null &&
     populationOf(position.stratum) === 0 &&
     hasMembers(context.input, context.facts.rollout)
   )
-    return followerTurn(context, run, position)
-  const { stage, u } = position
+    return followerTurn(context, run, { ...position, stage: early ?? position.stage })
+  const { stage } = position
+  if (early !== null && early <= run.stage && (stage ?? Infinity) >= run.stage && isActive(run))
+    return earlyTurn(context, run, position, early)
   const text = () =>
     describeMirrorWait(context.input, context.facts, run) ??
     (isDelayed(context, run)
@@ -238,7 +244,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const isJitterOver =
     isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, run.stage, opened.startMs)))
-  const isSoloWaitOver = !run.staged.solo || isSoloTurn(context, run, u)
+  const isSoloWaitOver = !run.staged.solo || isSoloTurn(context, run, position)
   const isCounted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
   const isAllowedUnderHold = isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
   const turn = { isAdmitted, isSoloWaitOver, isJitterOver, text, isCounted, isAllowedUnderHold }
@@ -246,14 +252,39 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   return delay === null ? turn : { ...turn, delay }
 }
 
+/** The turn of a broken node whose `early` stage has opened. */
+function earlyTurn(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition,
+  early: number
+): Turn {
+  const isFirst = run.staged.awaitsBroken === true
+  const hasBegun = run.enrolments.some(({ arm }) => arm === 'canary')
+  const hasJitter = early === run.stage && !isFirst && !hasBegun
+  const isJitterOver = !hasJitter || context.wakeup.reached(turnMs(context, early, run.startMs))
+  const isCounted = position.stage !== null && !run.isCatchingUp && !isInQuietPeriod(context, run)
+  const isOwn = position.stage === run.stage && isCounted && isJitterOver
+  return {
+    isAdmitted: true,
+    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, position),
+    isJitterOver,
+    text: () => 'a stopped release has left this node broken, so it is among the first',
+    isCounted,
+    isAllowedUnderHold: isFirst || hasBegun || (isOwn && mayUpgradeUnderHold(context, run)),
+    isEarly: true
+  }
+}
+
 /** Each node reports in its own stage, although the rollout has jumped to the last. */
-function immediateTurn(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): Turn {
+function immediateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+  const { stage, u } = position
   const isAdmitted = isActive(run) && stage !== null
   const isJitterOver = isAdmitted && isImmediateTurn(context, run, u)
   const isCounted = isAdmitted && !run.isCatchingUp && !isInQuietPeriod(context, run)
   return {
     isAdmitted,
-    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, u),
+    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, position),
     isJitterOver,
     text: () => (stage === null ? 'upgrades after all other nodes' : 'every node upgrades now'),
     isCounted,

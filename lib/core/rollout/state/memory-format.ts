@@ -90,6 +90,7 @@ const storedRun = json.object<StoredRun>({
   lapsedMs: ['lapsedMs', json.optional(json.nullable(json.number))],
   openHeldMs: ['openHeldMs', json.optional(json.number)],
   solo: ['solo', json.boolean],
+  awaitsBroken: ['awaitsBroken', json.optional(json.boolean)],
   unchecked: ['unchecked', json.optional(json.boolean)],
   isShadowReported: ['toldShadow', json.optional(json.boolean)],
   isCatchingUp: ['away', json.boolean],
@@ -111,7 +112,7 @@ const storedRun = json.object<StoredRun>({
 function fromStored(stored: StoredRun): Run {
   const { nextMs, front, late, doubled, ...notSmall } = stored
   const { bakeMs, bakeTimes, enrolledAtBake, held, solo, ...rest } = notSmall
-  const { openHeldMs, reservesActive, unchecked, isShadowReported, ...common } = rest
+  const { openHeldMs, reservesActive, awaitsBroken, unchecked, isShadowReported, ...common } = rest
   const staged = {
     bakeMs,
     bakeTimes,
@@ -120,6 +121,7 @@ function fromStored(stored: StoredRun): Run {
     solo,
     ...(openHeldMs !== undefined && { openHeldMs }),
     ...(reservesActive !== undefined && { reservesActive }),
+    ...(awaitsBroken !== undefined && { awaitsBroken }),
     ...(unchecked !== undefined && { unchecked }),
     ...(isShadowReported !== undefined && { isShadowReported })
   }

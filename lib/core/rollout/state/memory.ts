@@ -118,8 +118,10 @@ export interface StagedPlanState {
   readonly openHeldMs?: number
   /** Reserve reporters are called up because the stage has been held for one bake. */
   readonly reservesActive?: boolean
-  /** No shadow passed, so a single node upgrades first. */
+  /** A single node upgrades first, for example because no shadow passed. */
   readonly solo: boolean
+  /** That node is one that a bad release has left broken. False once that wait is over. */
+  readonly awaitsBroken?: boolean
   /** The first stage opened without a passed shadow. Never cleared. */
   readonly unchecked?: boolean
   /** This node's shadow result was published or is no longer needed. */

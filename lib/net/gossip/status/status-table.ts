@@ -156,6 +156,12 @@ export class StatusTable {
     return this.reportOf(key)?.name || null
   }
 
+  /** The version of Upswell that a node reports: empty if it reports none, null if it is unknown. */
+  versionOf(key: Bytes): string | null {
+    const report = this.reportOf(key)
+    return report === null ? null : (report.version ?? '')
+  }
+
   /** Why a node blocks its rollout, or null. Escape it for display. */
   holdOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}

@@ -1,0 +1,105 @@
+/**
+ * Lets a staged plan start on the members that a bad release has left broken, without changing its
+ * stages. One broken member upgrades before the first stage, and then one healthy node. The other
+ * broken members follow ahead of their own stages. Each still reports in its own stage.
+ */
+import { drawPosition } from '../../evidence/draws.ts'
+import { stageLag } from '../../evidence/rollouts.ts'
+import { stageOf } from '../../evidence/stage-plan.ts'
+import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import {
+  activeCanaries,
+  doBrokenMembersGoFirst,
+  pendingMembers,
+  runningNode
+} from '../progress/broken-members.ts'
+import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
+import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
+import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { withStaged, type Run } from '../state/memory.ts'
+import { brokenShare, canariesMax, hasBaked, isTurnOverdue, soloProgress } from './solo-canary.ts'
+
+/** A release that `fixes` another has signed stages for the broken nodes. */
+function appliesTo({ facts }: RolloutContext): boolean {
+  return facts.rollout.rules.turnBy === 'stage' && facts.known.body.fixes === null && !facts.first
+}
+
+/** A release command must not run twice at once, so its solo canary stays the drawn one. */
+function choosesSoloCanary(context: RolloutContext): boolean {
+  return appliesTo(context) && !runsReleaseCommand(context.facts.rollout.policy)
+}
+
+/** A stage that opens by itself begins with a solo canary while only broken nodes have passed. */
+export function withHealthyCanary(context: RolloutContext, run: Run): Run {
+  const isDue = run.stage > context.facts.widenTo && choosesSoloCanary(context)
+  return isDue && lacksHealthyPass(context) ? withStaged(run, { solo: true }) : run
+}
+
+/**
+ * Holds the first stage back while a broken member's result is to be expected. The wait can begin
+ * until a healthy node has, because the census may arrive late. It does not begin twice.
+ */
+export function waitForBrokenCanary(context: RolloutContext, run: Run): Run {
+  const { awaitsBroken, unchecked = false } = run.staged
+  if (awaitsBroken === undefined && run.stage === 1 && run.phase === 'filling') {
+    const waiting = withStaged(run, { solo: true, awaitsBroken: true })
+    const begins = isBrokenCanaryExpected(context, waiting) && doBrokenMembersGoFirst(context, run)
+    return begins ? waiting : run
+  }
+  if (awaitsBroken !== true || isBrokenCanaryExpected(context, run)) return run
+  const solo = unchecked || lacksHealthyPass(context)
+  return withStaged({ ...run, startMs: context.input.nowMs }, { awaitsBroken: false, solo })
+}
+
+function lacksHealthyPass(context: RolloutContext): boolean {
+  const { input, facts } = context
+  if (!hasBrokenCanaries(input.pool, facts.rollout)) return false
+  return !activeCanaries(context).some((node) => !wasBroken(facts.rollout, node) && hasBaked(node))
+}
+
+function isBrokenCanaryExpected(context: RolloutContext, run: Run): boolean {
+  const { rollout } = context.facts
+  if (run.stage !== 1 || !choosesSoloCanary(context)) return false
+  if (activeCanaries(context).some((node) => hasBaked(node) || !wasBroken(rollout, node)))
+    return false
+  const { lost, isUnderWay, nextMs } = soloProgress(context, run)
+  if (isUnderWay) return true
+  return lost < canariesMax && hasBrokenCandidate(context, run) && !isTurnOverdue(context, nextMs)
+}
+
+/** Whether a broken member could take the release and report on it. */
+function hasBrokenCandidate(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout, known } = facts
+  const badReleaseOf = badReleasesBefore(input, facts)
+  const helped = channelMembers(input, rollout).filter((member) => {
+    const bad = badReleaseOf(runningNode(context, member))
+    return bad !== null && helpsNodesOf(known.body, bad.known.body)
+  })
+  return pendingMembers(context, run, helped).some(({ hex, key }) => {
+    const membership = input.pool.memberOf(key)
+    if (membership === null || rollout.excluded.has(hex)) return false
+    const place = { u: drawPosition(rollout.draw.seed, key), lag: stageLag(rollout, membership) }
+    return stageOf(rollout.stagePlan, { ...place, population: 0 }) !== null
+  })
+}
+
+/**
+ * The stage in which this node upgrades because it is broken, or null if only its own stage applies.
+ * The broken nodes take the front of the order, so a stage reaches at most about twice its share.
+ */
+export function earlyStageOf(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition
+): number | null {
+  const { rollout } = context.facts
+  if (!wasBroken(rollout, position) || !appliesTo(context)) return null
+  if (run.staged.awaitsBroken === true) return position.stage === null ? null : 1
+  // A canary must be able to retry.
+  if (run.enrolments.some(({ arm }) => arm === 'canary')) return 1
+  if (!activeCanaries(context).some(hasBaked) || !doBrokenMembersGoFirst(context, run)) return null
+  const u = BigInt(Math.floor(Number(position.u) * brokenShare(context)))
+  return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })
+}
