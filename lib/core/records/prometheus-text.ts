@@ -44,7 +44,24 @@ export function scrape(
     return new Map(value === undefined ? [] : [['', value]])
   }
   if ('gauge' in metric) return { atMs, values: samplesOf(metric.gauge), per: null }
-  return { atMs, values: samplesOf(metric.counter), per: metric.per && samplesOf(metric.per) }
+  const values = samplesOf(metric.counter)
+  if (metric.per !== null) return { atMs, values, per: samplesOf(metric.per) }
+  const isZero = values.size === 0 && isUnused(lines, metric.counter)
+  return { atMs, values: isZero ? new Map([['', 0]]) : values, per: null }
+}
+
+/** A counter with labels has no series until its first increase, but many clients print its type. */
+function isUnused(lines: readonly string[], source: MetricSource): boolean {
+  if (!('name' in source)) return false
+  const { name } = source
+  // OpenMetrics leaves the suffix out of this line.
+  const types = [name, name.replace(/_total$/, '')].map((family) => `# TYPE ${family} counter`)
+  const hasType = lines.some((line) => types.includes(line.trim()))
+  // Series under a similar name show that the name is wrong.
+  const hasSeries = [name, `${name}_total`, name.replace(/_total$/, '')].some(
+    (one) => select(lines, { name: one, labels: [] }).size > 0
+  )
+  return hasType && !hasSeries
 }
 
 /** The one number in a command's output, or null. JSON-RPC replies often quote it, or use hex. */

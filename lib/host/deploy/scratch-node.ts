@@ -1,4 +1,5 @@
 /** A node without a network, which installs one tree in a temporary home. */
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
@@ -13,6 +14,7 @@ import type { Step } from '../../core/cutover/step-builder.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { runtimeFolder } from '../container/job.ts'
 import { Launcher } from '../launcher/launcher.ts'
 import { listPidFiles } from '../launcher/pid-files.ts'
 import type { OutputListener } from '../launcher/types.ts'
@@ -111,6 +113,8 @@ export class ScratchNode {
         if (stop?.tag !== undefined) signalEach(findTagged(stop.tag), 'SIGKILL')
       }
     }
+    const { home } = this.#options
+    if (existsSync(home)) rmSync(runtimeFolder(home), { recursive: true, force: true })
   }
 
   #dispatch(event: Event): void {

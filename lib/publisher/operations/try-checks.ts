@@ -28,6 +28,7 @@ interface Trial {
 }
 
 const retryMs = SECOND
+const lateCounterHint = '; if it appears with its first increase, let verify.run cause one'
 
 export function checkResult(check: string, ok: boolean, text: string, output = ''): TriedCheck {
   return { check, ok, text, probe: null, output }
@@ -37,9 +38,9 @@ export function checkResult(check: string, ok: boolean, text: string, output = '
 export async function* tryChecks(trial: Trial): AsyncGenerator<TriedCheck> {
   const { node, otaJson, clock, signal } = trial
   await node.install(signal)
-  const deadlineMs = clock.steadyMs() + trial.patienceMs
   const isRunning = (): boolean => !node.hasFailed && !signal.aborted
   const repeat = async (run: () => Promise<readonly TriedCheck[]>, minRuns = 1) => {
+    const deadlineMs = clock.steadyMs() + trial.patienceMs
     for (let runs = 1; ; runs++) {
       const results = await run()
       const isFinal = results.every(({ ok }) => ok) || clock.steadyMs() >= deadlineMs
@@ -52,9 +53,16 @@ export async function* tryChecks(trial: Trial): AsyncGenerator<TriedCheck> {
   const hasStarted = isRunning()
   if (hasStarted) yield checkResult('probe', true, describePass(health.probe))
   // A counter has a value from its second reading on.
-  if (metrics && isRunning()) yield* await repeat(async () => await tryReadings(node), 2)
+  const readings =
+    metrics && isRunning() ? await repeat(async () => await tryReadings(node), 2) : []
+  yield* readings.filter(({ ok }) => ok)
   if (verify && isRunning()) yield await tryVerify(node, signal)
   if (peerTest && isRunning()) yield* await repeat(async () => await tryPeerTest(node, signal))
+  // The tests may have made a counter appear.
+  const missed = readings.filter(({ ok }) => !ok)
+  const again =
+    missed.length > 0 && (verify ?? peerTest) && isRunning() ? await tryReadings(node) : []
+  yield* missed.map((first) => again.find(({ check }) => check === first.check) ?? first)
   if (node.hasFailed) yield await appFailure(node, hasStarted)
 }
 
@@ -72,7 +80,11 @@ async function tryReadings({ deployer, slot }: ScratchNode): Promise<readonly Tr
 
 function readingResult({ metric, value, failure }: Reading): TriedCheck {
   const check = `metric ${metric.name}`
-  if (failure !== null) return checkResult(check, false, failure.cause, failure.output)
+  if (failure !== null) {
+    const hint =
+      failure.isMissing && 'counter' in metric && metric.per === null ? lateCounterHint : ''
+    return checkResult(check, false, `${failure.cause}${hint}`, failure.output)
+  }
   const unit = 'counter' in metric && metric.per === null ? ' per second' : ''
   const shown = value === null ? 'found, but idle' : `${Number(value.toPrecision(12))}${unit}`
   const use = metric.bad === undefined ? 'without "bad", compared only if a plan names it' : null

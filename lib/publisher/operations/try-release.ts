@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs'
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { copyTree } from '../../core/artifact/copy-tree.ts'
 import { viewInput } from '../../core/artifact/input-view.ts'
 import { OtaError } from '../../core/base/errors.ts'
@@ -13,6 +13,7 @@ import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
+import { missingForContainers } from '../../host/container/check.ts'
 import { runners } from '../../host/deploy/runners/registry.ts'
 import { ScratchNode } from '../../host/deploy/scratch-node.ts'
 import { mergeRunSpec, noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
@@ -21,14 +22,16 @@ import { appNodeVersion } from '../../host/sandbox/jail/app-node.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import type { Operation, PublisherContext } from '../context.ts'
+import { stageImage } from '../image/input.ts'
 import { openContext } from '../open-context.ts'
 import { commandWarnings } from '../pack/command-warnings.ts'
 import { readOtaJson } from '../pack/pack.ts'
+import { thisPlatform } from '../pack/platform.ts'
 import { scanFolder, type ScannedFolder } from './pack.ts'
 import { checkResult, tryChecks, type TriedCheck } from './try-checks.ts'
 
 interface TryRequest extends Pick<LocalApp, 'env' | 'listen'> {
-  /** An absolute path. */
+  /** A folder, an archive or an image, as the user named it. */
   readonly input: string
   readonly exclude: readonly string[]
   readonly patienceMs: number
@@ -77,7 +80,7 @@ export async function tryRelease(operation: Operation, request: TryRequest): Pro
     })
     operation.out.progress('starting', otaJson.name)
     const trial = { ...request, node, otaJson, clock: publisher.clock, signal: operation.signal }
-    for await (const result of tryChecks(trial)) request.onResult(result)
+    for await (const result of tryChecks(trial)) if (!trial.signal.aborted) request.onResult(result)
     for (const warning of node.deployer.warningsOf(node.release)) operation.out.warn(warning)
   } finally {
     await node?.close()
@@ -91,14 +94,22 @@ async function scanInput(
   publisher: PublisherContext,
   { input, exclude, listen }: TryRequest
 ): Promise<ScannedFolder> {
-  const folder = await unpackInput(publisher.disk, input, publisher.paths.laid)
+  const changes = exclude.length > 0 ? ['--exclude'] : []
+  const trees = await stageImage(operation, publisher, { input, platform: thisPlatform(), changes })
+  const folder =
+    trees?.[0]?.folder ?? (await unpackInput(publisher.disk, resolve(input), publisher.paths.laid))
   if ((await publisher.disk.stat(folder)) === null)
     throw new OtaError('USAGE', `there is no folder "${input}"`)
   const otaJson = await readOtaJson(publisher, folder)
-  if (isDataRelease(otaJson) || otaJson.image !== undefined) {
-    const kind = otaJson.image === undefined ? 'a data release' : 'a container image'
-    throw new OtaError('USAGE', `only a program with "start" can be tried, and this is ${kind}`, {
+  if (isDataRelease(otaJson)) {
+    throw new OtaError('USAGE', 'only a program can be tried, and this is a data release', {
       hint: 'release it to a channel that has one test node'
+    })
+  }
+  const missing = otaJson.image === undefined ? null : await missingForContainers()
+  if (missing !== null) {
+    throw new OtaError('HOST_UNSUPPORTED', `this machine cannot try the image: ${missing.text}`, {
+      hint: 'try it as root on Linux, with runc installed, or release it to a channel that has one test node'
     })
   }
   const unknown = Object.keys(listen).find(
@@ -145,9 +156,9 @@ async function createNode(
 async function takenAddresses(ota: OtaJson, local: LocalApp): Promise<readonly TriedCheck[]> {
   const results: TriedCheck[] = []
   for (const { name, address } of mergeRunSpec({ release: '', ota }, local).listen) {
-    const errno = await new Promise<string | null>((resolve) => {
-      const server = createServer().once('error', (error) => resolve(errnoOf(error)))
-      server.listen(splitAddress(address), () => server.close(() => resolve(null)))
+    const errno = await new Promise<string | null>((done) => {
+      const server = createServer().once('error', (error) => done(errnoOf(error)))
+      server.listen(splitAddress(address), () => server.close(() => done(null)))
     })
     const remedy = `stop what listens there, or pass --listen ${name}=tcp:127.0.0.1:PORT`
     if (errno === 'EADDRINUSE')

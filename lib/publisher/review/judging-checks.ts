@@ -1,13 +1,20 @@
 /** Says what will judge a release on the nodes. */
 import { pluralize } from '../../core/base/format-text.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import { describeBrokenCheck } from '../../core/problems/check-problem.ts'
-import { hasVerify } from '../../core/records/authority/pace-extension.ts'
+import {
+  hasVerify,
+  withWorkChecks,
+  workChecksOf
+} from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
-import { declarationOf } from '../../core/rollout/analysis/declared/checks.ts'
+import { declarationOf, declaredReadings } from '../../core/rollout/analysis/declared/checks.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
+import { expectedDuration } from '../../core/rollout/plan/duration.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 interface Subject {
@@ -52,6 +59,28 @@ export function describeJudging(subject: Subject): readonly string[] {
     ...(isRollback || hasBrokenCheck || (subject.previous === 'none' && gaps.length > 0)
       ? []
       : [`to judge its work, set ${remedies} in ota.json`])
+  ]
+}
+
+/** Why the rollout can take longer than the plan's estimate. */
+export function describeDelays(subject: Subject): readonly string[] {
+  const { otaJson, policy } = subject
+  if (!planRules(policy).awaitsAnalysis || subject.previous === 'none') return []
+  const compared = readings(subject).active
+  const working = declaredReadings(otaJson).filter(
+    ({ name, bad }) => bad === 'down' && compared.includes(`metric ${name}`)
+  )
+  const mayRise = working.filter(({ source }) => source !== 'ratio').map(({ name }) => name)
+  if (mayRise.length > 0) {
+    const names = mayRise.join(' or ')
+    return [`longer if ${names} rises seldom, as a block height can: each step waits for two rises`]
+  }
+  const isAssumed = workChecksOf(policy) === 'active' && !hasVerify(policy)
+  if (!isAssumed || working.length + peerTest(subject).active.length > 0) return []
+  const unchecked = { ...policy, ext: withWorkChecks(policy.ext, false) }
+  const minutes = Math.ceil(expectedDuration(unchecked).withoutTrafficMs / MINUTE)
+  return [
+    `about ${formatDuration(minutes * MINUTE)} without traffic, since no check shows its work`
   ]
 }
 

@@ -83,6 +83,8 @@ export interface ArtifactReview {
   readonly assetWarnings: readonly string[]
   /** What will judge it on the nodes. Empty if `otaJson` is null. */
   readonly judging?: readonly string[]
+  /** Why the rollout can take longer than the plan's estimate. */
+  readonly delays?: readonly string[]
   /** Download sizes; null unless patches were made locally. */
   readonly downloads: Downloads | null
 }
@@ -255,15 +257,17 @@ async function reviewArtifact(
     now.image && (await import('./image-review.ts')).reviewImage(previous?.image ?? null, now.image)
   const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
-  const { describeJudging } = await import('./judging-checks.ts')
+  const { describeDelays, describeJudging } = await import('./judging-checks.ts')
   const replaced = oldJson ?? (before === null && trustState !== null ? 'none' : 'unknown')
   const nodes = options.nodes?.filter(({ channel }) => channel === last?.body.channel) ?? []
   const isOpen = trust !== null && trust.membership !== 'enrolled'
+  const subject = otaJson && ({ otaJson, previous: replaced, policy, isOpen, nodes } as const)
   const { readDownloadSizes } = await import('../patches/download-sizes.ts')
   return {
     artifact,
     image,
-    judging: otaJson ? describeJudging({ otaJson, previous: replaced, policy, isOpen, nodes }) : [],
+    judging: subject ? describeJudging(subject) : [],
+    delays: subject ? describeDelays(subject) : [],
     secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
     ownBuild: build?.name ?? null,
     files,

@@ -1,4 +1,3 @@
-import { resolve } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
@@ -25,7 +24,7 @@ export async function tryFolder(context: CommandContext): Promise<CommandResult>
   const results: TriedCheck[] = []
   let skipped: readonly string[] = []
   await tryRelease(context, {
-    input: resolve(args[0] ?? ''),
+    input: args[0] ?? '',
     exclude: flags.list('exclude'),
     env: readVariables(context),
     listen: Object.fromEntries(flags.list('listen').map(readListen)),

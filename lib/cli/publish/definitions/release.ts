@@ -195,7 +195,8 @@ and shows the result of its probe, each reading, verify.run and verify.peer. The
 the app itself. Exits with 0 only if all of them work. It needs no key and no network, and removes all
 that it creates. It runs no release command, worker or scheduled job, and uses no published variable.
 
-A reading or the peer test may fail for 15 seconds after the probe has passed; --timeout changes that.
+DIR can also be an archive or, for root on Linux, a container image. A reading or the peer test may keep
+failing for 15 seconds; --timeout changes that.
 With --verbose, the command also shows the app's output.`,
     flags: {
       env: repeatable('NAME[=VALUE]', 'give the app a variable; without VALUE, that of this shell'),
@@ -205,7 +206,7 @@ With --verbose, the command also shows the app's output.`,
       ),
       exclude: packFlags.exclude
     },
-    examples: ['./build', './build --env DATABASE_URL'],
+    examples: ['./build', './build --env DATABASE_URL', 'docker-daemon:web:1.2.0'],
     args: { min: 1, max: 1, what: 'a folder' },
     run: async (context) => (await import('../commands/try.ts')).tryFolder(context)
   },

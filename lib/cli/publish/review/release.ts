@@ -167,6 +167,7 @@ function planRows(review: ReleaseReview): readonly Row[] {
     : planSentence(policy, traffic, review.network)
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
+    ...(artifacts[0]?.delays ?? []).map((line) => main('', escapeText(line))),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
     ...(followers?.text ? [main('followers', followers.text)] : []),
     ...(followers?.warnings ?? []).map(warning),

@@ -48,6 +48,8 @@ export interface ReadFailure {
   readonly output: string
   /** The app offers its page, but the node cannot take it. */
   readonly exceedsLimit?: true
+  /** The page lacks the series. */
+  readonly isMissing?: true
 }
 
 export interface Reading {
@@ -68,7 +70,6 @@ interface ScraperOptions extends Pick<HomeContext, 'clock' | 'log'> {
 const commandTimeoutMs = 10 * SECOND
 const printedMax = 256
 const tooLarge = 'the page is larger than 4 MiB'
-const noSeries = 'the page has no series '
 
 /** Takes the readings of one version from its Prometheus endpoint and its commands, until it is gone. */
 export class MetricScraper {
@@ -156,7 +157,11 @@ export class MetricScraper {
     if (series !== undefined && !isPresent(scraped)) {
       const similar = suggestsSeries ? similarSeries(lines, series) : []
       const output = similar.map((text) => `the page has ${text}`).join('\n')
-      return failed({ cause: `${noSeries}${formatSelector(series)}`, output })
+      return failed({
+        cause: `the page has no series ${formatSelector(series)}`,
+        output,
+        isMissing: true
+      })
     }
     const value = readingOf(metric, scraped, this.#previous.get(metric.name))
     this.#previous.set(metric.name, scraped)
@@ -184,14 +189,15 @@ export class MetricScraper {
   /** Logs each failure once for as long as it lasts. */
   #logFailures(readings: readonly Reading[], { address }: PageLocation, page: unknown): void {
     const { log, slot, endpoint } = this.#options
-    const failedWith = (prefix: string): readonly Reading[] =>
-      readings.filter(({ failure }) => failure?.cause.startsWith(prefix) === true)
-    const missing = failedWith(noSeries).map(({ metric }) => metric.name)
+    const missing = readings.flatMap(({ metric, failure }) =>
+      failure?.isMissing ? metric.name : []
+    )
+    const commands = readings.filter(({ failure }) => failure?.cause.startsWith('its command'))
     const request = `GET ${address}${endpoint.path}`
     const message = [
       ...(page instanceof Error ? [`${request}: ${page.message}`] : []),
       ...(missing.length > 0 ? [`${request}: no series for ${missing.join(', ')}`] : []),
-      ...failedWith('its command').map(({ metric, failure }) => `${metric.name}: ${failure?.cause}`)
+      ...commands.map(({ metric, failure }) => `${metric.name}: ${failure?.cause}`)
     ].join('; ')
     if (message !== '' && message !== this.#problem) log('metrics-not-read', { slot, message })
     this.#problem = message

@@ -13,7 +13,8 @@ import { until } from '../../../support/wait.ts'
 const server = String.raw`
 require('fs').writeFileSync(process.env.MARKS + '/pid', String(process.pid))
 require('http').createServer((request, response) => {
-  response.writeHead(request.url === '/missing' ? 404 : 200).end('peer_count 7\nsent_total 1\n')
+  const late = require('fs').existsSync(process.env.MARKS + '/job') ? 'jobs_total 1\n' : ''
+  response.writeHead(request.url === '/missing' ? 404 : 200).end('peer_count 7\nsent_total 1\n' + late)
 }).listen(process.env.APP_PORT, '127.0.0.1')`
 
 /** Starts the command on an app with these keys in `ota.json`. */
@@ -114,6 +115,13 @@ test('every mistake is named in one run, with its output', async (t) => {
     /error: 4 mistakes/
   ])
     t.ok(lines.test(output), lines.source)
+})
+
+test('a counter may appear only when the test has made it rise', async (t) => {
+  const metrics = { http: 'admin:/metrics', read: { jobs: { counter: 'jobs_total', bad: 'down' } } }
+  const verify = { run: shell('touch $MARKS/job') }
+  const { exit, output } = await tryApp(t, { metrics, verify }, '--timeout', '1s')
+  t.ok(exit === 0 && /^ok +metric jobs +found/m.test(output), output)
 })
 
 test('an app that exits, fails its probe or finds its address taken is a mistake', async (t) => {

@@ -45,6 +45,16 @@ test('a gauge sums the matching series', (t) => {
   )
 })
 
+test('a counter that has only its type line is zero, unless a series shows a mistake', (t) => {
+  const [typed, failed] = ['# TYPE n_total counter', { counter: 'n_total{code="500"}' }]
+  t.is(read(failed, typed), 0)
+  t.is(read(failed, '# TYPE n counter'), 0)
+  t.is(read(failed, typed, `${typed}\nn_total{code="500"} 20`), 2)
+  t.is(read(failed, `${typed}\nn_total{status="500"} 20`), null)
+  t.is(read({ counter: 'n' }, '# TYPE n counter\nn_total 20'), null)
+  t.is(read({ counter: 'm_total' }, typed), null)
+})
+
 test('counters give rates and ratios, and nothing after a reset', (t) => {
   const ratio = { counter: 'n{ok="no"}', per: 'n' }
   t.is(read({ counter: 'n' }, 'n 10', 'n 60'), 5)

@@ -1,9 +1,10 @@
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
+import { withWorkChecks } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { newestField } from '../../../../lib/publisher/pack/older-nodes.ts'
-import { describeJudging } from '../../../../lib/publisher/review/judging-checks.ts'
+import { describeDelays, describeJudging } from '../../../../lib/publisher/review/judging-checks.ts'
 
 const listen = [{ name: 'api', default: '127.0.0.1:80' }]
 const app = { ota: 1, name: 'a', start: ['a'], listen, state: { class: 'none' } }
@@ -39,6 +40,28 @@ test('the review says what will judge a release', (t) => {
     [judged(both, both, { nodes: 2 }), /needs three members/]
   ]
   for (const [text, pattern] of expected) t.ok(pattern.test(text), text)
+})
+
+test("the review says when the plan's estimate is too short", (t) => {
+  const { policy: plain } = readPolicyFile({}, { nodes: 6 })
+  const policy = { ...plain, ext: withWorkChecks(plain.ext, true) }
+  const brokenChecks = [{ kind: 'metric', names: ['served'], cause: 'GET /: HTTP 404' }]
+  const broken = [{ member: true, state: 'running', release: 'a', faults: { brokenChecks } }]
+  const delays = (keys: object, nodes: typeof broken = []): string =>
+    describeDelays({
+      otaJson: decode(keys),
+      previous: decode(keys),
+      policy,
+      isOpen: false,
+      nodes
+    }).join()
+  t.ok(delays({ metrics }).startsWith('longer if served rises seldom'))
+  t.ok(
+    /^about \d+ min without traffic/.test(delays({ metrics }, broken)),
+    delays({ metrics }, broken)
+  )
+  t.is(delays(both, broken), '')
+  t.is(delays({ metrics: reading({ bad: 'down', per: 'b' }) }), '')
 })
 
 test('only the new keys keep a release from older nodes', (t) => {
