@@ -136,6 +136,13 @@ for (const [name, [world, minutes, state]] of Object.entries(noHeights)) {
   })
 }
 
+test('a node says what it waits for, and how long that usually takes', async (t) => {
+  const fleet = fleetOf({ keys: metric(), reading: (_, ms) => 2e6 + Math.floor(ms / (4 * MINUTE)) })
+  await fleet.rollOut(0)
+  await fleet.canary.act()
+  t.ok(/waiting for metric work to rise, as it does about every [34] min/.test(fleet.canary.text))
+})
+
 test('no long wait for a counter that rises every hour', async (t) => {
   const fleet = fleetOf({ ...events(-200, -140, -80, -20), members: 1 })
   fleet.ms = -4 * HOUR
@@ -190,8 +197,9 @@ for (const [name, world] of Object.entries(slowPeers)) {
 }
 
 test('a slow start on the first node excuses no stall on a later one', async (t) => {
-  const follows = (node: Member): boolean => hasPeers(node) && !(node.isNew && node.index === 1)
-  const fleet = fleetOf(blocks(12, { follows }))
+  const fleet = fleetOf(
+    blocks(12, { follows: (node) => hasPeers(node) && !(node.isNew && node.index === 1) })
+  )
   t.alike([await fleet.rollOut(), fleet.members[1]!.hasPassed], ['halted', false])
 })
 

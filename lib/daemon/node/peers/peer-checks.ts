@@ -294,8 +294,8 @@ export class PeerChecks {
   async #measureTrends(release: string, ageMs: number): Promise<Trends | null> {
     const { clock, store, traffic, settledRelease } = this.#deps
     const { attempt, history } = store.canary
-    const hasPassed = attempt?.release === release && attempt.analysis.state === 'passed'
-    const running = hasPassed ? settledRelease() : this.#oldRelease(release)
+    const isMeasured = attempt?.release === release && attempt.analysis.state === 'passed'
+    const running = isMeasured ? settledRelease() : this.#oldRelease(release)
     const metrics = running === null ? undefined : (await this.#declaredBy(running))?.metrics
     if (metrics === undefined) return null
     const read = async () => (await traffic.read()).apps.find((app) => app.release === running)

@@ -91,7 +91,7 @@ export function declarationOf(
  * rollback, or that of another node.
  */
 export const startSlack = 3
-/** The same for the old version's own upgrade, after which a release is more likely to differ. */
+/** The multiple of the time that the old version needed when it was new itself. */
 const earlierStartSlack = 2
 /** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
 const steadyGapMs = 1.25 * MINUTE

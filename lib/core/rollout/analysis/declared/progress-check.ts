@@ -82,12 +82,14 @@ export const unobserved = {
   startMs: 0
 } as const
 
-/**
- * A good release exceeds the limit for a pause once in so many times: while the first node waits for its
- * first rise, and else in the whole watch of one node.
- */
-const falseAlarmOneIn = { firstRise: 500, watch: 5_000 }
-/** A gauge that falls so often is a level after all. */
+/** How rarely a good release may exceed a node's own limit for a pause. */
+const falseAlarmOneIn = {
+  /** For each wait of the first node for its pass, and for a standstill. */
+  firstRise: 500,
+  /** For the whole watch of one node. */
+  watch: 5_000
+}
+/** A gauge that falls this often on the new version is a level, and its check ends. */
 const fallsMax = 3
 
 /** Null unless the reading has only ever risen. `blocks` are the old version's. */
@@ -152,6 +154,7 @@ export function observeProgress(
 ): ProgressCheck | null {
   const own = withValue(before, window)
   const { oldValue, value } = own
+  // A count of peers starts lower after a restart, and a height does not.
   const isCount = own.isGauge && oldValue <= countMax.usual && (value ?? oldValue) < oldValue
   if (isCount || (own.falls >= fallsMax && own.lag === null)) return null
   const pause = { ...own, wholePauseMs: wholePauseMs(own) }
@@ -256,6 +259,7 @@ function hasStalled(
   return usual.kind === 'rising' && pauseMs >= Math.max(graceMs, pauseLimitMs(usual, oneIn))
 }
 
+/** Whether the wait for a rise is over without a result. */
 function hasWaited(
   check: ProgressCheck,
   others: OtherNodes | null,

@@ -92,6 +92,13 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
   ]
 }
 
+function describeWait({ name, lag, usual, spanMs }: ProgressCheck): string {
+  if (lag !== null) return `waiting for metric ${name} to catch up`
+  const isSlow = usual.kind === 'rising' && usual.gapMs >= spanMs
+  const pace = isSlow ? `, as it does about every ${describePause(usual.gapMs)}` : ''
+  return `waiting for metric ${name} to rise${pace}`
+}
+
 /** The checks that are under way, and a pass of `verify.peer`. */
 export function declaredNotes(declared: DeclaredChecks | null): readonly string[] {
   if (declared === null) return []
@@ -101,7 +108,7 @@ export function declaredNotes(declared: DeclaredChecks | null): readonly string[
     .map((check) => `metric ${check.name} looks worse (${describeReading(check)})`)
   const awaited = progress
     .filter(({ state, hasRisen }) => state === 'pending' && !hasRisen)
-    .map(({ name, lag }) => `waiting for metric ${name} to ${lag === null ? 'rise' : 'catch up'}`)
+    .map(describeWait)
   const notes = [...worse, ...awaited]
   if (peers?.state === 'pending') return ['waiting for verify.peer', ...notes]
   if (peers?.state !== 'passed') return notes

@@ -19,10 +19,16 @@ export interface UsualProgress {
   readonly longestPauseMs: number
 }
 
-/** A count of peers also rises after a start, but rarely beyond the first value, and never beyond the second. */
+/** A count of peers also rises after a start, so the value of a gauge helps to tell it from a height. */
 export const countMax = { usual: 100, ever: 10_000 }
-/** So many rises show progress: in a counter or a large gauge, in a smaller gauge, and in one that has settled. */
-const risesNeeded = { large: 3, small: 6, settled: 12 }
+const risesNeeded = {
+  /** In a counter, or in a gauge that is too large for a count of peers. */
+  large: 3,
+  /** In a smaller gauge that has risen lately. */
+  small: 6,
+  /** In a smaller gauge that has not. */
+  settled: 12
+}
 /** No rollout waits for a reading that rises less often than this. */
 export const slowestGapMs = 30 * MINUTE
 /** Chains with slow blocks are higher than this, and most levels are lower. */
