@@ -149,6 +149,8 @@ export type Event =
   /** The plan allows one retry of a first failure, or (`isRepaired`) the host has been repaired. */
   | { readonly tag: 'retry'; readonly release: ReleaseName; readonly isRepaired?: boolean }
   | ({ readonly tag: 'analysis'; readonly release: ReleaseName } & AnalysisAction)
+  /** Another node has become the canary of this unproven release, so this one rolls back and waits. */
+  | { readonly tag: 'replaced'; readonly release: ReleaseName }
   /** The app's settings differ from those with which it last failed. */
   | { readonly tag: 'reconfigured' }
   /** The installed release runs with other settings than the configured ones. */

@@ -55,6 +55,7 @@ const REASONS = {
   floor: ['fleet', 'it is below a version floor'],
   'suspected-regression': [null, 'it measured worse than the previous version'],
   'suspected-failure': [null, 'it failed, and an outage has yet to be ruled out'],
+  replaced: [null, 'another node took its place as the canary while it was off'],
   held: [null, 'it was blocked', 'HELD'],
   superseded: [null, 'a newer release superseded it', 'HELD'],
   'no-source': [null, 'no source has its content', 'HELD'],

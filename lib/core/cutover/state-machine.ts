@@ -8,7 +8,7 @@
  * terms op, slot, pointer and flip.
  */
 import { assert, unreachable } from '../base/assert.ts'
-import { onAnalysis } from './edges/analysis.ts'
+import { onAnalysis, onReplaced } from './edges/analysis.ts'
 import { beginRestart } from './edges/baseline-restart.ts'
 import {
   advanceStaging,
@@ -73,6 +73,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   if (event.tag === 'traffic') return onTraffic(builder, event)
   if (event.tag === 'process-finding') return onProcessFinding(builder, event)
   if (event.tag === 'analysis') return onAnalysis(builder, event)
+  if (event.tag === 'replaced') return onReplaced(builder, event.release)
   return event.tag === 'forget' ? forget(builder) : dispatch(builder, event)
 }
 
@@ -90,6 +91,7 @@ type DispatchedEvent = Exclude<
       | 'suspend'
       | 'forget'
       | 'analysis'
+      | 'replaced'
       | 'reconfigured'
       | 'apply-settings'
       | 'process-finding'

@@ -258,7 +258,7 @@ export interface CutoverState {
   readonly failedAttempt: FailedAttempt | null
   /** How the last failed rollback ended, until a version is committed or back. Not journaled. */
   readonly lastFailedRollback: FailedRollback | null
-  /** The last release whose command began while the old version served. Not journaled. */
+  /** The last release whose command began while the old version served. The node stores it as a note. */
   readonly migration: { readonly release: ReleaseName; readonly isDone: boolean } | null
   /** The last row of the table of blame that was carried out, until the app works. Not journaled. */
   readonly lastDecision: ReleaseDecision | null

@@ -101,6 +101,12 @@ export function crashesAtOnce({ crashes }: CrashHistory): boolean {
   )
 }
 
+/** Whether the process has yet to run longer than before its last crash, for at most half a minute. */
+export function mayCrashAsBefore({ crashes, quietMs }: CrashHistory): boolean {
+  const last = crashes.at(-1)
+  return last !== undefined && quietMs <= Math.min(suspectMs, last.afterMs) + loadMs
+}
+
 /** Whether the last crash followed another one closely enough to be part of a loop. */
 export function hasCrashedAgain({ crashes }: CrashHistory): boolean {
   return crashes.length > 1 && runTime(crashes.slice(-1)) <= longRunMs

@@ -9,6 +9,7 @@ import {
   compareCrashes,
   crashesAtOnce,
   hasCrashedAgain,
+  mayCrashAsBefore,
   noCrashes,
   recycleExit,
   type CrashVerdict
@@ -205,7 +206,9 @@ export class ProcessJudge {
         history = addCrash(history, exit)
       const isInLoop = isFailing && !this.isExcused(id)
       const isError = isUncaughtError || this.record.isStuck || crashesAtOnce(history)
-      return { ...history, isBroken: probe === 'failed' || (isInLoop && isError) }
+      // A new launcher has yet to count the crashes of a loop that began before it.
+      const isStillBroken = known.isBroken && mayCrashAsBefore(history)
+      return { ...history, isBroken: probe === 'failed' || (isInLoop && isError) || isStillBroken }
     })
   }
 

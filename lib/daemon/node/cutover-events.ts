@@ -1,8 +1,10 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
+import { mayLeaveForOtherCanary } from '../../core/cutover/edges/analysis.ts'
 import { mayRestart } from '../../core/cutover/edges/baseline-restart.ts'
 import { awaitsAbort } from '../../core/cutover/edges/end-waits.ts'
 import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
+import { isPreparingHandover } from '../../core/cutover/edges/pre-install-check.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import { heldReason } from '../../core/cutover/guard/member-failure.ts'
@@ -39,6 +41,7 @@ export function cutoverEvents(
     ...completionEvents(decision, state, trustState),
     ...trialEvents(decision, state, trustState),
     ...lateInstallEvents(decision, state),
+    ...otherCanaryEvents(decision, state),
     ...actionEvents(decision.act, state, trustState)
   ]
 }
@@ -181,6 +184,17 @@ function lateInstallEvents({ about }: Decision, state: CutoverState): readonly E
   const release = isLateFirstInstall(state) ? state.op?.release : undefined
   const isReplaced = release !== undefined && about !== null && toZ32(about) !== release
   return isReplaced ? [{ tag: 'superseded', release }] : []
+}
+
+function otherCanaryEvents(
+  { live, hasOtherCanary }: Decision,
+  state: CutoverState
+): readonly Event[] {
+  if (!hasOtherCanary || live === null) return []
+  const release = toZ32(live)
+  if (state.op?.release === release && isPreparingHandover(state.op))
+    return [{ tag: 'withhold', release }]
+  return mayLeaveForOtherCanary(state, release) ? [{ tag: 'replaced', release }] : []
 }
 
 /** Releases whose rollout a newer one has ended, each once. */

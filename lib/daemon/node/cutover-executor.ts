@@ -114,7 +114,8 @@ export class CutoverExecutor {
     const { queue, services, stops, nowMs } = this.#deps
     const { deployer } = services
     await queue.add(async () => {
-      await this.#execute(deployer.recovered, nowMs())
+      const state = { ...deployer.recovered.state, migration: this.#persisted.migration }
+      await this.#execute({ ...deployer.recovered, state }, nowMs())
       await stops?.recover(this)
     })
     deployer.onEvent((event) => this.push(event))

@@ -97,6 +97,7 @@ export function buildDecisionInput(
       needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),
       busy: isBusy(state) ? toId(op?.release) : null,
       busyWith: op?.state === 'back' ? 'rollback' : op?.turn === 'shadow' ? 'shadow' : undefined,
+      bootedMs: (state.isRebooted ? state.recoveredMs : null) ?? undefined,
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,

@@ -90,6 +90,11 @@ const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]
   fixes: note('fixes', releases, []),
   checks: note('checks', json.nullable(checks), null),
   shadowed: note('shadowed', json.nullable(shadowResult), null),
+  migration: note(
+    'migration',
+    json.nullable(json.struct({ release: json.string, isDone: json.boolean })),
+    null
+  ),
   restarted: note('restarted', json.nullable(restart), null)
 }
 
@@ -105,6 +110,7 @@ export function readPersistedState(notes: ReadonlyMap<string, string>): Persiste
     fixes: stateNotes.fixes.read(notes),
     checks: stateNotes.checks.read(notes),
     shadowed: stateNotes.shadowed.read(notes),
+    migration: stateNotes.migration.read(notes),
     restarted: stateNotes.restarted.read(notes)
   }
 }

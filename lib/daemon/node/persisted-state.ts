@@ -3,7 +3,7 @@ import { isRestartOp, isSettingsHandover } from '../../core/cutover/edges/operat
 import { quarantineKind, type Reason } from '../../core/cutover/failure-reasons.ts'
 import type { Report } from '../../core/cutover/commands.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
-import type { Verdicts } from '../../core/cutover/state.ts'
+import type { CutoverState, Verdicts } from '../../core/cutover/state.ts'
 import type { Cause } from '../../core/records/evidence/types.ts'
 import type {
   BaselineRestart,
@@ -37,6 +37,8 @@ export interface PersistedState {
   readonly checks: PreInstallRecord | null
   /** Result of the last shadow-only turn. */
   readonly shadowed: ShadowRecord | null
+  /** The cutover's own record, which a new daemon needs in order to leave a broken old version. */
+  readonly migration: CutoverState['migration']
   /** The last baseline restart. */
   readonly restarted: RestartRecord | null
 }
@@ -76,7 +78,8 @@ export function afterStep(
     readonly isEarly?: (release: string) => boolean
   }
 ): PersistedState {
-  let after = before
+  const { migration } = state
+  let after = migration === before.migration ? before : { ...before, migration }
   for (const line of lines) {
     after = afterQuarantine(after, line, now.resumeOf)
     if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue

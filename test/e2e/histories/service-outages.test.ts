@@ -78,6 +78,32 @@ test('commands end the wait for an outage, and a broken old version is left', sl
   t.is((await playIncident({ ...incident, migration: 'breaks-old' })).violation, null)
 })
 
+test('a command does not wait for an old version that cannot start', slow, async (t) => {
+  const starting = { ...incident, web: 'probe', handover: 'exclusive' } as const
+  for (const action of ['widen-all', 'apply-now'] as const) {
+    const steps = [{ action, afterMs: 3 * SECOND }]
+    t.is((await playIncident({ ...starting, steps })).violation, null, action)
+  }
+})
+
+test(
+  'a canary is awaited during a reboot, and gives way after a longer absence',
+  slow,
+  async (t) => {
+    const calm = { ...incident, forMs: 0, stepsFrom: 'handover' } as const
+    for (const action of ['slow-reboot', 'absence'] as const) {
+      const { violation, trace } = await playIncident({ ...calm, steps: [{ action, afterMs: 0 }] })
+      const hasGivenWay = trace.some((line) => line.endsWith('report dropped replaced'))
+      t.alike([violation, hasGivenWay], [null, action === 'absence'], action)
+    }
+  }
+)
+
+test('a reboot does not hide what the release command has broken', slow, async (t) => {
+  for (const seed of [127, 128])
+    t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
+})
+
 test('a finding undoes no rollback, and blocks only one in stages', slow, async (t) => {
   const broken = { ...incident, migration: 'breaks-old', forMs: 0, stepsFrom: 'handover' } as const
   for (const action of ['rollback', 'staged-rollback'] as const) {

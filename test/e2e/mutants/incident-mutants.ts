@@ -24,6 +24,11 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
     edits: [['core/rollout/decide/choose-action.js', 'busyWith !== undefined &&', 'false &&']],
     search: 'incidents'
   },
+  'returns-beside-replacement': {
+    description: 'a canary that was replaced during its absence keeps the unproven release',
+    edits: [['daemon/node/cutover-events.js', '!hasOtherCanary ||', 'true ||']],
+    search: 'incidents'
+  },
   'stays-on-broken-old': {
     description: 'after an outage, a node waits on an old version that a migration has broken',
     edits: [[rows, 'hasReleaseCommand: true', 'signal: []']],

@@ -1,10 +1,10 @@
 /**
  * The rules for an incident. They are judged from what the nodes run, and use none of the rollout code.
  *
- * - `command`: a command ends each wait that a node has chosen, within 30 seconds. A rollback that is
- *   under way finishes first, within the release's start timeout.
+ * - `command`: a command ends each wait that a node has chosen, within 30 seconds.
  * - `rollback`: no measurement undoes a rollback, and a route or a speed is no finding against it.
- * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more.
+ * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more. A
+ *   canary that was replaced during an absence may boot with the release, but then leaves it.
  * - `recovery`: three minutes after an outage, each canary of a good release serves a version that works.
  * - `answers`: where versions overlap, a canary whose probes fail keeps answering, as other nodes do.
  * - `verdict`: a good release completes, and a bad one fails.
@@ -14,6 +14,8 @@ import type { Changes, IncidentApp } from './incident-app.ts'
 import type { OutageHistory, ServiceWorld } from './outage-history.ts'
 import { Follower, type Server } from './server.ts'
 
+const absences = ['reboot', 'slow-reboot', 'absence'] as const
+
 export const actions = [
   'widen-all',
   'resume',
@@ -21,10 +23,14 @@ export const actions = [
   'abort',
   'rollback',
   'staged-rollback',
-  'reboot'
+  ...absences
 ] as const
 
 export type IncidentAction = (typeof actions)[number]
+
+export function isAbsence(action: IncidentAction): action is (typeof absences)[number] {
+  return absences.some((one) => one === action)
+}
 
 interface IncidentWorld extends ServiceWorld {
   readonly changes: OutageHistory & Changes
@@ -34,15 +40,17 @@ interface IncidentWorld extends ServiceWorld {
 
 const commandMs = 30 * SECOND
 const recoveryMs = 3 * MINUTE
-/** A resumed plan first agrees on its next canary, which takes a settle period or two. */
-const resumeMs = 150 * SECOND
+const handoverMs = 15 * SECOND
+/** A resumed plan begins anew, so its next canary first confirms its turn with its peers. */
+const resumeMs = 30 * SECOND
 /** The nodes of a rollback first download it, and then take turns of 20 seconds. */
 const turnsMs = 40 * SECOND
 /** The default plan spreads its rollbacks over this time for each node. */
 const spreadMs = 10 * SECOND
 /** The staged plan is that of a large fleet. */
 const longestSpreadMs = 10 * MINUTE
-const startTimeoutMs = MINUTE
+/** A node that boots hears of its peers and rolls back within this time. */
+const rejoinMs = 30 * SECOND
 /** No release passes on its first node in less time. */
 const provenMs = { hotfix: 10 * SECOND, other: 80 * SECOND }
 /** Longer than it takes to find a regression, and than the period after which it would count. */
@@ -66,9 +74,11 @@ export class IncidentChecker {
   /** Since when each node has served its release. */
   readonly #serving = new Map<Server, { readonly seq: number; readonly sinceMs: number }>()
   readonly #rolledBack = new Set<Server>()
-  /** The nodes whose own rollback of the second release is under way. */
-  readonly #switching = new Set<Server>()
+  readonly #firstHandoverMs = new Map<Server, number>()
+  readonly #returnedMs = new Map<Server, number>()
   readonly #answeredMs = new Map<Server, number>()
+  /** The nodes on which a bad release measures no worse than an old version that is broken too. */
+  readonly #noWorse = new Set<Server>()
   #expected: Expectation[] = []
   #lastActionMs = 0
   #isProven = false
@@ -80,10 +90,13 @@ export class IncidentChecker {
   }
 
   onEvent(node: Server, seq: number, event: string, facts: Readonly<Record<string, unknown>>) {
-    if (seq === 2 && event === 'edge' && facts['state'] === 'cutover' && !this.tried.includes(node))
+    const isHandover = seq === 2 && event === 'edge' && facts['state'] === 'cutover'
+    if (isHandover && !this.tried.includes(node)) {
       this.tried.push(node)
-    if (event === 'edge')
-      this.#switching[seq === 2 && facts['state'] === 'back' ? 'add' : 'delete'](node)
+      this.#firstHandoverMs.set(node, this.#world.network.nowMs)
+    }
+    if (seq === 2 && event === 'analysis' && facts['state'] === 'passed' && this.#world.isOldBroken)
+      this.#noWorse.add(node)
     if (seq === 2 && event === 'report' && facts['result'] === 'failed') this.#failed.add(node)
     if (seq === 3 && event === 'analysis' && facts['state'] === 'regressed' && !this.#mayOldFail)
       this.#fail('rollback', `${node.name} finds ${String(facts['text'])}`)
@@ -96,14 +109,14 @@ export class IncidentChecker {
     const hasBegun = ({ app }: Server, release = second!.name): boolean =>
       app.pointer?.release === release ||
       ((app as IncidentApp).workedOnMs.get(release) ?? 0) >= fromMs
-    const switchMs = this.#switching.size > 0 ? startTimeoutMs : 0
     const expect = (text: string, withinMs: number, isMet: () => boolean): void =>
       void this.#expected.push({
         text: `${action}, ${text}`,
-        byMs: fromMs + switchMs + withinMs,
+        byMs: fromMs + withinMs,
         isMet
       })
     this.#done.add(action)
+    if (action === 'absence') this.#onReturn(node)
     if (action === 'resume') this.#failed.clear()
     if (action === 'apply-now') this.#applied.add(node)
     else if (action !== 'widen-all') this.#expected = []
@@ -171,6 +184,13 @@ export class IncidentChecker {
       this.#fail('rollback', `${left.name} is left on the rejected version`)
   }
 
+  /** A canary that has been replaced waits as other nodes do, until its next handover. */
+  #onReturn(node: Server): void {
+    this.#returnedMs.set(node, this.#world.network.nowMs)
+    const index = this.tried.indexOf(node)
+    if (index >= 0 && index < this.tried.length - 1) this.tried.splice(index, 1)
+  }
+
   get #isGood(): boolean {
     return this.#world.changes.defectMs === null
   }
@@ -205,17 +225,18 @@ export class IncidentChecker {
     if (changes.rollout === 'staged' || checker.releases[1]?.isImmediate === undefined) return
     const isHotfix = changes.rollout === 'hotfix'
     if (checker.releases[1].isImmediate && (!isHotfix || this.#done.has('widen-all'))) return
-    const exposed = nodes.filter(
-      (node) => this.#serving.get(node)?.seq === 2 && !this.#applied.has(node)
-    )
+    const isRejoining = (node: Server): boolean =>
+      network.nowMs < (this.#returnedMs.get(node) ?? -Infinity) + rejoinMs
+    const serving = nodes.filter((node) => this.#serving.get(node)?.seq === 2)
+    const exposed = serving.filter((node) => !this.#applied.has(node))
     const leastMs = provenMs[isHotfix ? 'hotfix' : 'other']
     // A hotfix needs only its probe, and any other release must also serve without a fault.
     const isProof = (node: Server): boolean =>
       !(node instanceof Follower) &&
       network.nowMs - this.#serving.get(node)!.sinceMs >= leastMs &&
-      (isHotfix || this.#isGood)
-    this.#isProven ||= exposed.some(isProof)
-    if (!this.#isProven && exposed.length > 1)
+      (isHotfix || this.#isGood || this.#noWorse.has(node))
+    this.#isProven ||= serving.some(isProof)
+    if (!this.#isProven && exposed.length > 1 && !exposed.some(isRejoining))
       this.#fail('exposure', `${exposed.map(({ name }) => name).join(' and ')} run it, unproven`)
   }
 
@@ -228,7 +249,9 @@ export class IncidentChecker {
       const works = isServing && !this.#world.fails(runs, Infinity)
       // A handover that does not overlap has a gap, and so has a reboot.
       const sinceMs = Math.max(this.#serving.get(node)?.sinceMs ?? 0, this.#lastActionMs)
-      const isInGap = !isServing && network.nowMs - sinceMs < 15 * SECOND
+      // A node whose turn comes after the outage begins its handover on the old version.
+      const isBeginning = network.nowMs - this.#firstHandoverMs.get(node)! < handoverMs
+      const isInGap = isBeginning || (!isServing && network.nowMs - sinceMs < handoverMs)
       if (!works && !isInGap && node.node !== null && network.nowMs > endMs + recoveryMs)
         this.#fail('recovery', `${node.name} serves no version that works (${changes.migration})`)
     }
@@ -237,7 +260,7 @@ export class IncidentChecker {
   #checkAnswers(): void {
     const { network, changes } = this.#world
     if (changes.handover !== 'overlap' || changes.web !== 'probe' || !this.#isGood) return
-    if (this.#isEnded || this.#done.has('reboot')) return
+    if (this.#isEnded || [...this.#done].some(isAbsence)) return
     for (const node of this.tried) {
       if (node.runs !== null || node.node === null) this.#answeredMs.set(node, network.nowMs)
       if (network.nowMs - (this.#answeredMs.get(node) ?? Infinity) > 5 * SECOND)

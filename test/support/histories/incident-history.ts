@@ -6,7 +6,7 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { IncidentApp, type Changes } from './incident-app.ts'
-import { actions, IncidentChecker, type IncidentAction } from './incident-checker.ts'
+import { actions, IncidentChecker, isAbsence, type IncidentAction } from './incident-checker.ts'
 import type { Process } from './network.ts'
 import { drawOutageHistory, ServiceWorld, type OutageHistory } from './outage-history.ts'
 import type { Server } from './server.ts'
@@ -51,7 +51,12 @@ export function drawIncidentHistory(seed: number): IncidentHistory {
 }
 
 const checkMs = 2 * SECOND
-const rebootMs = 10 * SECOND
+/** A canary is awaited during a reboot, and replaced during a longer absence. */
+const absences = {
+  reboot: { isOrderly: false, forMs: 10 * SECOND },
+  'slow-reboot': { isOrderly: true, forMs: 75 * SECOND },
+  absence: { isOrderly: false, forMs: 4 * MINUTE }
+}
 
 class IncidentWorld extends ServiceWorld {
   readonly changes: IncidentHistory
@@ -126,7 +131,7 @@ class IncidentWorld extends ServiceWorld {
     if (action === 'widen-all') await team.widenAll()
     else if (action === 'resume') await team.resume({ isAlways: true })
     else if (action === 'abort') await team.abort()
-    else if (action === 'reboot') await this.#reboot(server)
+    else if (isAbsence(action)) await this.#reboot(server, absences[action])
     else if (action !== 'apply-now') await team.rollBack({ hasPlan: action === 'staged-rollback' })
     else if (!(await this.#applyNow(server, release.name))) return
     this.log(`done: ${action}`)
@@ -150,10 +155,10 @@ class IncidentWorld extends ServiceWorld {
     return answer === null
   }
 
-  async #reboot(server: Server): Promise<void> {
-    await server.stop(false)
+  async #reboot(server: Server, { isOrderly, forMs }: typeof absences.reboot): Promise<void> {
+    await server.stop(isOrderly)
     ;(server.app as IncidentApp).powerOff()
-    await this.pass(rebootMs)
+    await this.pass(forMs)
     await server.boot()
   }
 }

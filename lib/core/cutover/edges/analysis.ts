@@ -1,6 +1,8 @@
-/** Transitions requested by the canary analysis. */
+/** Transitions that the canary analysis or the rollout requests during a trial. */
+import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { mayRollBackByItself } from '../failure-blame.ts'
+import type { Reason } from '../failure-reasons.ts'
 import type { CutoverState } from '../state.ts'
 import { StepBuilder } from '../step-builder.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
@@ -35,9 +37,25 @@ export function onAnalysis(step: StepBuilder, event: Extract<Event, { tag: 'anal
     step.edge('updateOp', { ...op, warmMs: Math.max(op.warmMs, forMs), deadline })
     return true
   }
+  return rollBackWithoutBlame(step, suspected)
+}
+
+export function onReplaced(step: StepBuilder, release: ReleaseName): boolean {
+  return mayLeaveForOtherCanary(step.state, release) && rollBackWithoutBlame(step, 'replaced')
+}
+
+/** A release that works is not worth a down migration, or a second rollback after one has failed. */
+export function mayLeaveForOtherCanary(state: CutoverState, release: ReleaseName): boolean {
+  const { pointer, op, fault, lastFailedRollback } = state
+  const isInstalled = pointer?.release === release && pointer.prev?.back === 'code'
+  const isFree = op === null || op.state === 'trial'
+  return isInstalled && isFree && fault === null && lastFailedRollback === null
+}
+
+function rollBackWithoutBlame(step: StepBuilder, reason: Reason): boolean {
   if (!canRollBackRegression(step.state, step.nowMs)) return false
-  if (op?.state !== 'trial') return rollBackCommitted(step, suspected)
-  beginRollback(step, 'rollBackOnFailure', suspected)
+  if (step.state.op?.state !== 'trial') return rollBackCommitted(step, reason)
+  beginRollback(step, 'rollBackOnFailure', reason)
   return true
 }
 

@@ -18,7 +18,8 @@ import { rollBackNow } from './rollback-requests.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
 import { isLateFirstInstall } from './late-first-install.ts'
 import { stopTest } from './previous-version-test.ts'
-import { onOutageDeadline } from './rollback.ts'
+import { onOldStartDeadline } from './end-waits.ts'
+import { awaitsOldStart, onOutageDeadline } from './rollback.ts'
 import { onSuspicionDeadline, suspicionDeadlineMs } from './suspected-failure.ts'
 import { mapFailureTimes } from '../failure-state.ts'
 
@@ -108,6 +109,7 @@ function onOpDeadline(step: StepBuilder): boolean {
   else if (op.state === 'cutover' && op.next === null) releaseOldProcess(step)
   else if (op.state === 'stuck' && op.from === null) onRecoveryDeadline(step, op)
   else if (op.state === 'stuck') onOutageDeadline(step, op)
+  else if (awaitsOldStart(step.state)) onOldStartDeadline(step, op)
   else retryCommand(step, op)
   return true
 }

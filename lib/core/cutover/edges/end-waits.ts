@@ -2,6 +2,7 @@
  * A person's command ends the waits that the node has chosen after a failure. A held failure waits
  * for a cluster's quorum, and so goes on. `rollback-requests.ts` has the operator's rollback.
  */
+import { SECOND } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import { failedRollbackOf, oldVersionCheckOf } from '../failure-state.ts'
 import { lifted } from '../quarantine.ts'
@@ -14,8 +15,12 @@ import {
   updateFailedRollback
 } from './failed-rollback.ts'
 import { isBefore, isRestartOp } from './operation.ts'
+import { awaitsOldStart, endOldStart } from './rollback.ts'
 import { allowRetry, forgetAttempt } from './suspected-failure.ts'
 import { resumeAfterRepair } from './trial.ts'
+
+/** After a command, an old version that is being started has this long to become healthy. */
+const lastStartMs = 15 * SECOND
 
 /** For `apply`, `resume` and `widen --all`. Returns false if the release was not waiting. */
 export function endWaitsFor(step: StepBuilder, release: ReleaseName): boolean {
@@ -25,15 +30,31 @@ export function endWaitsFor(step: StepBuilder, release: ReleaseName): boolean {
   )
   if (awaitsRetry) step.lines(lifted(step.state, release, 'own', 'operator'))
   const isStuck = op?.state === 'stuck' && op.release === release
-  return (isStuck ? endStuckWait(step, op) : endDoubt(step, release)) || awaitsRetry
+  const isEnded = isStuck ? endStuckWait(step, op) : endDoubt(step, release)
+  return limitOldStart(step, release) || isEnded || awaitsRetry
 }
 
 /** Call it after each event, for a command that has arrived during a rollback. */
 export function endRequestedWaits(step: StepBuilder): void {
   const { failedAttempt: attempt, op } = step.state
-  if (attempt?.isRequested !== true || op?.state === 'back') return
+  if (attempt?.isRequested !== true) return
+  if (op?.state === 'back') return void limitOldStart(step, attempt.release)
   step.set({ failedAttempt: { ...attempt, isRequested: false } })
   endWaitsFor(step, attempt.release)
+}
+
+/** The deadline is not journaled, since a new daemon starts the old version anew. */
+function limitOldStart(step: StepBuilder, release: ReleaseName): boolean {
+  const { op } = step.state
+  if (op?.release !== release || op.deadline !== null || !awaitsOldStart(step.state)) return false
+  step.set({ op: { ...op, deadline: step.nowMs + lastStartMs } })
+  return true
+}
+
+/** The old version is not healthy in the time that a command has left it, so the release returns. */
+export function onOldStartDeadline(step: StepBuilder, op: Op): void {
+  endOldStart(step, op)
+  endWaitsFor(step, op.release)
 }
 
 /** Ends the check of the old version, or the doubt about a second attempt. */

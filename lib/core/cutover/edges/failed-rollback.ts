@@ -38,7 +38,8 @@ const stagedDelayMs = 10 * MINUTE
 const whileServing: ReadonlySet<Reason | null> = new Set([
   'halted',
   'aborted',
-  'suspected-regression'
+  'suspected-regression',
+  'replaced'
 ])
 const whileRunning: ReadonlySet<Reason | null> = new Set(['health', 'start-timeout', 'pause'])
 

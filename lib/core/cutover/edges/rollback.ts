@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts'
 import type { Pair, Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
-import type { Op, Slot, SlotName } from '../state.ts'
+import type { CutoverState, Op, Slot, SlotName } from '../state.ts'
 import {
   forgetFailedRollback,
   isBlamed,
@@ -69,9 +69,7 @@ export function beginRollback(step: StepBuilder, edge: EdgeName, reason: Reason)
   const { op, pointer } = step.state
   assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
   const recordedReason =
-    edge === 'rollBackOnFailure' &&
-    op.reason === 'baseline-bad' &&
-    reason !== 'suspected-regression'
+    edge === 'rollBackOnFailure' && op.reason === 'baseline-bad' && !isUnblamed(reason)
       ? 'baseline-bad'
       : reason
   const destination = rollbackTargetForOp(step, op, reason)
@@ -241,6 +239,21 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
     step.route(otherSlot(slot))
 }
 
+/** Whether the node's own rollback only waits for the old version to become healthy. */
+export function awaitsOldStart(state: CutoverState): boolean {
+  const { op, pointer, slots, group, isDaemon } = state
+  if (op?.state !== 'back' || op.next !== null || op.reason === null || isRestartOp(op))
+    return false
+  if (isRequested(op.reason) || group !== null || isDaemon || op.gen !== op.from?.gen) return false
+  const old = slots[otherSlot(outgoingSlot({ state }, op))]
+  return old?.status === 'starting' && old.release === pointer?.release
+}
+
+/** Treats the old version as if its start had timed out. */
+export function endOldStart(step: StepBuilder, op: Op): void {
+  onOldVersionFailed(step, { tag: 'start-timeout', slot: otherSlot(outgoingSlot(step, op)) })
+}
+
 /** A stuck op has switched to an old version that had recovered beside the release. */
 export function finishIfRecovered(step: StepBuilder): void {
   const { op, slots, live } = step.state
@@ -286,7 +299,7 @@ export function finishRollback(step: StepBuilder, slot: SlotName, { isKept = fal
   if (!isRestartOp(op)) step.quarantine(op.release, reason)
   // A failure that was reported when the op got stuck must not count twice.
   if (isReported && !isRequested(reason)) return
-  if (reason === 'suspected-failure') step.report(op, 'dropped', reason)
+  if (reason === 'suspected-failure' || reason === 'replaced') step.report(op, 'dropped', reason)
   else step.report(op, isRequested(reason) ? 'undone' : 'failed', reason)
 }
 
@@ -313,8 +326,7 @@ function markStuck(
   const isForbidden = forbiddenTargets.includes(prev) || noRollbackTo.includes(prev)
   step.command({ tag: 'alarm', what: isForbidden ? 'kept' : 'stuck', release: op.release })
   // The analysis reports a regression itself, if it lasts.
-  if (deadline === null && op.reason !== 'suspected-regression')
-    step.report(op, 'failed', op.reason)
+  if (deadline === null && !isUnblamed(op.reason)) step.report(op, 'failed', op.reason)
   const { slots, live } = step.state
   const status = slots[live]?.status
   if (pointer !== null && (status === 'down' || status === undefined)) {
@@ -323,7 +335,7 @@ function markStuck(
 }
 
 /** The slot of the release being rolled back. */
-function outgoingSlot({ state }: StepBuilder, op: Op): SlotName {
+function outgoingSlot({ state }: Pick<StepBuilder, 'state'>, op: Op): SlotName {
   const target = op.from && slotHolding(state, op.from.release)
   return op.slot ?? slotHolding(state, op.release) ?? (target ? otherSlot(target) : state.live)
 }
@@ -336,6 +348,10 @@ function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {
 
 function rollbackEdge(op: Op): EdgeName {
   return op.reason !== null && isRequested(op.reason) ? 'rollBackOnRequest' : 'rollBackOnFailure'
+}
+
+function isUnblamed(reason: Reason | null): boolean {
+  return reason === 'suspected-regression' || reason === 'replaced'
 }
 
 function isRequested(reason: Reason): boolean {

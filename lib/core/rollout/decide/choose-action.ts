@@ -234,6 +234,8 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
 /** A late joiner installs a completed release after its jitter delay and does not report. */
 function lateTurn(context: RolloutContext, run: Run | null): Turn {
   const { rollout } = context.facts
+  // The old version may no longer work, for example after the release command.
+  if (run !== null && isCanary(run)) return uncountedTurn('its turn came during the rollout', true)
   const stage = rollout.stagePlan.list.length
   // The nodes that were kept as the baseline upgrade now too.
   const delayMs = followsAllStages(context.input, rollout) ? turnWindowMs(context, stage) : 0

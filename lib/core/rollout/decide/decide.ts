@@ -30,6 +30,7 @@ import { isHalted, rolloutStatus } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 import { findLiveRelease, queuedBehind } from '../outcome/release-queue.ts'
 import { isStandingBy } from '../reporting/withdrawal.ts'
+import { yieldsToOtherCanary } from '../stages/replaced-canary.ts'
 import { buildRolloutView } from './rollout-view.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 
@@ -89,6 +90,8 @@ export function decide(input: DecideInput): Decision {
     needsSync: wakeup.needsSync,
     live: open?.id ?? null,
     isStandingBy: open !== null && isStandingBy({ input: builder.input, facts: open, wakeup }),
+    hasOtherCanary:
+      open !== null && yieldsToOtherCanary({ input: builder.input, facts: open, wakeup }),
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter((facts) => facts.aborted || isHalted(builder.input, facts))),
     completed: idsOf(releases.filter(isCompleted)),
@@ -111,6 +114,7 @@ class LazyDecision implements Decision {
   readonly needsSync: Decision['needsSync']
   readonly live: Decision['live']
   readonly isStandingBy: Decision['isStandingBy']
+  readonly hasOtherCanary: Decision['hasOtherCanary']
   readonly halted: Decision['halted']
   readonly completed: Decision['completed']
   readonly evidence: Decision['evidence']
@@ -130,6 +134,7 @@ class LazyDecision implements Decision {
     this.needsSync = fields.needsSync
     this.live = fields.live
     this.isStandingBy = fields.isStandingBy
+    this.hasOtherCanary = fields.hasOtherCanary
     this.halted = fields.halted
     this.completed = fields.completed
     this.evidence = fields.evidence

@@ -18,6 +18,8 @@ export const immediateTimes = {
   retryMs: 20 * SECOND,
   /** A small plan skips a node that has not begun its turn by then. */
   turnMs: 20 * SECOND,
+  /** A node that waits for a sync completes a round with its peers in this time. */
+  roundMs: 12 * SECOND,
   /** Each half of a staged plan spreads its turns over this time. */
   spreadMs: 10 * SECOND
 } as const

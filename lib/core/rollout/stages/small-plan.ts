@@ -8,6 +8,7 @@ import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
+import { immediateTimes } from '../plan/immediate-plan.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
 import { resourceHolders, resourceReasons } from '../progress/resource-hold.ts'
 import { nodeNames } from '../state/node-names.ts'
@@ -94,7 +95,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
     return false
   if (facts.rollout.rules.anyPeerConfirmsTurn)
-    return isInformed(context, run.small.nextMs) && input.self.member
+    return isBriefTurnConfirmed(context, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
@@ -106,6 +107,16 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
     (facts.rollout.rules.presenceConfirmsTurn && haveAllJoined(context)) ||
     wakeup.reached(run.small.nextMs + settleMs)
   return isAgreed && isSettled(context, run.small.nextMs) && input.self.member
+}
+
+/**
+ * A sync takes two rounds, and with a single peer the second could end after the turn. The first may
+ * then be the last one before the turn.
+ */
+function isBriefTurnConfirmed(context: RolloutContext, nextMs: number): boolean {
+  const { roundMs } = immediateTimes
+  if (isInformed(context, nextMs)) return true
+  return context.wakeup.reached(nextMs + roundMs) && isInformed(context, nextMs - roundMs)
 }
 
 function isClockWrong({ input }: RolloutContext): boolean {
@@ -223,7 +234,7 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
  * With open membership anyone can create keys, so reports or silence only delay a node. When
  * the hold has ended, it upgrades after its own drawn delay, using local checks.
  */
-function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
+export function isOpenWaitOver(context: RolloutContext, { startMs, stage }: Run): boolean {
   const { input, facts, wakeup } = context
   if (!rulesOf(context).holdsExpire || stage === 0) return false
   const { draw, policy } = facts.rollout

@@ -5,6 +5,7 @@ import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import { earlyStageOf } from './broken-first.ts'
+import { awaitsOtherCanary } from './replaced-canary.ts'
 import { isSoloTurn } from './solo-canary.ts'
 import {
   checkpointMs,
@@ -128,7 +129,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     const { rollout, widenedMs } = context.facts
     const isOverruled = rollout.rules.admitsEveryNode && widenedMs >= run.failedMs
     const isOver = isOverruled || context.wakeup.reached(run.failedMs + delayMs)
-    const isAdmitted = isOver && run.phase === 'filling' && !hasOtherCanary(context, run)
+    const isAdmitted = isOver && run.phase === 'filling' && !awaitsOtherCanary(context, run)
     return {
       ...base,
       isAdmitted,
@@ -143,7 +144,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   if (enrolment !== undefined && !hasWithdrawn) {
     // A second attempt exposes no further node, and its result may be what a hold waits for.
     const isAdmitted = run.phase === 'filling' || (run.phase === 'hold' && hasRunRelease)
-    if (isAdmitted && hasOtherCanary(context, run))
+    if (isAdmitted && awaitsOtherCanary(context, run))
       return { ...base, isAdmitted: false, text: () => 'waiting for the result of another canary' }
     return { ...base, isAdmitted, text: () => "it is this node's turn" }
   }
@@ -175,17 +176,6 @@ function describeUnqueued({ input, facts }: RolloutContext): string {
   return facts.rollout.excluded.has(toHex(input.self.nodeKey))
     ? 'the signers have excluded its reports, so it upgrades after the other nodes'
     : 'this node is not in the census yet'
-}
-
-/** A canary that was away has been replaced. Until one has passed, the two take turns. */
-function hasOtherCanary(context: RolloutContext, run: Run): boolean {
-  const { input, facts } = context
-  if (facts.rollout.rules.admitsEveryNode) return false
-  const { good, inFlight } = smallPlanProgress(context, run)
-  const ownKey = toHex(input.self.nodeKey)
-  const runsIt = (hex: string): boolean =>
-    facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
-  return good.length === 0 && inFlight.some(({ hex }) => hex !== ownKey && runsIt(hex))
 }
 
 function withAwaited(context: RolloutContext, run: Run, text: string): string {

@@ -129,6 +129,8 @@ export interface Decision {
   readonly live: Bytes | null
   /** The node has withdrawn from that rollout, and could not take a turn now. */
   readonly isStandingBy: boolean
+  /** Another node is the only canary of that release, so this one must leave it or not start it. */
+  readonly hasOtherCanary: boolean
   /** Releases that must not be started: halted by the fleet or aborted. */
   readonly halted: readonly Bytes[]
   /** Releases whose rollout is completed in the fleet. */

@@ -124,6 +124,8 @@ export interface NodeFacts {
   readonly busy: Bytes | null
   /** Set if that operation is not an upgrade to `busy`, but only its shadow run or its rollback. */
   readonly busyWith?: 'shadow' | 'rollback' | undefined
+  /** When the machine booted, unless a handover has begun a trial since. */
+  readonly bootedMs?: number | undefined
   readonly upgrade: OwnUpgrade | null
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null

@@ -1,6 +1,7 @@
 /** Lets each `resume` and `widen --all` end the waits that this node has chosen by itself, once. */
 import { memoize } from '../../../core/base/memoize.ts'
 import { cached } from '../../../core/base/once.ts'
+import { awaitsOldStart } from '../../../core/cutover/edges/rollback.ts'
 import { resumeNumber, widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
@@ -24,13 +25,19 @@ const releasesKept = 8
 export async function followSignerCommands(deps: SignerCommandDeps): Promise<void> {
   const { executor, trustState, channel, analysis } = deps
   const { op, fault } = executor.state
-  // The wait begins when the rollback has ended, so a command that arrives before that is kept.
-  if (fault !== null || op?.state === 'back') return
+  if (fault !== null) return
   const standing = cached(byChannel(trustState), channel, () => commandsOf(trustState, channel))
   const fresh = Object.entries(standing).filter(([release, { resume, widenedMs }]) => {
     const known = executor.persisted.obeyed[release]
     return resume > (known?.resume ?? 0) || widenedMs > (known?.widenedMs ?? 0)
   })
+  // The next wait begins when the rollback has ended, so the command is followed again then.
+  if (op?.state === 'back') {
+    const isLimited = op.deadline !== null || !awaitsOldStart(executor.state)
+    if (!isLimited && fresh.some(([release]) => release === op.release))
+      await executor.step({ tag: 'apply', release: op.release })
+    return
+  }
   for (const [release, { resume }] of fresh) {
     await executor.step({ tag: 'apply', release })
     await analysis.overrule(release, {

@@ -79,6 +79,7 @@ function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnaps
       attempts: {},
       failedUnder: {},
       obeyed: {},
+      migration: null,
       fixes: [],
       cores: [],
       applied: [],

@@ -23,6 +23,7 @@ const initial: PersistedState = {
   attempts: {},
   failedUnder: {},
   obeyed: {},
+  migration: null,
   fixes: [],
   cores: [],
   applied: [],
