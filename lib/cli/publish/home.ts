@@ -1,6 +1,8 @@
 /** Opens the home of a command, and brings it up to date. */
 import { attempt, isOtaError } from '../../core/base/errors.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import type { NodeRow } from '../../publisher/fleet/types.ts'
 import type { OlderNodesCheck } from '../../publisher/fleet/node-versions.ts'
@@ -8,6 +10,7 @@ import type { SyncResult } from '../../publisher/network/sync-need.ts'
 import { requireAuthority, type PublisherHome } from '../../publisher/trust-store.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { createPublisherContext } from './io.ts'
+import type { SyncedView } from './synced-view.ts'
 import { chooseReach, warnOffline, type ViewRequest } from './sync-request.ts'
 
 export interface SyncedHome extends PublisherHome {
@@ -15,6 +18,8 @@ export interface SyncedHome extends PublisherHome {
   /** Set if the nodes were asked. */
   readonly hasOlderNodes?: OlderNodesCheck
   readonly nodes?: readonly NodeRow[]
+  readonly statuses?: readonly KnownStatus[]
+  readonly pool?: PoolView
 }
 
 /** Does not sync. Throws `TRUST_GAP` if the home has joined no network. */
@@ -31,10 +36,12 @@ export async function openSyncedHome(
   return await syncOpenHome(context, await openHome(context), request)
 }
 
+/** @param ask Asks the fleet further questions, if it was synced, before the connection closes. */
 export async function syncOpenHome(
   context: CommandContext,
   home: PublisherHome,
-  request: ViewRequest
+  request: ViewRequest,
+  ask?: (view: SyncedView) => Promise<void>
 ): Promise<SyncedHome> {
   if ((await chooseReach(context, home, request)) === 'none') {
     await warnOffline(context, home, request)
@@ -42,8 +49,10 @@ export async function syncOpenHome(
   }
   // Imported lazily because it loads the network stack.
   const { withSyncedView } = await import('./synced-view.ts')
-  return await withSyncedView(context, home, request, async ({ result: sync, observer, peer }) => {
+  return await withSyncedView(context, home, request, async (view) => {
+    const { result: sync, observer, peer } = view
     if (sync !== 'synced' || request.needsFleet !== true) return { ...home, sync }
+    await ask?.(view)
     const { olderNodesCheck } = await import('../../publisher/fleet/node-versions.ts')
     const statuses = peer.gossip?.names.list() ?? []
     const hasOlderNodes = olderNodesCheck(
@@ -51,7 +60,14 @@ export async function syncOpenHome(
       observer.nodes.read(),
       statuses
     )
-    return { ...home, sync, hasOlderNodes, nodes: observer.nodes.read().nodes }
+    return {
+      ...home,
+      sync,
+      hasOlderNodes,
+      nodes: observer.nodes.read().nodes,
+      statuses,
+      pool: peer.pool
+    }
   })
 }
 

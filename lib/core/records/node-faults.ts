@@ -133,3 +133,6 @@ export type NodeFaults = {
     readonly finding: string
   }
 }
+
+/** Begins the recorded failure of an app that has missed its start timeout. */
+export const startTimeoutPrefix = 'not healthy within'

@@ -1,4 +1,7 @@
 /** Knows the format of the app's data, and whether a one-way conversion keeps the node from going back. */
+import { fromText, toText } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk, Log } from '../../core/base/ports.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import {
@@ -11,23 +14,75 @@ import type { NodeFacts } from '../../core/rollout/state/input.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { NodeDeps } from './dependencies.ts'
 import type { PersistedState } from './persisted-state.ts'
 
 export type DataFacts = Pick<NodeFacts, 'schema' | 'isConverted' | 'convertedBy'>
 
+type Services = Pick<NodeDeps, 'authority' | 'deployer' | 'readDataFormat'>
+
 export class InstalledFormats {
-  readonly #services: Pick<NodeDeps, 'authority' | 'readDataFormat'>
+  readonly #services: Services
+  readonly #ports: { readonly disk: Disk; readonly log: Log }
+  /** The content of `daemon/converted`: a release id, or nothing. Null until it has been read. */
+  #recorded: string | null = null
   /** From the `ota.json` of the installed and the previous release; null if that is unreadable. */
   #read: ReadonlyMap<string, DataFormat | null> = new Map()
 
-  constructor(services: Pick<NodeDeps, 'authority' | 'readDataFormat'>) {
+  constructor(services: Services, ports: { readonly disk: Disk; readonly log: Log }) {
     this.#services = services
+    this.#ports = ports
+  }
+
+  /** Call it before each decision. */
+  async update(state: CutoverState): Promise<void> {
+    await this.#readFormats(state)
+    try {
+      await this.#recordConversion(state)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      this.#ports.log('conversion-not-recorded', { code: error.code, message: error.message })
+    }
+  }
+
+  /** Keeps the last conversion in a file, for a node that loses both its pointer and its journal. */
+  async #recordConversion(state: CutoverState): Promise<void> {
+    const { disk } = this.#ports
+    const path = `${this.#services.deployer.home.path}/daemon/converted`
+    if (this.#recorded === null) {
+      this.#recorded = ''
+      this.#recorded = toText((await disk.read(path)) ?? fromText('')).trim()
+    }
+    const { pointer } = state
+    if (pointer === null) return
+    if (this.preventsRollback(state)) {
+      if (this.#recorded === pointer.release) return
+      this.#recorded = pointer.release
+      await disk.writeDurable(path, fromText(`${pointer.release}\n`))
+    } else if (this.#recorded !== '' && this.#isUndone(state, pointer)) {
+      this.#recorded = ''
+      await disk.remove(path)
+    }
+  }
+
+  /** Whether a program with another schema serves, as after the data was restored. */
+  #isUndone(state: CutoverState, pointer: Pair): boolean {
+    const known = this.#recordedRelease()
+    const isOther =
+      known !== undefined && preventsReturn(dataFormatOf(known.body), this.#formatOf(pointer))
+    return isOther && versionHealth(state).isServing
+  }
+
+  #recordedRelease(): KnownRelease | undefined {
+    if (!this.#recorded) return undefined
+    return this.#services.authority.trustState.releases.find(
+      ({ id }) => toZ32(id) === this.#recorded
+    )
   }
 
   /** Reads what the statements do not say, as those of older publishers. */
-  async update({ pointer }: CutoverState): Promise<void> {
+  async #readFormats({ pointer }: CutoverState): Promise<void> {
     const releases = [pointer, pointer?.prev].flatMap((pair) => pair?.release ?? [])
     if (releases.every((release) => this.#read.has(release))) return
     const read = new Map<string, DataFormat | null>()
@@ -42,7 +97,10 @@ export class InstalledFormats {
   }
 
   facts(state: CutoverState, persisted: PersistedState): DataFacts {
-    if (state.pointer === null) return { schema: null }
+    if (state.pointer === null) {
+      const convertedBy = this.#recordedRelease()
+      return { schema: null, ...(convertedBy && { convertedBy }) }
+    }
     const format = this.#formatOf(state.pointer)
     const facts = { schema: format.schema, isConverted: this.preventsRollback(state) }
     // An earlier program that serves has shown that it can still read the data.

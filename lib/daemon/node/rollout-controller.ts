@@ -120,7 +120,7 @@ export class RolloutController {
       executor,
       describeShortfall: services.describeDiskShortfall ?? (() => Promise.resolve(''))
     })
-    this.#formats = new InstalledFormats(services)
+    this.#formats = new InstalledFormats(services, deps.ports)
     this.#memory = rolloutNote.read(deps.services.deployer.notes)
   }
 

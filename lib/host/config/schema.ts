@@ -100,7 +100,9 @@ const app = v.strictObject({
   healthInterval: orNull(duration), // Used if shorter than the release's.
   // Overrides the release's handover, but cannot make an exclusive one overlap.
   handover: v.optional(v.picklist(['auto', 'overlap', 'exclusive', 'proxy']), 'auto'),
-  startTimeout: orNull(duration), // Replaces the release's time to become healthy.
+  // Replaces the release's time to become healthy. If it is longer, a release that hangs takes that
+  // long to fail on this node.
+  startTimeout: orNull(duration),
   // Time from the stop signal to SIGKILL, up to an hour. Used if longer than the release's.
   stopTimeout: orNull(stopTimeout),
   drain: orNull(duration), // Replaces `handover.drainMax`.

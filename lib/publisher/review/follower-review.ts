@@ -13,6 +13,7 @@ import {
   followersDurationMs
 } from '../../core/rollout/plan/follower-spread.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { Release } from '../../core/records/authority/release.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { earlierCopies } from '../../core/rollout/plan/rollback-release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -33,6 +34,8 @@ export interface FollowerFacts {
   readonly hasStopLimit: boolean
 }
 
+type Build = Pick<ReleaseReview['artifacts'][number], 'otaJson'>
+
 interface KnownNetwork {
   readonly publisher: PublisherContext
   readonly trust: Trust | null
@@ -43,17 +46,18 @@ interface KnownNetwork {
 
 export async function reviewKnownFollowers(
   { publisher, trust, trustState, followers }: KnownNetwork,
-  { release, previous, last, artifacts }: ReleaseReview
+  release: Release,
+  { isFirst, builds }: { readonly isFirst: boolean; readonly builds: readonly Build[] }
 ): Promise<FollowerReview> {
-  const { policy, channel, fixes, supersedes, seq } = release
+  const { policy, channel, fixes, supersedes } = release
   const isPublic = trust === null ? !isPrivate(release) : canHaveFollowers(trust)
   const isReturn = trustState !== null && earlierCopies(trustState, release).length > 0
   return reviewFollowers({
     policy,
     count: isPublic ? (followers ?? (await rememberedFollowers(publisher, channel))) : null,
-    isFirst: previous === null && last === null && seq === 1,
+    isFirst,
     isRollback: isReturn && (fixes ?? supersedes) !== null,
-    hasStopLimit: artifacts.some(({ otaJson }) => otaJson?.handover.maxUnavailable !== undefined)
+    hasStopLimit: builds.some(({ otaJson }) => otaJson?.handover.maxUnavailable !== undefined)
   })
 }
 

@@ -1,10 +1,17 @@
-/** Says what a one-way change of data means for a release, an abort or a rollback. Safe for a terminal. */
+/** Says what a one-way change of data or a floor means for a release, an abort or a rollback. Safe for a terminal. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
+import type { Floor } from '../../core/records/authority/common-fields.ts'
 import { dataFormatOf, oneWaySince } from '../../core/records/authority/data-format.ts'
 import { inServiceOf } from '../../core/records/authority/in-service-extension.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import { convertedSchema, readsSchema } from '../../core/trust/queries/conversions.ts'
+import {
+  convertedSchema,
+  readsSchema,
+  releaseBefore
+} from '../../core/trust/queries/conversions.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
@@ -34,11 +41,33 @@ export function oneWayWarnings(fleet: KnownFleet, release: Release): readonly st
   ]
 }
 
-/** What an abort does in place of a rollback, or null if the nodes go back. */
-export function abortWithoutRollback(fleet: KnownFleet, { id, body }: KnownRelease): string | null {
-  const schema = convertedSchema(fleet.trustState, body)
-  if (schema === null) return null
-  return `the rollout ends permanently, but nodes that have started it cannot go back${namesOn(fleet, id)}; they keep it until a fix reads their data, of schema ${schema}`
+/**
+ * What an abort does if some nodes cannot go back, or null if all can.
+ * @param floor The floor that the abort itself sets.
+ */
+export function abortWithoutRollback(
+  fleet: KnownFleet,
+  { id, body }: KnownRelease,
+  floor: Floor
+): string | null {
+  const { trustState } = fleet
+  const stays = `the rollout ends permanently, but nodes that have started it cannot go back${namesOn(fleet, id)}`
+  const schema = convertedSchema(trustState, body)
+  if (schema !== null)
+    return `${stays}; they keep it until a fix reads their data, of schema ${schema}`
+  const before = trustState && releaseBefore(trustState, body)
+  if (floor.tag === 'self' || (trustState && before && isBelowFloor(trustState, before, floor)))
+    return `${stays}; a floor keeps them on it until a newer release`
+  if (body.seq === 1 && before === null) return `${stays}; they keep it until a newer release`
+  return body.kind === 'stateful'
+    ? 'the rollout ends permanently and nodes roll back, except those that would lose data because the migration has no way back'
+    : null
+}
+
+function isBelowFloor(trustState: TrustState, release: KnownRelease, added: Floor): boolean {
+  if (refusals(trustState, release.id).floor !== null) return true
+  const lowest = added.tag === 'release' ? findHeldRelease(trustState, added.id) : null
+  return lowest !== null && compareOrder(release.body, lowest.body) < 0
 }
 
 /** Names the nodes that run a release, in parentheses. Empty if none is known. */

@@ -1,5 +1,6 @@
 /** A sample of `npm run test:histories -- --formats`. */
 import test from 'brittle'
+import { describeAlarm } from '../../../lib/cli/node/views/alarms.ts'
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { FormatWorld, playFormats } from '../../support/histories/format-world.ts'
 
@@ -39,4 +40,37 @@ test('an operator takes a converted node back only with --accept-loss', async (t
   t.is(app.pointer?.release, second)
   await Promise.all([node!.rollback({ acceptLoss: true }), world.pass(60_000)])
   t.is(app.pointer?.release, first)
+})
+
+test('a converted node that loses its pointer and its journal waits for the fix', async (t) => {
+  const world = new FormatWorld({
+    seed: 1,
+    network: 'private',
+    servers: 2,
+    isStaged: false,
+    steps: []
+  })
+  await world.begin()
+  const [server, other] = world.online
+  await other!.setHold(true)
+  await world.act({ tag: 'release', quality: 'good', schema: 'next', limit: null })
+  for (let i = 0; i < 60 && server!.runs !== world.checker.releases[1]!.name; i++)
+    await world.pass(10_000)
+  await world.act({ tag: 'abort' })
+  await world.pass(60_000)
+  t.ok(
+    describeAlarm('NOTHING_PERMITTED', await server!.node!.status()).includes(
+      'wait for the signers'
+    )
+  )
+  await server!.stop(false)
+  await server!.lose('journal and current')
+  await server!.boot()
+  await world.pass(300_000)
+  t.is(server!.runs, null)
+  await other!.setHold(false)
+  await world.act({ tag: 'release', quality: 'good', schema: 'same', limit: null })
+  await world.finish()
+  t.is(server!.runs, world.checker.releases[2]!.name)
+  t.is(world.violation, null)
 })

@@ -185,7 +185,7 @@ for (const absence of ['off', 'on hold', 'ineligible', 'beside an older member']
     const fix = fleet.release(3, plain())
     if (absence === 'ineligible') broken[0]!.self = { skipped: [fix] }
     const isWaiting = (): boolean =>
-      healthy.some(({ memory }) => memory.runs[toHex(fix)]?.staged.awaitsBroken === true)
+      healthy.slice(1).some(({ memory }) => memory.runs[toHex(fix)]?.staged.awaitsBroken === true)
     fleet.run(3 * MINUTE)
     t.is(isWaiting(), absence === 'ineligible', 'only a member that seems able is waited for')
     fleet.run(15 * MINUTE)

@@ -48,12 +48,14 @@ export const noPreviousText = 'the release failed, and there is no previous vers
 /** Returns the description of an alarm, or a pointer to the documentation. */
 export function describeAlarm(
   code: string,
-  node?: OtherReleases & { readonly faults?: NodeFaults }
+  node?: OtherReleases & { readonly faults?: NodeFaults; readonly wayBack?: string | null }
 ): string {
   if (code === 'HEALTH_FAILED' && probeFault(node?.faults?.parts) !== undefined)
     return "the app's health is unknown: another instance answers its probes; see --listen"
   if (code === 'TAKE_BACK_FAILED' && node !== undefined && hasOnlyOneRelease(node))
     return `${noPreviousText}: wait for the signers to release a fix, or correct the machine or its settings`
+  if (code === 'NOTHING_PERMITTED' && node?.wayBack === 'none')
+    return 'the release was stopped, but this node cannot go back: wait for the signers to release a fix'
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
 }
 

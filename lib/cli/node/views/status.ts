@@ -17,7 +17,7 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
-import { probeFault } from '../../../core/records/node-faults.ts'
+import { probeFault, startTimeoutPrefix } from '../../../core/records/node-faults.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
@@ -96,7 +96,16 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
-  return [...rows, ...failureRows(view.failures)]
+  return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
+}
+
+/** A start that was late is no longer a failure once that release is healthy. */
+function isOvercome(
+  { running, app }: StatusView,
+  { release, message }: { readonly release: string; readonly message: string }
+): boolean {
+  const isHealthy = release === running?.release && app?.health === 'well'
+  return isHealthy && message.startsWith(startTimeoutPrefix)
 }
 
 function rolloutRows({ rollout, peers }: StatusView): Row[] {
@@ -121,7 +130,8 @@ function quarantineText(entry: StatusView['quarantine'][number], nowMs: number):
   const { release: id, why, code, reason, text, retryMs } = entry
   const head = `${shortId(id)} ${why}, ${code}`
   if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
-  const retry = retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
+  const retry =
+    retryMs === null || retryMs <= nowMs ? '' : `, retry in ${formatDuration(retryMs - nowMs)}`
   return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
 }
 

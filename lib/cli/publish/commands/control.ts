@@ -171,7 +171,10 @@ async function control(
   const data = { control: draft.id, action, release: release.id, number, stage, lifts }
   const isForAll = action === 'widen' && request.stage === 'all'
   const to = action === 'widen' && !isForAll ? `  to stage ${stage}` : ''
-  const stays = action === 'abort' ? abortWithoutRollback({ ...found, trustState }, release) : null
+  const stays =
+    action === 'abort' && draft.body.tag === 'control'
+      ? abortWithoutRollback({ ...found, trustState }, release, draft.body.control.floor)
+      : null
   const effect = stays ?? EFFECTS[isForAll ? 'all' : acceptsOutput ? 'accept' : action]
   const isFinishing = action === 'resume' && isWidenedToAll(trustState, release.id)
   const pace = isFinishing ? `; widen --all still applies, so ${EFFECTS.all}` : ''

@@ -193,11 +193,16 @@ function refuseNewerState(
       }
     )
   }
+  const isReversible =
+    state.class !== 'snapshot' ||
+    state.lossOk ||
+    packs.every(({ otaJson }) => [state.schema, ...state.downTo].includes(otaJson.state.schema))
+  const purpose = isReversible
+    ? 'to roll back the migration too'
+    : 'migrated nodes cannot go back without losing data, so publish a fix; to keep other nodes from migrating'
   throw new OtaError(
     'ROLLBACK_REFUSED',
     `the earlier release cannot take over the app's state: ${problem}`,
-    {
-      hint: `to roll back the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
-    }
+    { hint: `${purpose}, run: ota-publish abort ${toShortZ32(current.id)}` }
   )
 }

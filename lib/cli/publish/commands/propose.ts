@@ -35,16 +35,22 @@ const SEQ_MAX = 0xffff_ffff
 /** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const { publisher, authority } = await openSyncedHome(context, {
+  const { publisher, authority, statuses } = await openSyncedHome(context, {
     subject: 'releases',
     isOnlineIfNew: true,
     needsFleet: true
   })
   const { trustState } = authority
-  const { draft, release, nodes, overrides } = await draftRelease(context, publisher, trustState, {
+  const request = {
     ...(await readReleaseSettings(context, publisher)),
     ...(await readPacks(publisher, context.args))
-  })
+  }
+  const { draft, release, nodes, overrides } = await draftRelease(
+    context,
+    publisher,
+    trustState,
+    request
+  )
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
   await writeRequest(context, publisher, path, draft)
   const preceding = precedingRollout(trustState, release)
@@ -63,16 +69,23 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     waitsFor: preceding?.id ?? null
   }
   const isFirst = seq === 1 && trustState.releases.every(({ body }) => body.channel !== channel)
+  const { reviewKnownFollowers } = await import('../../../publisher/review/follower-review.ts')
+  const { oneWayWarnings } = await import('../../../publisher/review/one-way.ts')
+  const known = { publisher, trustState, trust: trustState.trust?.body ?? null }
+  const followers = await reviewKnownFollowers(known, release, { isFirst, builds: request.packs })
   const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     `release ${out.id(draft.id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`,
     `plan for ${isFirst ? firstReleaseSentence(release.policy) : planSentence(release.policy, null, network)}`,
     ...overrides,
+    ...(followers.text === null ? [] : [`followers: ${followers.text}`]),
     preceding === null
       ? 'starts when it is committed'
       : `starts when ${before}, if it is still under way; --supersedes ${out.id(preceding.id)} ends it`
   ])
+  for (const text of [...followers.warnings, ...oneWayWarnings({ trustState, statuses }, release)])
+    out.warnOnStderr(text)
   out.note(
     `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${path}; then run: ota-publish release ${path} SIG...`,
     ['sign']

@@ -33,6 +33,8 @@ import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { heldReleases } from '../../../core/trust/state/derive-state.ts'
+import { once } from '../../../core/base/once.ts'
+import type { SyncedView } from '../synced-view.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { answersBeside } from '../../../publisher/drafts/answer-files.ts'
 
@@ -243,13 +245,21 @@ async function loadDraft(
   const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
   const request = { subject: 'statements', ...options } as const
-  const home = authority && (await syncOpenHome(context, { publisher, authority }, request))
-  const trustState = authority?.trustState ?? null
-  const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
+  // Standard input can be read only once.
+  const read = once(() =>
+    readDraft(publisher, context.args[0] ?? '', authority?.trustState ?? null)
+  )
+  const ask = async (view: SyncedView): Promise<void> => {
+    const { body } = await read()
+    if (body.tag !== 'era' || body.era.action !== 'date') return
+    const { askFollowers, printSupport } = await import('../era-followers.ts')
+    printSupport(context, (await askFollowers(context, view, { mayDownload: false }))(body.era))
+  }
+  const home = authority && (await syncOpenHome(context, { publisher, authority }, request, ask))
+  const { hasOlderNodes, nodes, statuses, pool } = home ?? {}
   return {
-    ...(await loadTrusts(publisher, draft, trustState)),
-    ...(home?.hasOlderNodes && { hasOlderNodes: home.hasOlderNodes }),
-    ...(home?.nodes && { nodes: home.nodes }),
+    ...(await loadTrusts(publisher, await read(), authority?.trustState ?? null)),
+    ...(hasOlderNodes && nodes && pool && { hasOlderNodes, nodes, statuses, pool }),
     sync: home?.sync ?? 'offline'
   }
 }

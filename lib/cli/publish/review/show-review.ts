@@ -216,7 +216,11 @@ async function showRelease(
       ? networkRules({ isOpen: planRules(release.policy).holdsForSigners })
       : trustRules(trust)
   const { reviewKnownFollowers } = await import('../../../publisher/review/follower-review.ts')
-  const followers = await reviewKnownFollowers(input, review)
+  const isFirst = review.previous === null && review.last === null && release.seq === 1
+  const followers = await reviewKnownFollowers(input, release, {
+    isFirst,
+    builds: review.artifacts
+  })
   const withFleet = {
     ...review,
     areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes),
@@ -359,7 +363,7 @@ function controlLines(out: Output, control: Control, input: ReviewInput): string
   const isForAll = action === 'widen' && isImmediate(control)
   const aborted =
     action === 'abort' && trustState ? findHeldRelease(trustState, control.release) : null
-  const effect = (aborted && abortWithoutRollback(input, aborted)) ?? EFFECTS[action]
+  const effect = (aborted && abortWithoutRollback(input, aborted, floor)) ?? EFFECTS[action]
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
     `  ${isForAll ? widenAllEffect : effect}`,

@@ -3,6 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { Release } from '../../records/authority/release.ts'
+import type { KnownRelease } from '../state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../state/release-order.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { refusals } from './release-permission.ts'
@@ -16,15 +17,18 @@ export function convertedSchema(trustState: TrustState | null, release: Release)
   const { schemas } = release.policy.targeting.requires
   if (format?.isOneWay !== true || schemas.every((one) => one === format.schema)) return null
   if (trustState === null) return format.schema
+  const before = releaseBefore(trustState, release)
+  return before !== null && preventsReturn(format, dataFormatOf(before.body)) ? format.schema : null
+}
+
+/** The release that was in service before this one, or else the newest that was not aborted. */
+export function releaseBefore(trustState: TrustState, release: Release): KnownRelease | null {
   const earlier = admittedReleases(trustState, release.channel).filter(
     ({ id, body }) =>
       compareOrder(body, release) < 0 && refusals(trustState, id).aborted.length === 0
   )
   const { completed } = inServiceOf(release)
-  const before = earlier.find(({ id }) => completed.some((one) => equal(one, id))) ?? earlier[0]
-  return before !== undefined && preventsReturn(format, dataFormatOf(before.body))
-    ? format.schema
-    : null
+  return earlier.find(({ id }) => completed.some((one) => equal(one, id))) ?? earlier[0] ?? null
 }
 
 /** Whether the release can take over data of this schema. One that states no format has schema 0. */

@@ -28,9 +28,9 @@ export async function ignoresArguments(disk: Disk, spec: RunSpec, tree: string):
   if (args === undefined || runner !== undefined) return false
   const inline = inlineScriptIndex(argv)
   if (inline !== null) return !readsArguments.test(argv[inline] ?? '')
-  const [program = '', ...rest] = argv
+  const [program = ''] = argv
   const isShell = shell.test(basename(program))
-  const file = isShell ? (rest.find((word) => !word.startsWith('-')) ?? '') : program
+  const file = isShell ? (argv[scriptIndex(argv)] ?? '') : program
   const path = resolve(tree, file.replace('{tree}', tree))
   const bytes = await orNull(() => disk.read(path, scriptBytesMax))
   if (bytes === null) return false
@@ -41,6 +41,14 @@ export async function ignoresArguments(disk: Disk, spec: RunSpec, tree: string):
 /** The position of SCRIPT in `sh -c SCRIPT`; null for another command. */
 function inlineScriptIndex(argv: readonly string[]): number | null {
   if (!shell.test(basename(argv[0] ?? ''))) return null
-  const index = argv.findIndex((word, at) => at > 0 && !word.startsWith('-'))
-  return index > 1 && /^-[a-z]*c[a-z]*$/.test(argv[index - 1] ?? '') ? index : null
+  const index = scriptIndex(argv)
+  const isInline = argv.slice(1, Math.max(1, index)).some((word) => /^-[a-z]*c[a-z]*$/.test(word))
+  return isInline ? index : null
+}
+
+/** The position of a shell's first argument that is no option, nor the value of `-o`. */
+function scriptIndex(argv: readonly string[]): number {
+  return argv.findIndex(
+    (word, at) => at > 0 && !/^[-+]/.test(word) && !/^[-+][a-z]*[oO]$/.test(argv[at - 1] ?? '')
+  )
 }

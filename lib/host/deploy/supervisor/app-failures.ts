@@ -1,3 +1,5 @@
+import { startTimeoutPrefix } from '../../../core/records/node-faults.ts'
+import type { LocalApp } from '../spec/runspec.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
@@ -12,6 +14,7 @@ import type { Site } from '../spec/installation.ts'
 interface AppFailureDeps extends Site {
   readonly client: Pick<LauncherClient, 'view'>
   readonly failures?: FailureRecorder
+  readonly local?: () => LocalApp
 }
 
 /** Where a running process is probed. */
@@ -67,11 +70,13 @@ export class AppFailures {
     probed: ProbedProcess
   ): void {
     if (change === 'healthy') return
+    const isLocal = (this.#deps.local?.().startTimeoutMs ?? null) !== null
+    const source = isLocal ? " (this node's [app] startTimeout, in place of the release's)" : ''
     const message =
       change === 'unhealthy'
         ? `unhealthy for ${spec.badForMs} ms`
         : withNote(
-            `not healthy within ${spec.startTimeoutMs} ms of its start`,
+            `${startTimeoutPrefix} ${spec.startTimeoutMs} ms of its start${source}`,
             wrongAddress(spec, probed)
           )
     const probe = report.bad === null ? prober?.failure : `the app reports: ${report.bad}`

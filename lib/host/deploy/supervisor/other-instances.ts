@@ -36,6 +36,7 @@ export class OtherInstances {
 
   /** Call it for each process. Behind a proxy or with passed sockets, the launcher owns the ports. */
   watch(spec: RunSpec, addresses: Readonly<Record<string, string>>): ProbeFilter {
+    const listenName = (probe: Probe): readonly string[] => probedEntry(probe, addresses)
     const names = spec.proxy || spec.passes ? [] : spec.probes.flatMap(listenName)
     const probed = new Map(names.map((name) => [name, addresses[name]]))
     for (const [address, name] of this.#found)
@@ -70,6 +71,11 @@ export class OtherInstances {
   }
 }
 
-function listenName(probe: Probe): readonly string[] {
-  return 'listen' in probe ? [probe.listen] : []
+/** The `listen` entry that a probe connects to. For a command, that is known only if it has the port. */
+function probedEntry(probe: Probe, addresses: Readonly<Record<string, string>>): readonly string[] {
+  if (probe.tag !== 'command') return 'listen' in probe ? [probe.listen] : []
+  const words = new Set(probe.run.flatMap((argument) => argument.split(/[^\w.]/)))
+  return Object.entries(addresses)
+    .flatMap(([name, address]) => (words.has(String(splitAddress(address).port)) ? [name] : []))
+    .slice(0, 1)
 }

@@ -16,13 +16,14 @@ test('reviews and aborts never promise that a converted node goes back', async (
     const answers = await signers.sign(name, 'a', 'b')
     await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
   }
-  const abort = async (label: string): Promise<string> => {
-    const drafted = await signers.run('a', 'abort', label, '-o', 'file:abort.req')
+  const abort = async (label: string, ...flags: string[]): Promise<string> => {
+    const drafted = await signers.run('a', 'abort', label, '-o', 'file:abort.req', ...flags)
     return drafted.stdout + (await signers.run('a', 'review', 'file:abort.req')).stdout
   }
   const converting = { schema: 2, from: [1], oneWay: true }
   await review('1', { schema: 1 })
   await commit('r1')
+  t.absent((await abort('1.0.0')).includes('roll back'), 'nothing precedes the first release')
 
   const second = await review('2', converting)
   t.ok(second.includes('! one-way: a node that starts it converts its data to schema 2'), second)
@@ -41,4 +42,10 @@ test('reviews and aborts never promise that a converted node goes back', async (
   t.absent(/! one-way|cannot take this release/.test(same), 'the same schema converts nothing')
   await commit('r4')
   t.ok((await abort('4.0.0')).includes('nodes roll back'))
+
+  const floorText = /cannot go back; a floor keeps them on it/g
+  t.is((await abort('4.0.0', '--floor', 'self')).match(floorText)?.length, 2)
+  await review('5', { schema: 2, oneWay: true }, '--floor', 'self')
+  await commit('r5')
+  t.is((await abort('5.0.0')).match(floorText)?.length, 2)
 })

@@ -115,12 +115,14 @@ test(
     await host.start()
     await until(() => String(received()) === `--new,${join(host.home, 'tmp', 'app')}`)
     t.pass('placeholders are filled in')
+    // The handover still writes into the home, which the teardown removes.
+    await host.daemon.until(({ op }) => op === null)
   }
 )
 
 test('another instance on the probed port is noticed, but no reverse proxy', options, async (t) => {
   const serve = `require('http').createServer((q, r) => r.end()).listen(process.env.API, '127.0.0.1', () => console.log('up'))`
-  const beside = async (script: string, text = `${prelude}\n${serve}`) => {
+  const beside = async (script: string, text = `${prelude}\n${serve}`, isCommand = false) => {
     const [probed, own] = [await reservePort(), await reservePort()]
     const path = join(await t.tmp(), script)
     writeFileSync(path, text)
@@ -129,7 +131,11 @@ test('another instance on the probed port is noticed, but no reverse proxy', opt
     await once(other.stdout, 'data')
     const ota = {
       listen: [{ name: 'api', default: `127.0.0.1:${probed}` }],
-      health: { probe: { http: 'api:/' }, interval: 0.2, badFor: 1 }
+      health: {
+        probe: isCommand ? { command: ['echo', `http://127.0.0.1:${probed}/`] } : { http: 'api:/' },
+        interval: 0.2,
+        badFor: 1
+      }
     }
     const node = await openHost(t, [{ code: serve, ota }], { env: { API: String(own) } })
     t.is(await node.install(old), old)
@@ -138,6 +144,11 @@ test('another instance on the probed port is noticed, but no reverse proxy', opt
   await inParallel(
     async () => t.alike((await beside('proxy.cjs')).host.daemon.deployer.probeFaults, []),
     async () => t.alike((await beside('main.cjs', serve)).host.daemon.deployer.probeFaults, []),
+    async () => {
+      const { deployer } = (await beside('main.cjs', undefined, true)).host.daemon
+      await until(() => deployer.probeFaults.length > 0)
+      t.is(deployer.probeFaults[0]?.listener, 'api', 'a command that names the port')
+    },
     async () => {
       const { host, other, probed, own } = await beside('main.cjs')
       const fault = { part: 'probe', number: probed, code: 'EADDRINUSE', listener: 'api' }

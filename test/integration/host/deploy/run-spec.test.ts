@@ -287,6 +287,32 @@ test('a schema change is exclusive; a first install is shadowed only if required
   t.is(planHandover({ spec: strict, rules: ota.state, before: null, gen: '2-1' }).shadow, 'require')
 })
 
+test('a one-way conversion is exclusive, although other external data is shared', (t) => {
+  const listen = [{ name: 'http', default: '0.0.0.0:80' }]
+  const handover = (oneWay: boolean, schema: number) => {
+    const state = { class: 'external', schema: 2, from: [1], shared: true, oneWay }
+    const ota = decodeOtaJson(
+      fromText(
+        JSON.stringify({
+          ota: 1,
+          name: 'app',
+          start: ['node', 'a.js'],
+          listen,
+          handover: { class: 'overlap', proxy: 'bytes' },
+          state
+        })
+      )
+    )
+    const spec = makeRunSpec({ release: release1, ota }, noLocalApp, facts)
+    return planHandover({ spec, rules: ota.state, before: { schema, rules: null }, gen: '1-1' })
+      .handover
+  }
+  t.alike(
+    [handover(true, 1), handover(true, 2), handover(false, 1)],
+    ['exclusive', 'overlap', 'overlap']
+  )
+})
+
 test('a node that refuses migrations is ineligible for a migrating release', (t) => {
   try {
     makeRunSpec(

@@ -24,6 +24,8 @@ test("the operator's arguments go where the program receives them", (t) => {
   t.alike(specOf(['./a', '-b']).argv, ['./a', '-b', '-x'])
   t.alike(specOf(['./a'], { command: ['own'] }).argv, ['own', '-x'])
   t.alike(specOf(['sh', '-ec', 'a "$@"']).argv, ['sh', '-ec', 'a "$@"', 'sh', '-x'])
+  const strict = ['bash', '-euo', 'pipefail', '-c', 'a "$@"']
+  t.alike(specOf(strict).argv, [...strict, 'bash', '-x'])
   t.alike(specOf(['sh', '-c', 'a "$@"', 'name']).argv, ['sh', '-c', 'a "$@"', 'name', '-x'])
   t.alike(specOf(['npm', 'start']).argv, ['npm', 'start', '--', '-x'])
   t.alike(specOf(['npm', 'start', '--', '-b']).argv, ['npm', 'start', '--', '-b', '-x'])
