@@ -175,7 +175,8 @@ export function brokenShare(context: RolloutContext): number {
 /** Whether every node has had its turn as the solo canary since `sinceMs`, and time to download. */
 export function isTurnOverdue({ facts, wakeup }: RolloutContext, sinceMs: number): boolean {
   const { stagePlan, policy } = facts.rollout
-  const turnsMs = Math.ceil(Math.log2(stagePlan.nodes)) * policy.gate.settleMs
+  const doublings = 32 - Math.clz32(stagePlan.nodes - 1)
+  const turnsMs = doublings * policy.gate.settleMs
   return wakeup.reached(sinceMs + turnsMs + downloadWaitMs)
 }
 
