@@ -117,6 +117,14 @@ const noHeights: Readonly<Record<string, readonly [World, number, string]>> = {
     5,
     'passed'
   ],
+  'a level that differs a little from node to node': [
+    {
+      keys: metric(),
+      reading: ({ index }, ms) => 5e6 + 10 * index + Number(ms > (3 * index - 12) * MINUTE)
+    },
+    11,
+    'not-measured'
+  ],
   'a constant 50,000': [stepping(50_000), 5, 'passed'],
   'a level of 50,000 that has risen once': [stepping(50_000, 50_001), 5, 'passed'],
   'a constant that may be a height': [stepping(5e6), 11, 'not-measured'],
@@ -169,6 +177,14 @@ test('a height with a short record is halted if the others rise without it', asy
     t.is(fleet.canary.analysis?.state, 'failed', fleet.canary.text)
     if (first !== 500) t.absent(fleet.canary.hasPassed)
   }
+})
+
+test('a low height with a record of one minute gives a stalled release no pass', async (t) => {
+  const fleet = fleetOf({
+    keys: metric(),
+    reading: ({ isNew }, ms) => (ms < -MINUTE ? null : 500 + Math.floor((isNew ? 0 : ms) / 10_000))
+  })
+  t.alike([await fleet.rollOut(), fleet.upgraded, fleet.canary.hasPassed], ['halted', 1, false])
 })
 
 test('a large constant that the release loses is a regression', async (t) => {

@@ -29,6 +29,8 @@ export interface OtherNodes {
   readonly value: number | null
   /** Whether each has a value of its own, as with a total since the start. */
   readonly haveOwnValues: boolean
+  /** Whether most of them have risen since this node's version started. */
+  readonly haveRisenSinceStart: boolean
   /** Whether most of them have risen since this node last did, on either version. */
   readonly haveRisen: boolean
   /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
@@ -61,6 +63,7 @@ interface OwnPause {
   /** The time for which the running version has not risen, and the same including the version before it. */
   readonly pauseMs: number
   readonly wholePauseMs: number
+  readonly ageMs: number
   readonly graceMs: number
   readonly spanMs: number
 }
@@ -68,7 +71,7 @@ interface OwnPause {
 export function compareProgress(
   answers: readonly ProgressAnswer[],
   name: string,
-  { pauseMs, wholePauseMs, graceMs, spanMs }: OwnPause
+  { pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs }: OwnPause
 ): OtherNodes {
   const all = answers.flatMap(({ isControl, ageMs, readings }) => {
     const { value = null, agesMs } = readings.get(name) ?? {}
@@ -80,7 +83,11 @@ export function compareProgress(
   const value = agreedValue(nodes)
   // Rare scrapes make the span longer, and delay each node's notice of a rise.
   const delayMs = Math.max(toleranceMs, spanMs)
-  const risen = nodes.filter(({ agesMs: [lastMs = Infinity] }) => lastMs < wholePauseMs - delayMs)
+  const haveRisenWithin = (ms: number): boolean =>
+    isMajority(
+      nodes.filter(({ agesMs: [lastMs = Infinity] }) => lastMs < ms),
+      nodes
+    )
   const advanced = nodes.filter(({ agesMs }) => {
     const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
     return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
@@ -98,7 +105,8 @@ export function compareProgress(
     areIndependent: chance === Infinity && nodes.length >= answersNeeded,
     value,
     haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
-    haveRisen: isMajority(risen, nodes),
+    haveRisenSinceStart: haveRisenWithin(ownAgeMs),
+    haveRisen: haveRisenWithin(wholePauseMs - delayMs),
     haveAdvanced: isMajority(advanced, nodes),
     standStill: 2 * still.length > nodes.length
   }

@@ -2,6 +2,7 @@
  * Checks that a reading which only ever rises, such as a block height, keeps rising as it does on other
  * nodes. It only states facts.
  */
+import { MINUTE } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { readingsOf, type Sample } from '../sample.ts'
 import { changeOf, risesOf, type Movement } from './movement.ts'
@@ -91,6 +92,8 @@ const falseAlarmOneIn = {
 }
 /** A gauge that falls this often on the new version is a level, and its check ends. */
 const fallsMax = 3
+/** Under any plan, other nodes can need this long to record a rise and to answer. */
+const noticeMs = 2 * MINUTE
 
 /** Null unless the reading has only ever risen. `blocks` are the old version's. */
 export function beginProgress(
@@ -218,7 +221,8 @@ function withOthers(
 /** A gauge that may be a level can differ from node to node, so only a rise of the others starts a lag. */
 function valueToReach(check: ProgressCheck, others: OtherNodes | null): number | null {
   if (others === null) return check.othersValue
-  const isCompared = check.usual.kind === 'rising' || check.lag !== null || others.haveRisen
+  const isCompared =
+    check.usual.kind === 'rising' || check.lag !== null || others.haveRisenSinceStart
   return isCompared ? others.value : null
 }
 
@@ -274,8 +278,11 @@ function hasWaited(
   }
   // Nothing says that it will rise again, so only the first node gives it time.
   const isRepeated = usual.gaps > 1 && usual.gapMs <= slowestGapMs
-  const firstNodeMs = isRepeated ? settings.periodMs : graceMs
-  return pauseMs >= (isFirstNode ? firstNodeMs : spanMs) || ageMs >= settings.periodMs + graceMs
+  const firstNodeMs = Math.max(noticeMs, isRepeated ? settings.periodMs : graceMs)
+  return (
+    pauseMs >= (isFirstNode ? firstNodeMs : spanMs) ||
+    ageMs >= Math.max(noticeMs, settings.periodMs) + graceMs
+  )
 }
 
 /** How long the node waits for a rise. A reading that follows the node's own demand may not get one. */

@@ -73,7 +73,8 @@ function gaugeKind(
   if (rises >= (isLarge ? risesNeeded.large : risesNeeded.settled)) return 'rising'
   if (isMoving && rises >= risesNeeded.large) return 'unproven'
   if (seenMs - fromMs >= constantMs) return null
-  return value >= slowChainMin ? 'unproven' : 'constant'
+  const hasJustRisen = rises > 0 && pauseMs < blockMs
+  return hasJustRisen || value >= slowChainMin ? 'unproven' : 'constant'
 }
 
 /**
