@@ -151,9 +151,9 @@ function completionEvents(
 }
 
 /**
- * No release waits for the trial of a first install, which has no version to return to. One with
- * plan `fast` or a paced plan does not wait for the trial of a release whose rollout is over
- * either.
+ * No release waits for the trial of a first install, which has no version to return to, or of a
+ * stopped release that the node cannot leave. One with plan `fast` or a paced plan does not wait for
+ * the trial of a release whose rollout is over either.
  */
 function trialEvents(
   { about, live, completed, halted }: Decision,
@@ -169,7 +169,7 @@ function trialEvents(
   const isStopped = halted.some((id) => toZ32(id) === running)
   // The release in service replaces a stopped one that has no usable previous version.
   if (compareOrder(next.body, current.body) <= 0) return isStopped ? [{ tag: 'keep' }] : []
-  if (state.op?.from === null) return [{ tag: 'keep' }]
+  if (state.op?.from === null || (isStopped && !canRollBack(state))) return [{ tag: 'keep' }]
   const rules = rolloutsOf(trustState).get(toHex(about))?.rules ?? planRules(next.body.policy)
   if (!rules.endsPreviousTrial && !needsFix) return []
   const isOver =
@@ -177,6 +177,13 @@ function trialEvents(
   // A channel has one live rollout, so the earlier one has given way. After a halt, a rollback is due.
   const hasGivenWay = [live, ...completed].some((id) => id && equal(id, about)) && !isStopped
   return isOver || hasGivenWay ? [{ tag: 'keep' }] : []
+}
+
+function canRollBack({ pointer, noRollbackTo, scheduledRollback }: CutoverState): boolean {
+  const previous = pointer?.prev?.release
+  return (
+    previous !== undefined && !noRollbackTo.includes(previous) && scheduledRollback?.atMs !== null
+  )
 }
 
 /** A first install that is late gives way to another release, which may be its fix. */

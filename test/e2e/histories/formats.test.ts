@@ -1,6 +1,7 @@
 /** A sample of `npm run test:histories -- --formats`. */
 import test from 'brittle'
 import { describeAlarm } from '../../../lib/cli/node/views/alarms.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { FormatWorld, playFormats } from '../../support/histories/format-world.ts'
 
@@ -42,7 +43,8 @@ test('an operator takes a converted node back only with --accept-loss', async (t
   t.is(app.pointer?.release, first)
 })
 
-test('a converted node that loses its pointer and its journal waits for the fix', async (t) => {
+/** Two servers, of which the first has just started a one-way release that is then aborted. */
+async function abortedConversion() {
   const world = new FormatWorld({
     seed: 1,
     network: 'private',
@@ -51,26 +53,42 @@ test('a converted node that loses its pointer and its journal waits for the fix'
     steps: []
   })
   await world.begin()
-  const [server, other] = world.online
-  await other!.setHold(true)
+  await world.pass(15 * MINUTE)
+  const [server, other] = [world.online[0]!, world.online[1]!]
+  await other.setHold(true)
   await world.act({ tag: 'release', quality: 'good', schema: 'next', limit: null })
-  for (let i = 0; i < 60 && server!.runs !== world.checker.releases[1]!.name; i++)
-    await world.pass(10_000)
+  const bad = world.checker.releases[1]!.name
+  for (let i = 0; i < 60 && server.runs !== bad; i++) await world.pass(10 * SECOND)
   await world.act({ tag: 'abort' })
-  await world.pass(60_000)
-  t.ok(
-    describeAlarm('NOTHING_PERMITTED', await server!.node!.status()).includes(
-      'wait for the signers'
-    )
-  )
-  await server!.stop(false)
-  await server!.lose('journal and current')
-  await server!.boot()
-  await world.pass(300_000)
-  t.is(server!.runs, null)
-  await other!.setHold(false)
-  await world.act({ tag: 'release', quality: 'good', schema: 'same', limit: null })
+  await world.pass(MINUTE)
+  await other.setHold(false)
+  const releaseFix = async (): Promise<string> => {
+    await world.act({ tag: 'release', quality: 'good', schema: 'same', limit: null })
+    return world.checker.releases[2]!.name
+  }
+  return { world, server, other, releaseFix }
+}
+
+test('a fix does not wait for the trial of the aborted conversion', async (t) => {
+  const { world, server, other, releaseFix } = await abortedConversion()
+  const status = await server.node!.status()
+  t.is(status.state, 'trial')
+  t.ok(describeAlarm('NOTHING_PERMITTED', status).includes('wait for the signers'))
+  const fix = await releaseFix()
+  await world.pass(2 * MINUTE)
+  t.is(server.runs, fix)
+  t.not(other.runs, fix)
+})
+
+test('a converted node that loses its pointer and its journal waits for the fix', async (t) => {
+  const { world, server, releaseFix } = await abortedConversion()
+  await server.stop(false)
+  await server.lose('journal and current')
+  await server.boot()
+  await world.pass(5 * MINUTE)
+  t.is(server.runs, null)
+  const fix = await releaseFix()
   await world.finish()
-  t.is(server!.runs, world.checker.releases[2]!.name)
+  t.is(server.runs, fix)
   t.is(world.violation, null)
 })
