@@ -8,6 +8,7 @@ import { runCommand, runFiles, type Outcome } from '../support/run/file.ts'
 import * as files from '../support/run/files.ts'
 import { heavyFiles, heavyFileWarnings } from '../support/run/heavy.ts'
 import { runAll, type Lane } from '../support/run/scheduler.ts'
+import { slowFiles } from '../support/run/slow.ts'
 import { mapPositions } from '../support/run/source-maps.ts'
 import { summarize } from '../support/run/tap.ts'
 import { sourceFiles } from '../support/sources.ts'
@@ -141,7 +142,12 @@ test('files are selected by suite or path, and the longest starts first', (t) =>
     files.longestFirst(files.batchesOf([unit, e2e]), durations).flatMap((batch) => batch.files)
   t.alike(order({}), [e2e, unit])
   t.alike(order({ [unit]: 100 }), [unit, e2e])
-  for (const path of [...files.endToEndSample, ...files.fleetHarnesses, ...heavyFiles])
+  for (const path of [
+    ...files.endToEndSample,
+    ...files.fleetHarnesses,
+    ...heavyFiles,
+    ...slowFiles
+  ])
     t.ok(existsSync(path), path)
 })
 
@@ -170,7 +176,10 @@ const bothRuns = (args: string): string[] =>
 test('`.ci/run` runs `npm test` and then the rest, and fails if either does', (t) => {
   const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
   const select = (suite: files.Suite): string[] => files.selectFiles(all, suite, [])
-  t.alike([...select('default'), ...select('rest')].toSorted(), select('all').toSorted())
+  t.alike(
+    [...select('default'), ...select('rest'), ...select('slow')].toSorted(),
+    select('all').toSorted()
+  )
 
   // Every program counts as installed, and the two that start tests only report their arguments.
   const mocks = `command() { :; }; exec() { "$@"; exit; }

@@ -4,13 +4,16 @@ import { readFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import test from 'brittle'
 import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
-import { selectFiles } from '../support/run/files.ts'
+import { selectFiles, suites } from '../support/run/files.ts'
+import { slowFiles } from '../support/run/slow.ts'
+import { namedTests } from '../support/scenarios.ts'
 import { sourceFiles } from '../support/sources.ts'
 
 const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
   scripts: Record<string, string>
 }
 const weekly = optInCommands('full').map(({ line }) => shellCommandOf(line, scripts))
+const ciSuites = ['default', 'rest'] as const
 const sources = sourceFiles('test')
 const compiled = (file: string): string => `dist/${file.replace(/\.ts$/, '.js')}`
 const read = (file: string): string => readFileSync(file, 'utf8')
@@ -29,9 +32,27 @@ test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) 
 test('every test file is in a scheduled run', (t) => {
   const files = sources.filter((file) => file.endsWith('.test.ts'))
   const parts = weekly.flatMap((command) => /run\.js ([^-].*)/.exec(command)?.[1]?.split(' ') ?? [])
-  const run = new Set([...selectFiles(files, 'all', []), ...selectFiles(files, 'all', parts)])
+  const weeklySuites = suites.filter((suite) =>
+    weekly.some((one) => one.endsWith(`--suite ${suite}`))
+  )
+  const run = new Set([
+    ...[...ciSuites, ...weeklySuites].flatMap((suite) => selectFiles(files, suite, [])),
+    ...selectFiles(files, 'all', parts)
+  ])
   t.alike(
     files.filter((file) => !run.has(file)),
+    []
+  )
+})
+
+test('each security scenario of a slow file also has a test in CI', (t) => {
+  const inCi = new Set(ciSuites.flatMap((suite) => selectFiles(sources, suite, [])))
+  const named = namedTests()
+  const covered = named.filter(({ path }) => inCi.has(path)).flatMap((one) => one.scenarios)
+  const slow = named.filter(({ path }) => slowFiles.includes(path)).flatMap((one) => one.scenarios)
+  t.ok(slow.length > 0)
+  t.alike(
+    slow.filter((scenario) => !covered.includes(scenario)),
     []
   )
 })

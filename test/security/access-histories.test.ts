@@ -2,23 +2,22 @@
  * Members open every release and their channels' variables, and a removed party opens none that was published without a warning
  * after its removal. `--seed N` plays other histories, and `TEST_HISTORIES` sets their number.
  */
-import test from 'brittle'
+import test, { type TestContext } from 'brittle'
 import { errorMessage } from '../../lib/core/base/errors.ts'
 import { AccessHistory } from '../support/core/access-history.ts'
 import { useFastKeyDerivation } from '../support/cli/in-process-cli.ts'
 import { PrivateTeam } from '../support/cli/private-team.ts'
+import { firstSeeds, playsAllSeeds } from '../support/seeds.ts'
 
 useFastKeyDerivation()
 
 const first = Number(process.env['TEST_SEED'] ?? 1)
 const count = Number(process.env['TEST_HISTORIES'] ?? 3)
 const isSample = first === 1 && process.env['TEST_HISTORIES'] === undefined
-/** The fixed sample reaches every situation that a history records. */
-const seeds = isSample
-  ? [2, 3, 6]
-  : Array.from({ length: count }, (_, index) => first * count + index)
+const timeout = 120_000
 
-test('in random histories, only members read', { timeout: 120_000 * seeds.length }, async (t) => {
+/** Returns the situations that the histories have reached. */
+async function playAll(t: TestContext, seeds: readonly number[]): Promise<ReadonlySet<string>> {
   const reached = new Set<string>()
   for (const seed of seeds) {
     const history = new AccessHistory(await PrivateTeam.create(t), seed)
@@ -30,5 +29,19 @@ test('in random histories, only members read', { timeout: 120_000 * seeds.length
     )
     for (const name of history.reached) reached.add(name)
   }
-  if (isSample) t.is(reached.size, 11, [...reached].join(', '))
+  return reached
+}
+
+test('in a fixed sample of histories, only members read', { timeout: 3 * timeout }, async (t) => {
+  const reached = await playAll(t, firstSeeds(1, [2, 3, 6]))
+  if (playsAllSeeds) t.is(reached.size, 11, [...reached].join(', '))
 })
+
+if (!isSample) {
+  test('in random histories, only members read', { timeout: count * timeout }, async (t) => {
+    await playAll(
+      t,
+      Array.from({ length: count }, (_, index) => first * count + index)
+    )
+  })
+}

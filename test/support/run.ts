@@ -33,8 +33,8 @@ import { sourceFiles } from './sources.ts'
  *   node dist/test/support/run.js --changed [--since REVISION] [--suite all]
  *
  * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
- * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`.
- * With `opt-in`, parts select scripts.
+ * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`
+ * and `slow`. With `opt-in`, parts select scripts.
  */
 const options = {
   suite: { type: 'string', default: 'default' },

@@ -103,6 +103,11 @@ export function sampleOf(all: readonly Release[]): readonly Release[] {
   return all.filter((_, index) => index === 0 || index === all.length - 1)
 }
 
+/** For a loop that runs each release for minutes: the newest, or all under `test:compat`. */
+export function newestOf(all: readonly Release[]): readonly Release[] {
+  return process.env['TEST_RELEASES'] === 'all' ? all : all.slice(-1)
+}
+
 export const repository = process.cwd()
 
 /** 253e776 does not mount a Node's shared libraries in its jail, so it cannot migrate with them. */

@@ -5,14 +5,14 @@ import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/net/replica/invite-addresses.ts'
 import {
   current,
+  newestOf,
   release253e776,
   release710d1f8,
   released,
   releaseB684761,
   releaseLacksJail,
   releases,
-  serverReleases,
-  sampleOf
+  serverReleases
 } from './builds.ts'
 import { writeData } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
@@ -65,7 +65,7 @@ test('253e776 ignores a release that it would fail, and b684761 installs it', as
   t.alike(w.events('253e776', 'edge'), [], 'and starts no upgrade')
 })
 
-for (const release of sampleOf(releases)) {
+for (const release of newestOf(releases)) {
   test(
     `a node of ${release.name} and a new daemon under its launcher roll out releases together`,
     { timeout: 540_000, skip: releaseLacksJail && release === release253e776 },

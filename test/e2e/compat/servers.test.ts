@@ -5,7 +5,7 @@ import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { VERSION } from '../../../lib/core/base/package-version.ts'
-import { current, released, serverReleases, sampleOf } from './builds.ts'
+import { current, newestOf, released, serverReleases, sampleOf } from './builds.ts'
 import { restoreHomes } from './homes.ts'
 import {
   install,
@@ -50,7 +50,7 @@ function installPackage(folder: string, root: string): void {
   fs.symlinkSync(join(current.root, 'node_modules'), join(folder, 'node_modules'))
 }
 
-for (const version of sampleOf(serverReleases)) {
+for (const version of newestOf(serverReleases)) {
   test(
     `running services of ${version.name} are upgraded in place, and then take releases, without losing a request`,
     { skip, timeout: 540_000 },

@@ -15,7 +15,11 @@ import {
   type Upgrade
 } from '../../support/host/faulty-host.ts'
 import { skip } from '../../support/host/shadow-fixture.ts'
+import { enterOwnNetwork } from '../../support/own-network.ts'
 import { reservePort } from '../../support/ports.ts'
+
+// Only for speed: these apps never listen, so the launcher keeps reading the list of sockets.
+enterOwnNetwork(['ip'])
 
 const timeout = 180_000
 const shadow = { window: 1 }

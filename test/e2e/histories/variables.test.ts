@@ -9,8 +9,9 @@ import {
   playReleaseAfterChange,
   playVariables
 } from '../../support/histories/variables-world.ts'
+import { firstSeeds, playsAllSeeds } from '../../support/seeds.ts'
 
-const seeds = [3, 7, 9, 10, 15, 21]
+const seeds = firstSeeds(2, [3, 7, 9, 10, 15, 21])
 const states = [
   'abort',
   'absence',
@@ -38,10 +39,8 @@ test('servers end with the last values that worked', { timeout: 9 * MINUTE }, as
     t.is(violation, null, `npm run test:histories -- --variables --seed ${seed}`)
     for (const state of reached) seen.add(state)
   }
-  t.alike(
-    states.filter((state) => !seen.has(state)),
-    []
-  )
+  const missed = states.filter((state) => !seen.has(state))
+  if (playsAllSeeds) t.alike(missed, [])
 })
 
 test('a release waits for a change of variables that is being tried', async (t) => {

@@ -1,5 +1,7 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { configure, pause, resume, Test, type TestContext } from 'brittle'
@@ -30,6 +32,17 @@ Reflect.set(Test.prototype, '_timeout', function (this: TestContext, ms: number)
   timeout.call(this, ms * Number(process.env['TEST_SLOWNESS'] ?? 1))
 })
 
+/** `require` reads a thousand modules in a fifth less time than `import`, but cannot await. */
+async function load(file: string): Promise<void> {
+  try {
+    createRequire(import.meta.url)(resolve(file))
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException
+    if (!['ERR_REQUIRE_ASYNC_MODULE', 'ERR_REQUIRE_ESM'].includes(code)) throw error
+    await import(pathToFileURL(file).href)
+  }
+}
+
 /** Returns once the file has left nothing running, which is when brittle prints its summary. */
 async function runTests(file: string): Promise<void> {
   Reflect.deleteProperty(globalThis, runnerKey)
@@ -41,7 +54,7 @@ async function runTests(file: string): Promise<void> {
     configureGlobal({ seed: Number(process.env['TEST_SEED'] ?? 1) })
   }
   pause()
-  await import(pathToFileURL(file).href)
+  await load(file)
   resume()
   const leakCheck = failOnLeak(Number(process.env['TEST_EXIT_MS'] ?? 60_000))
   await once(process, 'beforeExit')

@@ -19,29 +19,26 @@ interface OptInSuite {
  * test files that run the same code.
  */
 export const optInSuites: Readonly<Record<string, OptInSuite>> = {
-  'test:trust': { full: ['', '--of keys'], short: '--seed 20261120 --runs 3000 --untimed' },
+  'test:trust': { full: ['', '--of keys'], short: '--seed 20261120 --runs 300 --untimed' },
   'test:artifact': { short: '--runs 200 --untimed' },
   'test:wire': { short: '--messages 1000 --untimed' },
-  'test:siege': { short: '--nodes 100 --untimed' },
+  'test:siege': {},
   'test:outages': { full: ['', '--bad --runs 200', '--incidents'], short: '--runs 1' },
   'test:histories': {
     full: ['', '--clusters --runs 200', '--formats --runs 500'],
-    short: '--runs 1'
+    short: '--clusters --runs 1'
   },
   'test:readings': { short: '--runs 1 --only gauge-12s,counter-150s,60/h' },
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
-  'test:chaos': {
-    full: ['', '--seed 1', '--seed 2 --rendezvous'],
-    short: '--releases 1 --quick',
-    lane: 'fleet'
-  },
+  'test:chaos': { full: ['', '--seed 1', '--seed 2 --rendezvous'] },
   'test:faults': {
-    short: '--only home:read-only+clock:1970,daemon:full+port:udp,power:write+home:read-only',
+    short: '--only power:write+home:read-only',
     lane: 'fleet'
   },
-  'bench:age': { short: '--untimed', lane: 'fleet' },
+  'bench:age': { full: ['', '--untimed'] },
+  'test:slow': {},
   'test:compat': {},
   'test:long': {},
   'test:seeded': {},

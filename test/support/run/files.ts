@@ -3,8 +3,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { heavyFiles } from './heavy.ts'
 import type { Lane } from './scheduler.ts'
+import { slowFiles } from './slow.ts'
 
-export const suites = ['default', 'rest', 'e2e', 'all', 'opt-in'] as const
+export const suites = ['default', 'rest', 'slow', 'e2e', 'all', 'opt-in'] as const
 export type Suite = (typeof suites)[number]
 
 /** Wall seconds of earlier runs, by test file. */
@@ -23,15 +24,17 @@ export const endToEndSample: readonly string[] = [
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 export const isOptIn = (file: string): boolean => /\/(?:long|acceptance)\//.test(file)
-/** Fleets on a simulated clock, which test decisions and nothing that depends on Node's version. */
+/** Simulations and pure logic, which test nothing that depends on Node's version. */
 export const isSimulation = (file: string): boolean =>
   laneOf(file) === 'compute' &&
-  /\/(?:rollout|sim|histories|daemon\/node|simulated-kills)[/.]/.test(file)
+  /^test\/(?:e2e|integration|unit\/(?:core\/(?!artifact)|daemon\/(?:node|processes)|publisher\/sim))/.test(
+    file
+  )
 /** These run on a simulated clock, or without one. */
 const computing =
-  /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|\/(?:node\/histories|simulated-kills)\.test/
+  /^test\/(?:unit|e2e\/(?:rollout|sim|histories))\/|\/(?:(?:node|updater)\/histories|simulated-kills|node-trust)\.test/
 /** Loading the modules is a large part of these files' time. */
-const sharing = /^test\/(?:security|integration\/(?:cli|net))\//
+const sharing = /^test\/(?:repo|security|integration\/(?:cli|daemon|host|library|net|publisher))\//
 /** Starts its importer's process again, with all of that process's files. */
 const namespaceHarness = 'test/support/own-network.ts'
 /** Longer batches save little more loading, and leave a core idle at the end of a run. */
@@ -65,7 +68,8 @@ export function selectFiles(
     if (isOptIn(file) || suite === 'opt-in') return false
     const isDefault = isQuick(file) || endToEndSample.includes(file)
     if (suite === 'default') return isDefault
-    if (suite === 'rest') return !isDefault
+    if (suite === 'rest') return !isDefault && !slowFiles.includes(file)
+    if (suite === 'slow') return slowFiles.includes(file)
     return suite === 'all' || file.startsWith('test/e2e/')
   })
 }
@@ -91,7 +95,7 @@ export function batchesOf(files: readonly string[]): Batch[] {
 
 /** Files with the same result may share a process. */
 function processGroupOf(file: string, lane: Lane): string {
-  if (lane === 'compute') return `${lane} ${moduleOf(file)}`
+  if (lane === 'compute') return `${lane} ${moduleOf(file)} ${isSimulation(file)}`
   if (lane === 'fleet' || !sharing.test(file) || testModulesOf(file).has(namespaceHarness))
     return file
   // This patch lasts as long as the process, and other processes cannot open the keys made with it.
@@ -103,10 +107,7 @@ function sourceOf(file: string): string {
 }
 
 function moduleOf(file: string): string {
-  return dirname(file)
-    .split('/')
-    .slice(0, file.startsWith('test/unit/core/') ? 4 : 3)
-    .join('/')
+  return dirname(file).split('/').slice(0, 3).join('/')
 }
 
 export function laneOf(file: string): Lane {
@@ -161,8 +162,8 @@ function secondsOf(files: readonly string[], durations: Durations): number {
 function assumedSeconds(file: string): number {
   if (/\/e2e\/(?:compat|fleet|package)\/|histories|simulated-kills/.test(file)) return 60
   if (/\/e2e\/(?:rollout|sim)\//.test(file)) return 8
-  if (file.includes('/e2e/')) return 40
-  // They wait for real processes, and a run must not end with them.
-  if (file.includes('/integration/host/')) return 20
-  return isQuick(file) ? 2 : 4
+  // These wait for a minute or more, and a run must not end with them.
+  if (/\/e2e\/|\/library\/updater\/updater|swarm-address|further-processes/.test(file)) return 40
+  if (!isQuick(file)) return 4
+  return file.startsWith('test/unit/core/') ? 1 : 2
 }

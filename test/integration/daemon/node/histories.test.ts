@@ -9,8 +9,9 @@ import {
   type Step
 } from '../../../support/histories/history.ts'
 import { play } from '../../../support/histories/world.ts'
+import { firstSeeds, playsAllSeeds } from '../../../support/seeds.ts'
 
-const seeds = [32, 34, 39, 56, 111, 117, 121, 157, 197, 249, 301]
+const seeds = firstSeeds(4, [32, 34, 39, 56, 111, 117, 121, 157, 197, 249, 301])
 const states = [
   'a canary departs',
   'a first install fails',
@@ -46,10 +47,8 @@ test('the rules hold in a sample of histories', { timeout }, async (t) => {
     t.is(violation?.message, undefined, `npm run test:histories -- --seed ${seed}`)
     for (const state of reached.keys()) seen.add(state)
   }
-  t.alike(
-    states.filter((state) => !seen.has(state)),
-    []
-  )
+  const missed = states.filter((state) => !seen.has(state))
+  if (playsAllSeeds) t.alike(missed, [])
 })
 
 test(

@@ -117,7 +117,8 @@ test('a detached helper outlives a command that fails, but ends with its daemon'
   await waitFor('the second helper', () => helper() !== first && startTime(helper()) !== null)
   await host.start()
   await running
-  t.is(startTime(helper()), null)
+  // The new daemon does not wait for the helper's end. By itself, the helper ends after a minute.
+  await t.execution(waitFor('its end', () => startTime(helper()) === null, { timeoutMs: 10_000 }))
 })
 
 test('a detached helper outlives a command that passes', async (t) => {

@@ -1,0 +1,57 @@
+/** Keeps `.ci/run` under 30 minutes on two slow cores. */
+
+/**
+ * Files that need about 15 CPU seconds or more, and run weekly instead of in CI. Each group names the tests
+ * of its features that stay in CI.
+ */
+export const slowFiles: readonly string[] = [
+  // compat/mixed and compat/servers run old nodes, and every test of stored homes stays.
+  'test/e2e/compat/library.test.ts',
+  'test/e2e/compat/old-launcher.test.ts',
+  'test/e2e/compat/private.test.ts',
+  'test/e2e/compat/secrets.test.ts',
+  'test/e2e/compat/variables.test.ts',
+  // fleet/analysis-errors, and the histories of outages.
+  'test/e2e/fleet/analysis-late.test.ts',
+  'test/e2e/fleet/analysis-latency.test.ts',
+  'test/e2e/fleet/analysis-outage.test.ts',
+  'test/e2e/fleet/analysis-split.test.ts',
+  // publish/private, publish/access and security/access-histories.
+  'test/e2e/fleet/private.test.ts',
+  'test/e2e/fleet/replace-invite.test.ts',
+  // deploy/full-disk, deploy/params, rollout/votes and gossip/failure-exchange.
+  'test/e2e/fleet/full-disk.test.ts',
+  'test/e2e/fleet/params-rollback.test.ts',
+  'test/e2e/fleet/votes.test.ts',
+  'test/e2e/fleet/why.test.ts',
+  // daemon/lost-files, trust/slot-collisions and rollout/restored-node.
+  'test/e2e/daemon/cloned-homes.test.ts',
+  'test/e2e/daemon/damaged-files.test.ts',
+  'test/e2e/daemon/restored-homes.test.ts',
+  // The limits of bundles, peers and statements.
+  'test/e2e/daemon/host-limits.test.ts',
+  'test/e2e/daemon/input-limits.test.ts',
+  // deploy/daemon-selector, run/shutdown, and the short run of `test:crash`.
+  'test/e2e/daemon/self-update.test.ts',
+  'test/e2e/daemon/shutdown.test.ts',
+  'test/e2e/host/launcher/daemon-kill.test.ts',
+  // containers/one-node, and test/integration/host/container.
+  'test/e2e/deploy/containers.test.ts',
+  // dashboard/large-fleet and deploy/data-releases.
+  'test/e2e/dashboard/halt.test.ts',
+  'test/e2e/docs/data-guide.test.ts',
+  // offline/offline-guide, feed/mirror and publish/patches.
+  'test/e2e/offline/bundle.test.ts',
+  'test/e2e/offline/mirror-follows.test.ts',
+  'test/e2e/publish/release-cores.test.ts',
+  // publish/rotation and publish/outdated-request.
+  'test/e2e/cli/publish/key-compromise.test.ts',
+  'test/integration/cli/publish/outdated-home.test.ts',
+  // builder/source-build, fleet/handover and updater/updater.
+  'test/e2e/security/source-build.test.ts',
+  'test/e2e/host/launcher/socket-handover.test.ts',
+  'test/integration/library/updater/processes.test.ts',
+  // histories/network-kinds, rollout/follower-histories and rollout/returning-node.
+  'test/e2e/sim/long-outage.test.ts',
+  'test/e2e/sim/network-kinds.test.ts'
+]
