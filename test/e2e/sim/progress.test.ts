@@ -252,6 +252,19 @@ test('a standstill of all nodes is a problem until it ends, and switches no vers
   }
 })
 
+test('a standstill switches no version under a short plan either', async (t) => {
+  const plan = { policy: 1, gate: { checkpoints: ['5s', '45s', '60s', '120s', '240s'] } }
+  for (const stopMs of [0, 20 * SECOND, 2 * MINUTE]) {
+    const reading = (_: Member, ms: number): number => 2e6 + Math.min(ms, stopMs) / SECOND
+    const fleet = fleetOf({ keys: metric('down', SECOND), plan, reading })
+    fleet.ms = -40 * MINUTE
+    await fleet.run(26 * MINUTE)
+    await fleet.rollOut()
+    await fleet.run(20 * MINUTE)
+    t.alike([fleet.rollbacks, problemOf(fleet.canary) !== ''], [0, true], fleet.canary.text)
+  }
+})
+
 test('a node that had stopped on the old version does not blame the release', async (t) => {
   const fleet = fleetOf(blocks(2, { follows: ({ index }, ms) => index > 0 || ms < -14 * MINUTE }))
   fleet.ms = -40 * MINUTE

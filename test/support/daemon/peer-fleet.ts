@@ -49,9 +49,9 @@ const noReadings = { durationMs: 0, count: 0, sum: 0, sumOfSquares: 0 }
 
 export const peerTest: Keys = { peerTest: { address: ['a'], run: ['r'], timeoutMs: 30 * SECOND } }
 
-export function metric(bad: 'down' | 'up' = 'down'): Keys {
+export function metric(bad: 'down' | 'up' = 'down', intervalMs = windowMs): Keys {
   const read = [{ name: 'work', scale: 1, bad, gauge: { name: 'work', labels: [] } }]
-  return { metrics: { listen: 'api', path: '/', intervalMs: windowMs, read } }
+  return { metrics: { listen: 'api', path: '/', intervalMs, read } }
 }
 
 export function counter(): Keys {

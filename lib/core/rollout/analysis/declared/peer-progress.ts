@@ -37,6 +37,8 @@ export interface OtherNodes {
   readonly haveAdvanced: boolean
   /** Whether most of them had not risen for most of this node's pause when they answered. */
   readonly standStill: boolean
+  /** Whether this node's pause was still too short for their answers to show a standstill. */
+  readonly answeredTooEarly: boolean
 }
 
 /** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
@@ -46,6 +48,8 @@ const toleranceMs = 70 * SECOND
  * many of them count whatever their age.
  */
 const missedRises = { old: 2, any: 8 }
+/** A node without an analysis records its readings every 30 seconds under any plan, and can be late. */
+const idleWindowMaxMs = 40 * SECOND
 /** One node alone may be faulty or lying. */
 const answersNeeded = 2
 /** The highest chance that independent nodes rose as closely together as the answers say. */
@@ -60,6 +64,7 @@ export function progressOf(movement: Movement, isGauge: boolean, nowMs: number):
 }
 
 interface OwnPause {
+  readonly isGauge: boolean
   /** The time for which the running version has not risen, and the same including the version before it. */
   readonly pauseMs: number
   readonly wholePauseMs: number
@@ -71,7 +76,7 @@ interface OwnPause {
 export function compareProgress(
   answers: readonly ProgressAnswer[],
   name: string,
-  { pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs }: OwnPause
+  { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs }: OwnPause
 ): OtherNodes {
   const all = answers.flatMap(({ isControl, ageMs, readings }) => {
     const { value = null, agesMs } = readings.get(name) ?? {}
@@ -92,12 +97,13 @@ export function compareProgress(
     const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
     return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
   })
-  const still = nodes.filter(({ ageMs, value: theirs, agesMs: [lastMs = Infinity] }) => {
+  // A reading that rises all the time is recorded once in a window, and a gauge once in two.
+  const recordedEveryMs = Math.max(spanMs / 2, idleWindowMaxMs) * (isGauge ? 2 : 1)
+  const still = nodes.filter(({ ageMs, agesMs: [lastMs = Infinity] }) => {
     const [theirPauseMs, pauseThenMs] = [lastMs - ageMs, wholePauseMs - ageMs]
-    // A reading that rises all the time is recorded once in half a span, and a gauge half as often.
-    const recordedEveryMs = theirs === null ? spanMs / 2 : spanMs
     return pauseThenMs > 0 && theirPauseMs > Math.max(pauseThenMs / 2, recordedEveryMs)
   })
+  const neededPauseMs = recordedEveryMs + idleWindowMaxMs
   const valued = nodes.filter((node) => node.value !== null)
   const chance = chanceOfSameRises(nodes)
   return {
@@ -108,7 +114,9 @@ export function compareProgress(
     haveRisenSinceStart: haveRisenWithin(ownAgeMs),
     haveRisen: haveRisenWithin(wholePauseMs - delayMs),
     haveAdvanced: isMajority(advanced, nodes),
-    standStill: 2 * still.length > nodes.length
+    standStill: 2 * still.length > nodes.length,
+    answeredTooEarly:
+      nodes.length > 0 && nodes.every(({ ageMs }) => wholePauseMs - ageMs < neededPauseMs)
   }
 }
 

@@ -238,7 +238,7 @@ function stateOf(
   settings: AnalysisSettings
 ): ProgressCheck['state'] {
   const { usual, pauseMs, spanMs, hasRisen, lag } = check
-  if (others !== null && hasStalled(check, window, settings)) return 'failed'
+  if (others !== null && hasStalled(check, others, window, settings)) return 'failed'
   if (usual.kind === 'constant' && lag === null) return 'passed'
   if (hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
   if (check.isPauseShared && wholePauseMs(check) >= standstillMs(check)) return 'shared'
@@ -248,6 +248,7 @@ function stateOf(
 
 function hasStalled(
   check: ProgressCheck,
+  others: OtherNodes,
   { areTrusted, isFirstNode, startGraceMs }: ProgressWindow,
   { watchMs, extendedMs }: AnalysisSettings
 ): boolean {
@@ -255,6 +256,7 @@ function hasStalled(
   if (check.hadStopped || check.isPauseShared) return false
   if (!check.hasRisen && check.ageMs < startGraceMs) return false
   if (isBehind && (areTrusted || pauseMs >= extendedMs)) return true
+  if (others.answeredTooEarly) return false
   // Long after the upgrade, a pause is more likely a lull than the work of the release.
   if (check.ageMs > 2 * extendedMs + watchMs && check.state !== 'failed') return false
   const pauses = Math.max(1, watchMs / Math.max(1, usual.gapMs))
