@@ -71,7 +71,7 @@ function describeSpread(
   total: number
 ): string {
   if (!rules.spreadsFollowers || isRollback) return ''
-  if (followerSpreadOf(policy) + countSpreadMs(total) === 0) return ''
+  if (followerSpreadOf(policy) + countSpreadMs(total, policy) === 0) return ''
   return `; they upgrade within ${formatDuration(followersDurationMs(policy, total))} after the members`
 }
 

@@ -74,7 +74,9 @@ export function reviewFollowers(facts: FollowerFacts): FollowerReview {
   if (isFirst || (total === 0 && !isPlanned)) return { ...untimed, warnings }
   const durationMs = followersDurationMs(policy, total, { isRollback })
   const isSpread =
-    planRules(policy).spreadsFollowers && !isRollback && (isPlanned || countSpreadMs(total) > 0)
+    planRules(policy).spreadsFollowers &&
+    !isRollback &&
+    (isPlanned || countSpreadMs(total, policy) > 0)
   const who = total === 0 ? 'none known here; any' : `${total} known, which`
   const text = `${who} ${total === 1 ? 'upgrades' : 'upgrade'} within ${formatDuration(durationMs)} after the members`
   if (!isSpread && total > fewFollowersMax)

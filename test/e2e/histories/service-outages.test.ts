@@ -86,18 +86,17 @@ test('a command does not wait for an old version that cannot start', slow, async
   }
 })
 
-test(
-  'a canary is awaited during a reboot, and gives way after a longer absence',
-  slow,
-  async (t) => {
-    const calm = { ...incident, forMs: 0, stepsFrom: 'handover' } as const
-    for (const action of ['slow-reboot', 'absence'] as const) {
-      const { violation, trace } = await playIncident({ ...calm, steps: [{ action, afterMs: 0 }] })
-      const hasGivenWay = trace.some((line) => line.endsWith('report dropped replaced'))
-      t.alike([violation, hasGivenWay], [null, action === 'absence'], action)
-    }
+test('a canary that has been replaced during its absence gives way', slow, async (t) => {
+  const calm = { ...incident, forMs: 0, stepsFrom: 'handover' } as const
+  for (const action of ['reboot', 'absence'] as const) {
+    const { violation, trace } = await playIncident({
+      ...calm,
+      steps: [{ action, afterMs: 20 * SECOND }]
+    })
+    const hasGivenWay = trace.some((line) => line.endsWith('report dropped replaced'))
+    t.alike([violation, hasGivenWay], [null, action === 'absence'], action)
   }
-)
+})
 
 test('a reboot does not hide what the release command has broken', slow, async (t) => {
   for (const seed of [127, 128])

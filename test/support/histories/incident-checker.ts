@@ -116,7 +116,7 @@ export class IncidentChecker {
         isMet
       })
     this.#done.add(action)
-    if (action === 'absence') this.#onReturn(node)
+    if (action === 'absence' || action === 'slow-reboot') this.#onReturn(node)
     if (action === 'resume') this.#failed.clear()
     if (action === 'apply-now') this.#applied.add(node)
     else if (action !== 'widen-all') this.#expected = []

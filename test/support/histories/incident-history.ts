@@ -51,7 +51,7 @@ export function drawIncidentHistory(seed: number): IncidentHistory {
 }
 
 const checkMs = 2 * SECOND
-/** A canary is awaited during a reboot, and replaced during a longer absence. */
+/** Only the first is too short for the canary to be replaced. */
 const absences = {
   reboot: { isOrderly: false, forMs: 10 * SECOND },
   'slow-reboot': { isOrderly: true, forMs: 75 * SECOND },

@@ -126,23 +126,29 @@ export function recoveryDueMs(state: CutoverState): number | null {
     : null
 }
 
+/** Whether the op's release has run here, or has migrated, so that the node may return to it. */
+export function hasRun(state: CutoverState, op: Op): boolean {
+  // Without a start, the op is that of a committed release.
+  const wasCommitted = op.starts === 0
+  return (
+    wasCommitted ||
+    op.tries > 0 ||
+    op.hasServed === true ||
+    mayHaveBrokenOld(state, op.release) ||
+    whileServing.has(op.reason) ||
+    whileRunning.has(op.reason)
+  )
+}
+
 /** Begins to watch a stuck op, unless its release has never run. Returns whether it does. */
 export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
   const { lastFailedRollback: earlier, pointer, isDaemon } = step.state
   // The launcher has its own order of daemons to fall back to.
   if (isDaemon) return false
   const { release, reason } = op
-  // Without a start, the op is that of a committed release.
-  const wasCommitted = op.starts === 0
-  const hasRun =
-    wasCommitted ||
-    op.tries > 0 ||
-    op.hasServed === true ||
-    mayHaveBrokenOld(step.state, release) ||
-    whileServing.has(reason) ||
-    whileRunning.has(reason)
   const hasLeft = op.from !== null && !isRestartOp(op) && pointer?.release !== release
-  if (!(hasLeft && hasRun && mayReturnTo(reason)) && !isBackOnRelease(step.state)) return false
+  if (!(hasLeft && hasRun(step.state, op) && mayReturnTo(reason)) && !isBackOnRelease(step.state))
+    return false
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
   const counts = { switches: 0, exits: 0, hasFailed: false, isRequested: false }

@@ -6,6 +6,7 @@ import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reaso
 import type { CutoverState, Op, Slot, SlotName } from '../state.ts'
 import {
   forgetFailedRollback,
+  hasRun,
   isBlamed,
   isOtherServing,
   keepsServing,
@@ -245,6 +246,8 @@ export function awaitsOldStart(state: CutoverState): boolean {
   if (op?.state !== 'back' || op.next !== null || op.reason === null || isRestartOp(op))
     return false
   if (isRequested(op.reason) || group !== null || isDaemon || op.gen !== op.from?.gen) return false
+  // Otherwise nothing suggests that the release would serve sooner than the old version.
+  if (!hasRun(state, op)) return false
   const old = slots[otherSlot(outgoingSlot({ state }, op))]
   return old?.status === 'starting' && old.release === pointer?.release
 }

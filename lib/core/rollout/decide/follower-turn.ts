@@ -69,7 +69,7 @@ export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: Tur
   if (delay === null)
     return plannedMs === null || hasHeardPeers(context, plannedMs) ? turn : asking(turn)
   if (delay.stoppedMs !== null) return waiting(turn, 'this one has yet to be given its time')
-  const periodMs = countSpreadMs(delay.followers)
+  const periodMs = countSpreadMs(delay.followers, facts.rollout.policy)
   const atMs =
     delay.startMs + followerDelayMs('count', facts.id, context.input.self.nodeKey, periodMs)
   if (!wakeup.reached(atMs)) return waiting(turn, `this one begins at ${utcMinute(atMs)}`)
@@ -143,8 +143,9 @@ function updateDelay(
   if (self.shortLived === true) return null
   const stored = memory.followerDelays?.[facts.hex]
   const [known, counted] = [stored?.followers ?? 0, network.countFollowers?.(self.channel) ?? 0]
-  const followers = countSpreadMs(counted) > countSpreadMs(known) ? counted : known
-  if (countSpreadMs(followers) === 0) return null
+  const periodMs = (count: number): number => countSpreadMs(count, facts.rollout.policy)
+  const followers = periodMs(counted) > periodMs(known) ? counted : known
+  if (periodMs(followers) === 0) return null
   const { startMs, stoppedMs } = stored ?? { startMs: nowMs, stoppedMs: nowMs }
   const next = isFree()
     ? { followers, startMs: startMs + nowMs - (stoppedMs ?? nowMs), stoppedMs: null }

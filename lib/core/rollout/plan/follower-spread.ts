@@ -15,9 +15,15 @@ export const fewFollowersMax = 20
  */
 const countSpreadMaxMs = 30 * MINUTE
 
-/** The period over which this many followers begin, once nothing else holds them back. */
-export function countSpreadMs(followers: number): number {
-  return followers <= fewFollowersMax ? 0 : Math.min(followers * MINUTE, countSpreadMaxMs)
+/**
+ * The period over which this many followers begin, once nothing else holds them back. It fits into
+ * half of a plan's window. A plan without jitter wants no random delay, unless it gives out places.
+ */
+export function countSpreadMs(followers: number, policy: Policy): number {
+  const isUndelayed = policy.plan.jitter === 0 && planRules(policy).turnBy !== 'place'
+  if (followers <= fewFollowersMax || isUndelayed) return 0
+  const windowsMs = policy.time.windows.map(({ lengthMs }) => Math.floor(lengthMs / 2))
+  return Math.min(followers * MINUTE, countSpreadMaxMs, ...windowsMs)
 }
 
 /** The time from the completion of a rollout until the last of this many followers begins. */
@@ -31,5 +37,5 @@ export function followersDurationMs(
   const bakeMs = hasStages ? plan.stages.at(-1)?.bakeMs : gate.checkpointsMs[checkpoint.success]
   const jitterMs = hasBriefTurns ? immediateTimes.spreadMs : ((bakeMs ?? 0) * plan.jitter) / 1_000
   if (!spreadsFollowers || isRollback) return jitterMs
-  return Math.max(jitterMs, followerSpreadOf(policy)) + countSpreadMs(followers)
+  return Math.max(jitterMs, followerSpreadOf(policy)) + countSpreadMs(followers, policy)
 }

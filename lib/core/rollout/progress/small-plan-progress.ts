@@ -18,7 +18,7 @@ import { smallWidth } from '../plan/small-steps.ts'
 import { channelReleases } from '../state/release-facts.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
-import { isCensusOver, isOffline, isGone, livenessOf, mayBeRebooting } from '../state/liveness.ts'
+import { isCensusOver, isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { cached } from '../../base/once.ts'
 import { type Checkpoint, checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { networkRules } from '../../evidence/modes.ts'
@@ -119,7 +119,7 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   const liveness = livenessOf(context, run, reporter)
   // The release may be why a node vanished, so not even its earlier success counts.
   if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
-  if (isGone(liveness) && !keepsPlace(context, reporter)) return 'gone'
+  if (isGone(liveness)) return 'gone'
   const mark = markOf(reporter.live)
   const awaited = (state: ReporterState): ReporterState =>
     liveness === 'unknown' && hasLeftCensus(context, run, reporter) ? 'gone' : state
@@ -134,15 +134,6 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
     mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
   const allowedMs = reportDueMs(context, checkpoint.success) * (run.small.doubled ? 2 : 1) + extraMs
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
-}
-
-/** The only canary is awaited during a reboot, since it comes back with the unproven release. */
-function keepsPlace(context: RolloutContext, reporter: Reporter): boolean {
-  const { input, facts } = context
-  if (facts.rollout.rules.hasBriefTurns || isWithdrawn(reporter)) return false
-  if (!mayBeRebooting(context, reporter.hex, checkpointMs(context, checkpoint.success)))
-    return false
-  return !input.pool.reporters(facts.hex).some(hasSucceeded)
 }
 
 /** Reports are kept for longer than presence records and census entries. */

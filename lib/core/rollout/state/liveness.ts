@@ -60,13 +60,6 @@ export function livenessOf(
   return 'online'
 }
 
-/** Whether a node has stopped in order so recently that its machine may only be rebooting. */
-export function mayBeRebooting({ input, wakeup }: Context, hex: string, mostMs: number): boolean {
-  const record = input.pool.presence.get(hex)
-  const rebootMs = Math.min(mostMs, missedPresenceMax * presenceIntervalMs)
-  return record?.state === 'left' && !wakeup.reached(record.heardMs + rebootMs)
-}
-
 /** Since when a node that does not follow this rollout should have been heard from. */
 function expectedSinceMs({ memory }: DecideInput, record: NodePresence, seenMs: number): number {
   // One that is busy with another rollout keeps sending, and may never join this one.

@@ -18,7 +18,7 @@ import {
 } from '../../launcher/pid-files.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { isWorking } from '../../../core/cutover/version-health.ts'
-import { reportsMissingService } from '../../launcher/measure/missing-service.ts'
+import { reportsOutage } from '../../launcher/measure/missing-service.ts'
 import { stopGroup } from '../../launcher/process-group.ts'
 import { signalGroup } from '../../system/signal-group.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
@@ -340,7 +340,7 @@ export class ReleaseCommand {
         hasExited: exit !== null && !timedOut,
         hasRetriesLeft: nowMs - lockedSinceMs < Math.min(baseMs + rivals * perNodeMs, maxMs),
         mayBeLocked: rivals > 0 || hasPredecessor,
-        loggedConnectionError: reportsMissingService(result.output),
+        loggedConnectionError: reportsOutage(result.output),
         mayBeOutage: nowMs - outageSeenMs < outageRetry.withoutSignMs
       }
       const { name: row, action, explanation } = this.#judge({ op, release }, failed)

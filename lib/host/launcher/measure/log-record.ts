@@ -20,8 +20,8 @@ const levelKey = /^(?:(?:log[._]?)?level(?:_?name)?|lvl|severity(?:_?text)?|@l(?
 const messageKey = /^(?:msg|@?message|event|@mt?)$/i
 const levelWords = [
   /\b(TRACE?|TRCE?|DEBUG?|DEBG|DBU?G|INFO?|NOTICE|LOG|WARN(?:ING)?|WRN|ERR(?:OR?)?|EROR|FATAL?|FTL|CRIT(?:ICAL)?|SEVERE|D?PANIC)\b(?!$)/,
-  // These could also be other abbreviations, so they count only after a time or before a bracket.
-  /(?:^|\dZ? \[?|\d[AP]M )(PANI|PNC|CRT)[ [\]]/,
+  // These could also be other abbreviations, so they count only as logrus, btcd and zerolog write them.
+  /(?:^(?=PANI\[)|\d:\d\d\S* \[(?=\w+\])|\d:\d\d(?:[AP]M|:\d\dZ) (?=PNC))(PANI|PNC|CRT)[ [\]]/,
   /(?:^|[[<.\t]|\d )(trace|debug|info|notice|warn(?:ing)?|error|fail|fatal|dpanic|crit|alert|emerg)(?: *\]|[>:\t])/i,
   // The formats of klog and of CometBFT.
   /^([IWEF])\d{4} \d\d:/,

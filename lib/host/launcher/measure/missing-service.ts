@@ -12,6 +12,15 @@ export const serviceErrors: readonly RegExp[] = [
   /communications link failure|server has gone away|ServerSelection|ConnectionNotEstablished/i
 ]
 
+/** The service has answered. PostgreSQL begins these messages as it does those of an outage. */
+const refusals =
+  /authentication failed|access denied|no pg_hba\.conf entry|(?:database|role) "[^"]*" does not exist/i
+
+/** Whether `output` says that a service is down, and not that it has refused the program's login. */
+export function reportsOutage(output: string): boolean {
+  return reportsMissingService(output) && !refusals.test(output)
+}
+
 /** Whether `output` says that another service, such as a database, cannot be reached. */
 export function reportsMissingService(output: string): boolean {
   return serviceErrors.some((pattern) => pattern.test(output))

@@ -5,6 +5,7 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { followerSpreadOf } from '../../../../lib/core/records/authority/follower-extension.ts'
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
+import { countSpreadMs } from '../../../../lib/core/rollout/plan/follower-spread.ts'
 import { asHotfix } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { FollowedFleet, quickPlan } from '../../../support/core/rollout/followed-fleet.ts'
@@ -59,6 +60,17 @@ test('few followers, a hotfix and a rollback are as quick as without a spread', 
 test('a forged count delays followers by half an hour at most', (t) => {
   t.alike(startTimes(2 ** 50, ordinary), startTimes(30, ordinary))
   t.ok(allWithin(startTimes(2 ** 50, ordinary), 20 * MINUTE, 30 * MINUTE + 2 * SECOND))
+})
+
+test('a plan without jitter, or with a short window, keeps its timing', (t) => {
+  const times = (plan: object) =>
+    startTimes(10_000, (fleet) =>
+      fleet.complete(readPolicyFile({ plan: 'fast', ...plan }, { nodes: 3 }).policy)
+    )
+  t.ok(allWithin(times({ jitter: 0 }), -1, 2 * SECOND))
+  const windows = [{ start: '03:00', length: '15m' }]
+  const { policy } = readPolicyFile({ plan: 'fast', windows }, { nodes: 3 })
+  t.is(countSpreadMs(10_000, policy), 7.5 * MINUTE)
 })
 
 test('a plan stretches the spread to days, also for few followers', (t) => {

@@ -2,6 +2,7 @@
 import test from 'brittle'
 import {
   reportsMissingService,
+  reportsOutage,
   serviceErrors
 } from '../../../../lib/host/launcher/measure/missing-service.ts'
 import { outages } from './output-lines.ts'
@@ -26,6 +27,13 @@ test('a service that cannot be reached is recognised in the output', (t) => {
     ''
   ]
   for (const output of others) t.absent(reportsMissingService(output), output)
+})
+
+test('a service that refuses a login is not down', (t) => {
+  const failed = 'connection to server at "db.test", port 5432 failed:'
+  t.ok(reportsOutage(`${failed} Connection refused`))
+  t.absent(reportsOutage(`${failed} FATAL:  password authentication failed for user "app"`))
+  t.absent(reportsOutage(`${failed} FATAL:  database "shop" does not exist`))
 })
 
 test('every alternative of every pattern has a line', (t) => {
