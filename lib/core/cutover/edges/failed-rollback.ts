@@ -202,7 +202,7 @@ export function nextStuckStep(
   if (op === null || failed === null || op.next !== null) return null
   const { status, isServing } = versionHealth(state)
   const atMs = failed.dueMs
-  const isFinal = isBlamed(op) && op.reason !== 'baseline-bad'
+  const isFinal = isBlamed(op) && op.reason !== 'baseline-bad' && op.reason !== 'replaced'
   if (status === 'working' && isBackOnRelease(state)) {
     if (failed.isRequested && state.scheduledRollback === null)
       return { action: 'trial', atMs: Math.min(atMs, state.healthPeriod?.sinceMs ?? atMs) }

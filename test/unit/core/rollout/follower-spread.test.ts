@@ -63,11 +63,9 @@ test('a forged count delays followers by half an hour at most', (t) => {
 })
 
 test('a plan without jitter, or with a short window, keeps its timing', (t) => {
-  const times = (plan: object) =>
-    startTimes(10_000, (fleet) =>
-      fleet.complete(readPolicyFile({ plan: 'fast', ...plan }, { nodes: 3 }).policy)
-    )
-  t.ok(allWithin(times({ jitter: 0 }), -1, 2 * SECOND))
+  const atOnce = readPolicyFile({ plan: 'fast', jitter: 0 }, { nodes: 3 }).policy
+  const times = startTimes(10_000, (fleet) => fleet.complete(atOnce))
+  t.ok(allWithin(times, -1, 2 * SECOND))
   const windows = [{ start: '03:00', length: '15m' }]
   const { policy } = readPolicyFile({ plan: 'fast', windows }, { nodes: 3 })
   t.is(countSpreadMs(10_000, policy), 7.5 * MINUTE)
