@@ -99,7 +99,7 @@ test('a canary that has been replaced during its absence gives way', slow, async
 })
 
 test('a reboot does not hide what the release command has broken', slow, async (t) => {
-  for (const seed of [3, 127, 128])
+  for (const seed of [3, 127, 128, 276])
     t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
 })
 

@@ -93,6 +93,7 @@ export class IncidentChecker {
     const isHandover = seq === 2 && event === 'edge' && facts['state'] === 'cutover'
     if (isHandover && !this.tried.includes(node)) {
       this.tried.push(node)
+      for (const other of this.#returnedMs.keys()) if (other !== node && !this.#isProven) this.#dropIfReplaced(other)
       this.#firstHandoverMs.set(node, this.#world.network.nowMs)
     }
     if (seq === 2 && event === 'analysis' && facts['state'] === 'passed' && this.#world.isOldBroken)
@@ -184,9 +185,13 @@ export class IncidentChecker {
       this.#fail('rollback', `${left.name} is left on the rejected version`)
   }
 
-  /** A canary that has been replaced waits as other nodes do, until its next handover. */
   #onReturn(node: Server): void {
     this.#returnedMs.set(node, this.#world.network.nowMs)
+    this.#dropIfReplaced(node)
+  }
+
+  /** A canary that has been replaced waits as other nodes do, until its next handover. */
+  #dropIfReplaced(node: Server): void {
     const index = this.tried.indexOf(node)
     if (index >= 0 && index < this.tried.length - 1) this.tried.splice(index, 1)
   }

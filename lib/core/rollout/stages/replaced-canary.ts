@@ -1,6 +1,7 @@
 /** Keeps an unproven release on one node of a small plan if its first canary goes away and returns. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isInformed, type RolloutContext } from '../progress/context.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
@@ -22,16 +23,23 @@ function mayHaveBeenReplaced(context: RolloutContext): boolean {
   return !wakeup.reached(bootedMs + rejoinMs) && !isInformed(context, bootedMs)
 }
 
-/** Whether another canary runs the release, which no node has passed. */
+/**
+ * Whether another canary runs the release, which no node has passed. A canary that is back on the old
+ * version after a boot also waits for one that has yet to start the release.
+ */
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   if (facts.rollout.rules.admitsEveryNode) return false
   const { good, inFlight, retrying } = smallPlanProgress(context, run)
+  const { running, bootedMs = -Infinity } = input.node
   const ownKey = toHex(input.self.nodeKey)
-  const runsIt = (hex: string): boolean =>
-    facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
-  const isOther = ({ hex }: { readonly hex: string }): boolean => hex !== ownKey && runsIt(hex)
-  if (good.length > 0 || !(inFlight.some(isOther) || retrying.some(isOther))) return false
+  const runsIt = ({ hex }: Reporter): boolean =>
+    hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
+  const wasAway =
+    (running === null || !equal(running, facts.id)) &&
+    run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs)
+  const isAhead = (other: Reporter): boolean => runsIt(other) || (wasAway && other.hex !== ownKey)
+  if (good.length > 0 || !(inFlight.some(isAhead) || retrying.some(runsIt))) return false
   return !isOpenWaitOver(context, run)
 }
 
