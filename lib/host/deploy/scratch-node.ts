@@ -1,5 +1,4 @@
 /** A node without a network, which installs one tree in a temporary home. */
-import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
@@ -14,7 +13,6 @@ import type { Step } from '../../core/cutover/step-builder.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import { runtimeFolder } from '../container/job.ts'
 import { Launcher } from '../launcher/launcher.ts'
 import { listPidFiles } from '../launcher/pid-files.ts'
 import type { OutputListener } from '../launcher/types.ts'
@@ -113,8 +111,6 @@ export class ScratchNode {
         if (stop?.tag !== undefined) signalEach(findTagged(stop.tag), 'SIGKILL')
       }
     }
-    const { home } = this.#options
-    if (existsSync(home)) rmSync(runtimeFolder(home), { recursive: true, force: true })
   }
 
   #dispatch(event: Event): void {

@@ -1,6 +1,6 @@
 /** Starts a folder's app as a node would, in a temporary home, and tries its checks. */
 import { spawnSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -14,6 +14,7 @@ import { mainProcess } from '../../core/records/ota-json/process-names.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { unpackInput } from '../../host/builder/unpack-input.ts'
 import { missingForContainers } from '../../host/container/check.ts'
+import { runtimeFolder } from '../../host/container/job.ts'
 import { runners } from '../../host/deploy/runners/registry.ts'
 import { ScratchNode } from '../../host/deploy/scratch-node.ts'
 import { mergeRunSpec, noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
@@ -54,6 +55,8 @@ export async function tryRelease(operation: Operation, request: TryRequest): Pro
   // A second interrupt, or a closed terminal, ends this process without waiting for anything.
   const cleanUp = (): void => {
     node?.kill()
+    const home = node?.deployer.home.path
+    if (home && existsSync(home)) rmSync(runtimeFolder(home), { recursive: true, force: true })
     removeNow(root)
   }
   process.once('exit', cleanUp).once('SIGHUP', onHangUp)
