@@ -1,7 +1,7 @@
 /**
  * An error's code determines the exit status. Both are stable, because scripts and service managers
  * rely on them. 0 is success, and 130 and 143 follow SIGINT and SIGTERM. `ota-node status` exits
- * with its most severe condition, in the order 40, 22, 20, 12, 13, 30, 17.
+ * with its most severe condition, in the order 40, 22, 20, 12, 13, 30, 17, 75.
  */
 export const EXIT = {
   INTERNAL: 1, // A bug. Rerun with `--verbose` and report it.
@@ -93,6 +93,7 @@ export const EXIT = {
   ERA_SHARE_LOW: 40, // Too few nodes support the era. Upgrade them or force the date.
   NO_PEERS: 75, // No reachable peer has the data.
   NOT_SEEDED: 75, // Too few peers have a full copy. Keep `seed` running.
+  RELOAD_FAILED: 75, // The node keeps its previous settings until the new ones are corrected.
   TIMEOUT: 75 // The time limit passed.
 } as const
 

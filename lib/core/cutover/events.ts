@@ -64,6 +64,8 @@ export type Event =
       readonly tag: 'start-timeout'
       readonly slot: SlotName
       readonly isExternal?: true
+      /** The timeout is the operator's own. */
+      readonly isOperatorLimit?: true
     } & FailureCause)
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
   | ({
@@ -167,6 +169,8 @@ export type Event =
   | { readonly tag: 'tick' }
   /** A first install has missed its start timeout, but its process is working. */
   | { readonly tag: 'still-starting' }
+  /** The operator ends the wait for a late first install. */
+  | { readonly tag: 'start-again' }
 
 /** Events that follow from the health of the other members, under `maxUnavailable`. */
 export type GroupEvent =

@@ -67,7 +67,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'suspend') return suspend(builder, event.releases)
   if (onFirstInstallEvent(builder, event)) return true
-  if (event.tag === 'still-starting') return false
+  if (event.tag === 'still-starting' || event.tag === 'start-again') return false
   if (event.tag === 'reconfigured') return retryWithNewSettings(builder)
   if (event.tag === 'apply-settings') return applySettings(builder, event)
   if (event.tag === 'traffic') return onTraffic(builder, event)
@@ -97,6 +97,7 @@ type DispatchedEvent = Exclude<
       | 'process-finding'
       | 'traffic'
       | 'still-starting'
+      | 'start-again'
   }
 >
 

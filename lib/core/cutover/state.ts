@@ -278,6 +278,14 @@ export interface CutoverState {
   readonly isRebooted: boolean
   /** The app is the daemon itself, which the launcher does not restart for ever. Not journaled. */
   readonly isDaemon: boolean
+  /** The limits of a late first install. Not journaled. */
+  readonly lateStart?: {
+    readonly release: ReleaseName
+    /** One more than the starts that have used up their limit. Other failures do not count. */
+    readonly attempt: number
+    /** By how much work can still postpone the op's deadline. */
+    readonly spareMs: number
+  }
   /** When to restart a process that exited. */
   readonly restartAt: number | null
   /** Set if the journal is unusable: the installed release runs, but no upgrade starts. */

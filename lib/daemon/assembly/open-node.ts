@@ -44,6 +44,7 @@ import { createGroupPort } from './group-port.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView } from '../status/deployment.ts'
 import { readReleaseDetails } from '../status/release-details.ts'
+import { isHookRunning } from '../../host/deploy/state/local-hook.ts'
 import { readKills } from '../../host/launcher/kill-log.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from '../context/context.ts'
 import type { SelfUpdateView } from '../status/self-update-view.ts'
@@ -199,6 +200,7 @@ function createControlServer(
     gossip,
     self,
     configMistake,
+    isHookRunning,
     kills: () => readKills(home),
     stopTimeoutMs: local.stopTimeoutMs,
     details: async (release, since) => {

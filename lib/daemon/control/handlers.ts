@@ -177,6 +177,9 @@ export function createControlHandlers(
       if (command === 'export') return await bundles.exportBundle(args)
       const handler = Object.hasOwn(handlers, command) ? handlers[command] : undefined
       if (handler === undefined) throw new OtaError('USAGE', `unknown daemon command "${command}"`)
+      // The caller may be the hook, and the node waits for that before it rolls back.
+      if (command === 'rollback' && deps.isHookRunning?.() === true)
+        return { ...(await handler(node, args)), isHookRunning: true }
       return await handler(node, args)
     }
   }
@@ -346,8 +349,10 @@ async function restartApp(
   restart: () => Promise<string | null>,
   args: Args
 ): Promise<object> {
+  const serving = 'a fresh process of the app is serving'
+  if (node.runs() === null && (await node.restartLateInstall())) return { message: serving }
   const done = args['force'] === 'yes' ? node.overridingGuard(node.runs(), restart) : restart()
-  return { message: (await done) ?? 'a fresh process of the app is serving' }
+  return { message: (await done) ?? serving }
 }
 
 async function quit(deps: ControlDeps, args: Args): Promise<object> {

@@ -27,6 +27,7 @@ import { EraController } from './eras/era-controller.ts'
 import {
   clearQuarantine,
   removePrevious,
+  restartLateInstall,
   rollBack,
   keepStuckRelease,
   applyRelease,
@@ -371,6 +372,11 @@ export class Node extends Resource {
    */
   async keep(): Promise<string> {
     return await keepStuckRelease(this.#executor)
+  }
+
+  /** Starts a late first install again, and throws unless it becomes healthy. False if there is none. */
+  async restartLateInstall(): Promise<boolean> {
+    return await restartLateInstall(this.#executor, this.#ports.clock)
   }
 
   /** Removes the previous version early and returns its id. Throws `NOTHING_TO_DO` or `HELD`. */

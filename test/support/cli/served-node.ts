@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { ControlDeps } from '../../../lib/daemon/control/deps.ts'
 import { createControlHandlers } from '../../../lib/daemon/control/handlers.ts'
 import { zoneOffset } from '../../../lib/host/config/time-zone.ts'
 import { ControlServer } from '../../../lib/net/control/server.ts'
@@ -32,7 +33,8 @@ export const second = release(2)
 export async function serveNode(
   t: TestContext,
   home: string,
-  failures: readonly Failure[] = []
+  failures: readonly Failure[] = [],
+  more: Partial<ControlDeps> = {}
 ): Promise<NodeHarness> {
   const windows = [{ days: 127, startMinute: 120, lengthMs: 3 * HOUR, tz: 'Europe/Berlin' }]
   const box = await openNode(t, network, { wants: { windows, zone: zoneOffset } })
@@ -70,10 +72,14 @@ export async function serveNode(
         params: null
       })
   }
-  const control = createControlHandlers(box.node, deps, {
-    importBundle: unsupported,
-    exportBundle: unsupported
-  })
+  const control = createControlHandlers(
+    box.node,
+    { ...deps, ...more },
+    {
+      importBundle: unsupported,
+      exportBundle: unsupported
+    }
+  )
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()

@@ -25,7 +25,7 @@ interface RollbackWatch {
 
 /** `from` is the id of the rejected release. */
 export async function awaitRollback(context: CommandContext, from: string): Promise<void> {
-  // The node waits for its hook before it begins the rollback, so the hook must not wait in turn.
+  // A hook must not wait for the node that waits for it. An older daemon does not report its hooks.
   if (context.terminal.env['OTA_OP'] !== undefined) return
   const startMs = performance.now()
   const hasEnded = await watchRollback(from, {

@@ -19,9 +19,12 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   const advise = view.isPublic === true ? withoutSignersAdvice : String
   const lines = format(forOperator(view), Date.now()).map((line) => advise(line))
   context.out.result('status', view, context.out.completeHints(lines.join('\n')))
-  const { worst } = view
-  if (worst === null) return { data: view }
-  return { data: view, code: worst, message: advise(describeAlarm(worst, view)) }
+  const { worst, configMistake } = view
+  if (worst !== null)
+    return { data: view, code: worst, message: advise(describeAlarm(worst, view)) }
+  if (configMistake?.isReloaded !== true) return { data: view }
+  const message = `the new settings are not in force: ${escapeText(configMistake.text)}`
+  return { data: view, code: 'RELOAD_FAILED', message }
 }
 
 /** `ota-node why`. */
@@ -67,6 +70,12 @@ export async function stopRun(context: CommandContext): Promise<CommandResult> {
   return context.out.conclude('stop-run', response, escapeText(response.message))
 }
 
+type CommandResponse = {
+  readonly message: string
+  readonly from?: string
+  readonly isHookRunning?: true
+}
+
 /** Sends an operator command to the daemon and prints the response's message. */
 export async function sendCommand(
   context: CommandContext,
@@ -81,8 +90,8 @@ export async function sendCommand(
     args,
     ...limit
   } as const
-  const response = await askDaemon<{ readonly message: string; from?: string }>(context, request)
-  if (name === 'rollback' && response.from !== undefined)
+  const response = await askDaemon<CommandResponse>(context, request)
+  if (name === 'rollback' && response.from !== undefined && response.isHookRunning !== true)
     await (await import('./await-rollback.ts')).awaitRollback(context, response.from)
   return context.out.conclude(
     name,

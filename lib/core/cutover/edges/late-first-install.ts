@@ -1,17 +1,20 @@
 /**
  * A first install that misses its start timeout has failed, and is reported so. Its process is left to
  * finish all the same: the node has no other version to offer, and a program that converts or checks
- * existing data would only begin again. A process that shows no sign of work is restarted in the end,
- * because it may be waiting for something that it will never try again.
+ * existing data would only begin again. It may also hang, so it is restarted in the end, and sooner if
+ * it shows no sign of work. Both limits then double, so that a start of any length finishes at last.
  */
-import { MINUTE } from '../../base/units.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { DAY, HOUR, MINUTE } from '../../base/units.ts'
 import type { Event } from '../events.ts'
 import { lifted } from '../quarantine.ts'
-import type { CutoverState, Op } from '../state.ts'
+import type { CutoverState, Op, SlotName } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { abortHandover, newSlot } from './handover.ts'
 
-const idleLimitMs = 10 * MINUTE
+/** Both count from the start timeout. Work restarts the first. */
+const idleLimit = { leastMs: 10 * MINUTE, mostMs: 6 * HOUR }
+const totalLimit = { leastMs: 30 * MINUTE, mostMs: 7 * DAY }
 
 /** Whether a first install is still starting, after its start timeout. */
 export function isLateFirstInstall(state: CutoverState): boolean {
@@ -35,21 +38,34 @@ export function onFirstInstallEvent(step: StepBuilder, event: Event): boolean {
   if (!isStartingFirst(state)) return false
   const { op } = state
   const slot = newSlot(step, op)
-  const waiting: Op = { ...op, deadline: nowMs + idleLimitMs }
-  if (op.deadline === null) {
+  const late = state.lateStart?.release === op.release ? state.lateStart : undefined
+  if (op.deadline === null || late === undefined) {
     const current = state.slots[slot]
-    // A fault of the host, such as a taken port, will not pass by waiting.
-    const isLate = event.tag === 'start-timeout' && event.slot === slot && event.fault === undefined
-    if (!isLate || event.isExternal === true || current?.status !== 'starting') return false
+    if (!isSlowStart(event, slot) || current?.status !== 'starting') return false
     step.slot(slot, { ...current, status: 'bad' })
     step.quarantine(op.release, 'start-timeout')
     step.report(op, 'failed', 'start-timeout')
-    step.set({ op: waiting })
+    const attempt = late?.attempt ?? 1
+    const idleMs = backoffMs(attempt, idleLimit)
+    step.set({
+      op: { ...op, deadline: nowMs + idleMs },
+      lateStart: { release: op.release, attempt, spareMs: backoffMs(attempt, totalLimit) - idleMs }
+    })
     return true
   }
-  if (event.tag === 'still-starting') step.set({ op: waiting })
-  else if (event.tag === 'tick' && op.deadline <= nowMs) abortHandover(step, 'start-timeout')
-  else if (event.tag === 'superseded' && event.release === op.release)
+  if (event.tag === 'still-starting') {
+    const addedMs = Math.min(late.spareMs, nowMs + backoffMs(late.attempt, idleLimit) - op.deadline)
+    step.set({
+      op: { ...op, deadline: op.deadline + addedMs },
+      lateStart: { ...late, spareMs: late.spareMs - addedMs }
+    })
+  } else if (event.tag === 'tick' && op.deadline <= nowMs) {
+    step.set({ lateStart: { ...late, attempt: late.attempt + 1 } })
+    abortHandover(step, 'start-timeout')
+  } else if (event.tag === 'start-again') {
+    abortHandover(step, 'superseded')
+    step.lines(lifted(step.state, op.release, 'own', 'operator'))
+  } else if (event.tag === 'superseded' && event.release === op.release)
     abortHandover(step, event.tag)
   else {
     if (event.tag === 'reconfigured') abortHandover(step, 'superseded')
@@ -58,4 +74,11 @@ export function onFirstInstallEvent(step: StepBuilder, event: Event): boolean {
     return false
   }
   return true
+}
+
+/** Waiting does not help with a fault of the host, such as a taken port, or a failed connection. */
+function isSlowStart(event: Event, slot: SlotName): boolean {
+  if (event.tag !== 'start-timeout' || event.slot !== slot) return false
+  const hasCause = event.fault !== undefined || event.loggedConnectionError === true
+  return !hasCause && event.isExternal !== true && event.isOperatorLimit !== true
 }

@@ -3,6 +3,10 @@
  */
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { sleep } from '../../../core/base/sleep.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import { heldReason } from '../../../core/cutover/guard/member-failure.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
@@ -97,6 +101,23 @@ export async function keepStuckRelease(executor: Executor): Promise<string> {
   throw new OtaError('NOTHING_TO_DO', 'no upgrade is stuck here')
 }
 
+/** As long as `ota-node restart` waits by default. */
+const restartWait = { totalMs: 15 * MINUTE, everyMs: SECOND / 4 }
+
+/** Starts a late first install again, and throws unless it becomes healthy. False if there is none. */
+export async function restartLateInstall(executor: Executor, clock: Clock): Promise<boolean> {
+  if (!(await executor.dispatch({ tag: 'start-again' }))) return false
+  const endMs = clock.steadyMs() + restartWait.totalMs
+  while (executor.state.pointer === null) {
+    if (firstInstallFailure(executor.state)?.active === true || clock.steadyMs() >= endMs) {
+      const text = 'the app was stopped, and its next start has not become healthy either'
+      throw new OtaError('HEALTH_FAILED', text, { hint: 'see: ota-node why' })
+    }
+    await sleep(clock, restartWait.everyMs)
+  }
+  return true
+}
+
 /** Removes the previous version early. Returns its id. */
 export async function removePrevious(executor: Executor): Promise<string> {
   const { op, pointer } = executor.state
@@ -163,6 +184,8 @@ export async function applyRelease(
   })
   await operator.recordApply(name, options)
   const waits = remainingWait(why, options)
+  if (options.now && waits === null && executor.state.op?.release === name)
+    await executor.dispatch({ tag: 'start-again' })
   if (options.now) await endObstacle(executor, name, snapshot)
   if (options.now && waits === null && isHealthyTrial(executor.state))
     await executor.dispatch({ tag: 'keep' })

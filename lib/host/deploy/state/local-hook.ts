@@ -41,18 +41,26 @@ export interface HookCall extends Pick<LocalHooks, 'dialect' | 'timeoutMs'> {
   readonly signal?: AbortSignal
 }
 
+let runningHooks = 0
+
+/** Whether this process is running one of the operator's hooks. */
+export function isHookRunning(): boolean {
+  return runningHooks > 0
+}
+
 /** Runs one of the operator's hooks outside the jail, with a clean environment. Logs a failure. */
 export async function callHook(
   { when, argv, env, dialect, timeoutMs, signal }: HookCall,
   log?: Log
 ): Promise<HookResult> {
   const { LANG = 'C.UTF-8' } = process.env
+  runningHooks++
   const { end, output } = await runBounded(argv, {
     cwd: '/',
     env: { PATH: systemPath, LANG, ...env },
     timeMs: timeoutMs,
     ...(signal && { signal })
-  })
+  }).finally(() => runningHooks--)
   const verdict = interpretHookExit(end, dialect)
   const exitCode = end.exit
   // That is how a program such as `test` says no.

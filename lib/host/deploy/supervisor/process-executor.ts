@@ -470,7 +470,9 @@ export class ProcessExecutor {
         running.stopActivityWatch = watchActivity(clock, view.pid, () =>
           emit({ tag: 'still-starting' })
         )
-      emit({ tag, slot })
+      const isOperatorLimit = (this.#deps.local?.().startTimeoutMs ?? null) !== null
+      if (tag === 'start-timeout' && isOperatorLimit) emit({ tag, slot, isOperatorLimit })
+      else emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag !== 'healthy') return
       running.onHealthy?.()

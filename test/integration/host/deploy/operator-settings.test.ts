@@ -91,6 +91,15 @@ test(
         const { install } = await openHost(t, [quick, slow], { startTimeoutMs: 60_000 })
         await install(old)
         t.is(await install(next), next, 'a longer startTimeout applies')
+      },
+      async () => {
+        const { install } = await openHost(t, [{ code: '' }], { startTimeoutMs: 1_000 })
+        t.is(await install(old), undefined, "the operator's startTimeout ends a first install")
+      },
+      async () => {
+        const code = "console.error('connect ECONNREFUSED 127.0.0.1:5432')"
+        const { install } = await openHost(t, [{ code, ota: { startTimeout: 5 } }])
+        t.is(await install(old), undefined, 'so does a timeout after a failed connection')
       }
     )
   }
