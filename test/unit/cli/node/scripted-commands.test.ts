@@ -17,6 +17,7 @@ test('status fails after a reload with a mistake, and still shows the node', asy
   t.alike(await status(), [0, true, true])
   mistake = { text, isReloaded: true }
   t.alike(await status(), [75, true, true])
+  t.is((await runNodeCli(['status', '--json', '--home', home], {})).final?.code, 'RELOAD_FAILED')
 })
 
 test('rollback waits unless a hook runs', { skip: process.platform === 'win32' }, async (t) => {
