@@ -21,7 +21,20 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
   },
   'resume-exposes': {
     description: 'after a resume, a node that does its shadow run takes itself for a canary',
-    edits: [['core/rollout/decide/choose-action.js', 'busyWith !== undefined &&', 'false &&']],
+    edits: [
+      ['core/rollout/decide/choose-action.js', 'busyWith !== undefined &&', 'false &&'],
+      // Otherwise it would still stop before its handover, because another canary runs the release.
+      [
+        'core/rollout/stages/replaced-canary.js',
+        'isThis(busy) &&',
+        'facts.rollout.resume === 0 && isThis(busy) &&'
+      ],
+      [
+        'core/rollout/stages/replaced-canary.js',
+        'return hasOtherCanary(context, run) ||',
+        'return (run.resume === 0 && hasOtherCanary(context, run)) ||'
+      ]
+    ],
     search: 'incidents'
   },
   'returns-beside-replacement': {

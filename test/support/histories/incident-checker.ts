@@ -93,7 +93,10 @@ export class IncidentChecker {
     const isHandover = seq === 2 && event === 'edge' && facts['state'] === 'cutover'
     if (isHandover && !this.tried.includes(node)) {
       this.tried.push(node)
-      for (const other of this.#returnedMs.keys()) if (other !== node && !this.#isProven) this.#dropIfReplaced(other)
+      for (const other of this.#returnedMs.keys()) {
+        const staysCanary = this.#isProven && this.#world.seqOf(other.runs) === 2
+        if (other !== node && !staysCanary) this.#dropIfReplaced(other)
+      }
       this.#firstHandoverMs.set(node, this.#world.network.nowMs)
     }
     if (seq === 2 && event === 'analysis' && facts['state'] === 'passed' && this.#world.isOldBroken)
@@ -257,7 +260,9 @@ export class IncidentChecker {
       // A node whose turn comes after the outage begins its handover on the old version.
       const isBeginning = network.nowMs - this.#firstHandoverMs.get(node)! < handoverMs
       const isInGap = isBeginning || (!isServing && network.nowMs - sinceMs < handoverMs)
-      if (!works && !isInGap && node.node !== null && network.nowMs > endMs + recoveryMs)
+      // For a machine that was off at the outage's end, the time begins with its boot.
+      const dueMs = Math.max(endMs, this.#returnedMs.get(node) ?? 0) + recoveryMs
+      if (!works && !isInGap && node.node !== null && network.nowMs > dueMs)
         this.#fail('recovery', `${node.name} serves no version that works (${changes.migration})`)
     }
   }
