@@ -32,8 +32,12 @@ Reflect.set(Test.prototype, '_timeout', function (this: TestContext, ms: number)
   timeout.call(this, ms * Number(process.env['TEST_SLOWNESS'] ?? 1))
 })
 
-/** `require` reads a thousand modules in a fifth less time than `import`, but cannot await. */
+/**
+ * `require` reads a thousand modules in a fifth less time than `import`. But it cannot await, and on
+ * Node 20 it skips the hooks that plant a mutant.
+ */
 async function load(file: string): Promise<void> {
+  if (process.env['TEST_EDITS'] !== undefined) return void (await import(pathToFileURL(file).href))
   try {
     createRequire(import.meta.url)(resolve(file))
   } catch (error) {
