@@ -53,7 +53,7 @@ export async function askFollowers(
 /** A warning if any follower may lack the era, and otherwise a note. */
 export function printSupport({ out }: CommandContext, support: FollowerSupport | null): void {
   if (support === null) return
-  if (support.lacking + support.unknown > 0) out.warn(escapeText(support.text))
+  if (support.lacking + support.unknown > 0) out.warnOnStderr(escapeText(support.text))
   else out.note(escapeText(support.text))
 }
 

@@ -96,6 +96,8 @@ test('a command runs as the app does, and outlives upgrades', slow, async (t) =>
   t.is(run('in', 'sh', '-c', print, '--json', '--help'), `7 ${expected}  in --json --help\n`)
   t.is(run('', '--', 'sh', '-c', 'kill -9 $$'), '137 ')
   t.is(run('', 'no-such-program'), '127 ')
+  t.is(run('', '--json', 'echo', '{tree}/a'), '0 {tree}/a\n', 'the warning is not in the output')
+  t.is(run('', '--expand', 'echo', '{tree}/a'), `0 ${node.home}/versions/${id('x')}/a\n`)
   t.is(run('', '--timeout', '1s', 'sleep', '600'), '75 ')
 
   const shown = inTerminal(node.argv('sh', '-c', 'tty; : </dev/tty; exit 3'))

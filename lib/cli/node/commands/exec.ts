@@ -29,7 +29,7 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   const isLiteral = !context.flags.has('expand')
   const unfilled = isLiteral ? argv.find((word) => pathArgument.test(word)) : undefined
   if (unfilled !== undefined)
-    context.out.warn(
+    context.out.warnOnStderr(
       `${escapeText(unfilled)} is passed as it is; to fill it in, use: ota-node exec --expand`
     )
   const unmark = markInUse(home, spec.release)

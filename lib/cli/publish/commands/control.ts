@@ -187,7 +187,12 @@ async function control(
   const idle =
     acceptsGuesses || request.floor ? null : whyNoNodeMoves(fleet, action, isForAll ? 'all' : stage)
   // The statement is signed all the same: this home's evidence may be old, and scripts expect it.
-  if (idle !== null) out.warn(`this ${wanted} moves no node: ${idle}`)
+  if (idle !== null) {
+    const text = `this ${wanted} moves no node: ${idle}`
+    // Released versions print a JSON line for this warning only with `widen`.
+    if (action === 'widen') out.warn(text)
+    else out.warnOnStderr(text)
+  }
   return await decideAndWait(context, publisher, release, {
     draft,
     sync,

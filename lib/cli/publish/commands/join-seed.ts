@@ -77,7 +77,8 @@ async function fetchTrust(context: CommandContext, home: PublisherHome): Promise
   // The open store speeds up a long history.
   const isSynced = await withPeer(options, { ...home, network }, async (peer, session) => {
     const hasSynced = await syncStatements(options, publisher, { peer, authority })
-    if (peer.gossip?.whyNoPeers()?.cause === 'refused') context.out.warn(session.whyNoPeers ?? '')
+    if (peer.gossip?.whyNoPeers()?.cause === 'refused')
+      context.out.warnOnStderr(session.whyNoPeers ?? '')
     return hasSynced
   })
   if (!isSynced && authority.trustState.trust !== null) {

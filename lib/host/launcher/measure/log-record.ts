@@ -19,7 +19,9 @@ const maxPrefixLength = 160
 const levelKey = /^(?:(?:log[._]?)?level(?:_?name)?|lvl|severity(?:_?text)?|@l(?:evel)?)$/i
 const messageKey = /^(?:msg|@?message|event|@mt?)$/i
 const levelWords = [
-  /\b(TRACE?|TRCE?|DEBUG?|DEBG|DBU?G|INFO?|NOTICE|LOG|WARN(?:ING)?|WRN|ERR(?:OR?)?|EROR|FATAL?|FTL|CRIT(?:ICAL)?|SEVERE|D?PANIC)\b(?!$)/,
+  /\b(TRACE|DEBUG|DBG|INFO?|NOTICE|LOG|WARN(?:ING)?|WRN|ERR(?:OR)?|FATAL|FTL|CRIT(?:ICAL)?|SEVERE|D?PANIC)\b(?!$)/,
+  // These are also words and names. They count at the start, after a time, or beside a bracket.
+  /(?:^\s*|\d:\d\d\S*(?: UTC| [+-]\d{4})?\s+\[?|\[(?=(?:ERRO|EROR|FATA)\])|\b(?=\w{4}\[\d))(TRAC|TRCE?|DEBU|DEBG|DBUG|ERRO|EROR|FATA)[\s[\]:]/,
   // These could also be other abbreviations, so they count only as logrus, btcd and zerolog write them.
   /(?:^(?=PANI\[)|\d:\d\d\S* \[(?=\w+\])|\d:\d\d(?:[AP]M|:\d\dZ) (?=PNC))(PANI|PNC|CRT)[ [\]]/,
   /(?:^|[[<.\t]|\d )(trace|debug|info|notice|warn(?:ing)?|error|fail|fatal|dpanic|crit|alert|emerg)(?: *\]|[>:\t])/i,

@@ -12,13 +12,18 @@ export const serviceErrors: readonly RegExp[] = [
   /communications link failure|server has gone away|ServerSelection|ConnectionNotEstablished/i
 ]
 
-/** The service has answered. PostgreSQL begins these messages as it does those of an outage. */
-const refusals =
-  /authentication failed|access denied|no pg_hba\.conf entry|(?:database|role) "[^"]*" does not exist/i
+/** Failures that can be worded like an outage, but that waiting does not end. */
+const lastingErrors: readonly RegExp[] = [
+  /authentication failed|access denied|login failed|no password supplied|WRONGPASS|NOAUTH/i,
+  /pg_hba\.conf|unknown database|(?:database|role) "[^"]*" does not exist/i,
+  // PostgreSQL has answered, and is neither starting, stopping nor full.
+  /(?:failed|error): FATAL: +(?! |the database system is|terminating|sorry, too many|remaining connection)/,
+  /resolve (?:module|dependenc|import|package|path|["']?\.{0,2}\/)/i
+]
 
-/** Whether `output` says that a service is down, and not that it has refused the program's login. */
+/** Whether `output` says that a service is down, and not, for example, that it has refused a login. */
 export function reportsOutage(output: string): boolean {
-  return reportsMissingService(output) && !refusals.test(output)
+  return reportsMissingService(output) && !lastingErrors.some((pattern) => pattern.test(output))
 }
 
 /** Whether `output` says that another service, such as a database, cannot be reached. */

@@ -137,6 +137,8 @@ test('widen --all is signed for any plan, and a widen that moves nothing says so
       (await signers.run('a', ...args, '-y', ...signing)).stderr
     )?.[0]
   t.is(await warning('abort', '3.0.0'), 'this abort moves no node: the release is already aborted')
+  const { stdout } = await signers.run('a', 'abort', '3.0.0', '--json', '-y', ...signing)
+  t.is(JSON.parse(stdout.split('\n')[0]!).tag, 'abort', 'the result is still the first line')
   t.is(await warning('resume', '2.0.0'), undefined)
   t.is(await warning('abort', '2.0.0'), undefined)
   signers.writeBuild('build', '4.0.0')

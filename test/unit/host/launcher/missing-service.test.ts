@@ -31,9 +31,28 @@ test('a service that cannot be reached is recognised in the output', (t) => {
 
 test('a service that refuses a login is not down', (t) => {
   const failed = 'connection to server at "db.test", port 5432 failed:'
-  t.ok(reportsOutage(`${failed} Connection refused`))
-  t.absent(reportsOutage(`${failed} FATAL:  password authentication failed for user "app"`))
-  t.absent(reportsOutage(`${failed} FATAL:  database "shop" does not exist`))
+  const refusals = [
+    `${failed} FATAL:  password authentication failed for user "app"`,
+    `${failed} FATAL:  database "shop" does not exist`,
+    `${failed} FATAL:  role "app" is not permitted to log in`,
+    `${failed} FATAL:  permission denied for database "shop"`,
+    `${failed} fe_sendauth: no password supplied`,
+    'Failed to connect: WRONGPASS invalid username-password pair',
+    "Unable to connect to database: Unknown database 'shop'"
+  ]
+  for (const line of refusals) t.absent(reportsOutage(line), line)
+  const down = [
+    `${failed} Connection refused`,
+    `${failed} timeout expired`,
+    `${failed} FATAL:  the database system is starting up`,
+    `${failed} FATAL:  sorry, too many clients already`
+  ]
+  for (const line of [...down, ...lines]) t.ok(reportsOutage(line), line)
+})
+
+test('a missing module is no outage', (t) => {
+  t.absent(reportsOutage('Cannot resolve module ./migrations/12'))
+  t.absent(reportsOutage('npm error Could not resolve dependency:'))
 })
 
 test('every alternative of every pattern has a line', (t) => {
