@@ -66,6 +66,8 @@ export type Event =
       readonly isExternal?: true
       /** The timeout is the operator's own. */
       readonly isOperatorLimit?: true
+      /** The app answers, but refuses the probe's request. */
+      readonly isProbeRejected?: true
     } & FailureCause)
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
   | ({

@@ -76,9 +76,12 @@ export function onFirstInstallEvent(step: StepBuilder, event: Event): boolean {
   return true
 }
 
-/** Waiting does not help with a fault of the host, such as a taken port, or a failed connection. */
+/** Waiting does not help with a fault of the host, such as a taken port, a failed connection or a wrong probe. */
 function isSlowStart(event: Event, slot: SlotName): boolean {
   if (event.tag !== 'start-timeout' || event.slot !== slot) return false
-  const hasCause = event.fault !== undefined || event.loggedConnectionError === true
+  const hasCause =
+    event.fault !== undefined ||
+    event.loggedConnectionError === true ||
+    event.isProbeRejected === true
   return !hasCause && event.isExternal !== true && event.isOperatorLimit !== true
 }

@@ -142,6 +142,11 @@ function responseFailure(response: string, probe: HttpProbe): string | null {
   return `HTTP ${status}, expected ${expected}${hint}${text === '' ? '' : `: ${text}`}`
 }
 
+/** Whether a probe's failure is a redirect or a client error. An app that is still starting gives neither. */
+export function isRejection(failure: string | null): boolean {
+  return /^GET \S+: HTTP (?!408|425|429)[34]\d\d,/.test(failure ?? '')
+}
+
 /** Frameworks in production mode refuse unknown hosts and redirect plain HTTP. */
 function headerHint(status: number, head: string, { headers = {} }: HttpProbe): string {
   const names = new Set(Object.keys(headers).map((name) => name.toLowerCase()))

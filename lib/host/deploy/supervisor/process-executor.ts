@@ -24,6 +24,7 @@ import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../ru
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
 import { installationOf, type HomeContext } from '../spec/installation.ts'
+import { isRejection } from '../health/health-probe.ts'
 import { HealthMonitor } from '../health/health-monitor.ts'
 import { AppFailures } from './app-failures.ts'
 import { Activator } from './activator.ts'
@@ -471,7 +472,9 @@ export class ProcessExecutor {
           emit({ tag: 'still-starting' })
         )
       const isOperatorLimit = (this.#deps.local?.().startTimeoutMs ?? null) !== null
+      const isProbeRejected = isRejection(running.prober?.failure ?? null)
       if (tag === 'start-timeout' && isOperatorLimit) emit({ tag, slot, isOperatorLimit })
+      else if (tag === 'start-timeout' && isProbeRejected) emit({ tag, slot, isProbeRejected })
       else emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag !== 'healthy') return

@@ -12,7 +12,7 @@ import { parse, stringify } from '../../../../lib/core/records/json-format.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import type { OtaJson } from '../../../../lib/core/records/ota-json/types.ts'
 import { listen } from '../../../support/host/proxies.ts'
-import { probeFailure } from '../../../../lib/host/deploy/health/health-probe.ts'
+import { isRejection, probeFailure } from '../../../../lib/host/deploy/health/health-probe.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 import { withInheritedHeaders } from '../../../../lib/core/records/ota-json/probes.ts'
@@ -38,6 +38,23 @@ test('a failed HTTP probe returns the answer it got', async (t) => {
   await expect('/hangs', 'no answer within 20 ms', 20)
   await once(server.close(), 'close')
   await expect('/', 'connect ECONNREFUSED')
+})
+
+test('only an app that has started rejects a probe', async (t) => {
+  const server = createServer(({ url }, response) => {
+    response.writeHead(Number(url!.slice(1))).end('GET /: HTTP 404, from another service')
+  })
+  const at = {
+    run: noCommand,
+    addresses: { web: `127.0.0.1:${await listen(t, server)}` },
+    startedMs: 0
+  }
+  const rejections = []
+  for (const status of [200, 202, 301, 400, 404, 408, 425, 429, 500, 503]) {
+    const probe = { tag: 'http', listen: 'web', path: `/${status}`, expect: 200 } as const
+    if (isRejection(await probeFailure(realClock(), probe, at, 10_000))) rejections.push(status)
+  }
+  t.alike(rejections, [301, 400, 404])
 })
 
 function otaWith(probe: object, more: object = {}): OtaJson {

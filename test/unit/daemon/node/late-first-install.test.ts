@@ -5,7 +5,8 @@ import { buildFleetReport } from '../../../../lib/daemon/status/publish-status.t
 import { openNode } from '../../../support/daemon/node-harness.ts'
 import { nameOf, network, releaseOf } from '../../../support/daemon/upgraded-node.ts'
 
-type TimeoutFacts = { readonly isOperatorLimit?: true; readonly loggedConnectionError?: true }
+type TimeoutFacts = Partial<Record<(typeof causes)[number], true>>
+const causes = ['isOperatorLimit', 'loggedConnectionError', 'isProbeRejected'] as const
 
 /** A new node whose first release has missed its start timeout. */
 async function lateNode(t: TestContext, facts: TimeoutFacts = {}) {
@@ -91,9 +92,9 @@ test('one that stays busy is restarted too, and each attempt has twice the time'
   t.alike(calls, { start: 4, end: 3 })
 })
 
-for (const facts of [{ isOperatorLimit: true }, { loggedConnectionError: true }] as const) {
-  test(`a start is retried at its timeout with ${Object.keys(facts).join()}`, async (t) => {
-    const { harness, calls } = await lateNode(t, facts)
+for (const cause of causes) {
+  test(`a start is retried at its timeout with ${cause}`, async (t) => {
+    const { harness, calls } = await lateNode(t, { [cause]: true })
     await harness.run(30 * SECOND)
     t.alike(calls, { start: 2, end: 1 })
     harness.deployer.tell({ tag: 'healthy', slot: 'a' })
