@@ -116,7 +116,8 @@ function record(name: string, outcome: Outcome): void {
   printFile(name, outcome)
 }
 
-function commandJob({ line, lane }: Command, settings: Settings): Job {
+function commandJob({ line, lane, ...kind }: Command, given: Settings): Job {
+  const settings = kind.isSimulation === true ? { ...given, node: simulationNode } : given
   const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
     scripts: Record<string, string>
   }

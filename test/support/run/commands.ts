@@ -5,6 +5,8 @@ export interface Command {
   /** A script of package.json and its arguments. */
   readonly line: string
   readonly lane: Lane
+  /** Whether it tests nothing that depends on Node's version. */
+  readonly isSimulation?: boolean
 }
 
 /** Arguments for each run of a suite. `short` runs are part of `.ci/run`. */
@@ -12,6 +14,7 @@ interface OptInSuite {
   readonly full?: readonly string[]
   readonly short?: string
   readonly lane?: Lane
+  readonly isSimulation?: true
 }
 
 /**
@@ -23,12 +26,17 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:artifact': { short: '--runs 200 --untimed' },
   'test:wire': { short: '--messages 1000 --untimed' },
   'test:siege': {},
-  'test:outages': { full: ['', '--bad --runs 200', '--incidents'], short: '--runs 1' },
+  'test:outages': {
+    full: ['', '--bad --runs 200', '--incidents'],
+    short: '--runs 1',
+    isSimulation: true
+  },
   'test:histories': {
     full: ['', '--clusters --runs 200', '--formats --runs 500'],
-    short: '--clusters --runs 1'
+    short: '--clusters --runs 1',
+    isSimulation: true
   },
-  'test:readings': { short: '--runs 1 --only gauge-12s,counter-150s,60/h' },
+  'test:readings': { short: '--runs 1 --only gauge-12s,counter-150s,60/h', isSimulation: true },
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },
@@ -68,9 +76,9 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
 
 export function optInCommands(length: 'short' | 'full'): Command[] {
   return Object.entries(optInSuites).flatMap(
-    ([script, { full = [''], short, lane = 'compute' }]) => {
+    ([script, { full = [''], short, lane = 'compute', isSimulation = false }]) => {
       const runs = length === 'full' ? full : short === undefined ? [] : [short]
-      return runs.map((args) => ({ line: `${script} ${args}`.trim(), lane }))
+      return runs.map((args) => ({ line: `${script} ${args}`.trim(), lane, isSimulation }))
     }
   )
 }

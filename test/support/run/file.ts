@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { repoRoot } from '../paths.ts'
 import { nextFileMark, parseTap, type TestResult } from './tap.ts'
@@ -32,7 +33,7 @@ const running = new Set<ChildProcess>()
 export interface Settings {
   readonly limitMs: number
   readonly seed?: number
-  /** The Node binary for test files; by default this one. */
+  /** The Node binary; by default this one. */
   readonly node?: string
   /** Leaves the processors to tests that have deadlines. */
   readonly isBackground?: boolean
@@ -74,8 +75,9 @@ export async function runCommand(
   command: string,
   settings: Settings
 ): Promise<Outcome> {
+  const node = settings.node === undefined ? '' : `${dirname(settings.node)}:`
   const run = await execute(
-    ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH"; ${command}`],
+    ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$1$PATH"; ${command}`, 'sh', node],
     settings
   )
   const { crash: reason } = run

@@ -1,7 +1,7 @@
 /** Keeps `.ci/run` under 30 minutes on two slow cores. */
 
 /**
- * Files that need about 15 CPU seconds or more, and run weekly instead of in CI. Each group names the tests
+ * Files that need about 10 CPU seconds or more, and run weekly instead of in CI. Each group names the tests
  * of its features that stay in CI.
  */
 export const slowFiles: readonly string[] = [
@@ -28,7 +28,9 @@ export const slowFiles: readonly string[] = [
   'test/e2e/daemon/cloned-homes.test.ts',
   'test/e2e/daemon/damaged-files.test.ts',
   'test/e2e/daemon/restored-homes.test.ts',
-  // The limits of bundles, peers and statements.
+  'test/e2e/histories/lost-files.test.ts',
+  // The limits of peers and statements, and the unit tests of bundles.
+  'test/e2e/daemon/bundle-limits.test.ts',
   'test/e2e/daemon/host-limits.test.ts',
   'test/e2e/daemon/input-limits.test.ts',
   // deploy/daemon-selector, run/shutdown, and the short run of `test:crash`.
@@ -53,5 +55,32 @@ export const slowFiles: readonly string[] = [
   'test/integration/library/updater/processes.test.ts',
   // histories/network-kinds, rollout/follower-histories and rollout/returning-node.
   'test/e2e/sim/long-outage.test.ts',
-  'test/e2e/sim/network-kinds.test.ts'
+  'test/e2e/sim/network-kinds.test.ts',
+  // rollout/staged-plan, sim/rehearse and the unit tests of the simulator.
+  'test/e2e/cli/publish/run-simulation.test.ts',
+  'test/e2e/sim/delivery-order.test.ts',
+  'test/e2e/sim/rollout.test.ts',
+  // histories/clusters, deploy/operator-hooks and node/wrong-clocks.
+  'test/e2e/histories/busy-hook.test.ts',
+  'test/e2e/histories/cluster-pace.test.ts',
+  'test/e2e/histories/wrong-clock.test.ts',
+  // feed/download-routes, fleet/peer-seeding and security/feeds.
+  'test/integration/net/feed/store-histories.test.ts',
+  'test/integration/net/feed/tree-cores.test.ts',
+  // rollout/control-restart and node/baseline-restart.
+  'test/e2e/fleet/sham-restart.test.ts',
+  // publish/ask, publish/release, publish/rotation, docs/publish-guide and security/eras.
+  'test/e2e/cli/publish/ceremony.test.ts',
+  'test/e2e/cli/publish/quiet-release.test.ts',
+  'test/e2e/daemon/rotation-and-eras.test.ts',
+  'test/e2e/docs/ci-guide.test.ts',
+  // updater/updater and updater/histories.
+  'test/e2e/updater/fleet.test.ts',
+  // container/container.
+  'test/integration/host/container/crun.test.ts',
+  // flooding/reports, and the short runs of `test:artifact`, `test:trust` and `test:wire`.
+  'test/e2e/security/flooding/fleet-attacks.test.ts',
+  'test/security/feed-load.test.ts',
+  'test/security/fuzz/artifact.test.ts',
+  'test/security/fuzz/trust.test.ts'
 ]

@@ -187,12 +187,7 @@ async function control(
   const idle =
     acceptsGuesses || request.floor ? null : whyNoNodeMoves(fleet, action, isForAll ? 'all' : stage)
   // The statement is signed all the same: this home's evidence may be old, and scripts expect it.
-  if (idle !== null) {
-    const text = `this ${wanted} moves no node: ${idle}`
-    // Released versions print a JSON line for this warning only with `widen`.
-    if (action === 'widen') out.warn(text)
-    else out.warnOnStderr(text)
-  }
+  if (idle !== null) warnOfIdleControl(context, wanted, idle)
   return await decideAndWait(context, publisher, release, {
     draft,
     sync,
@@ -216,6 +211,17 @@ async function decideAndWait(
       'there is nothing to wait for: the resume is not published yet'
     )
   return await (await import('../release/follow-resume.ts')).followResume(context, release, data)
+}
+
+/** Scripts read the result from the first JSON line, and expect a warning there only from `widen`. */
+function warnOfIdleControl(
+  { out }: CommandContext,
+  action: ControlOptions['action'],
+  reason: string
+): void {
+  const text = `this ${action} moves no node: ${reason}`
+  if (action === 'widen') out.warn(text)
+  else out.warnOnStderr(text)
 }
 
 function whyNoNodeMoves(
