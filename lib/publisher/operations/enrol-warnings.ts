@@ -23,16 +23,21 @@ export function warnOfEnrolChanges(operation: Out, trustState: TrustState, next:
     warnOfEndedInvites(operation, trustState, next, member)
     if (isPrivateNetwork(trustState)) warnOfReading(operation, trustState, next, member)
   }
-  for (const id of lapsingMergedRevokes(trustState, next).map((one) => operation.out.id(one))) {
+  const merged = lapsingMergedRevokes(trustState, next)
+  for (const id of merged.map((one) => operation.out.id(one))) {
     operation.out.warn(
       `the revocations in ${id} end with the key that signed them; to keep them, run: ota-publish sign ${id} --key OTHER --append`
     )
   }
   const lapsing = lapsingRevokes(trustState, next)
-  if (lapsing.length === 0) return
-  operation.out.warn(
-    `revocations end with the key that signed them; to keep them, run: ota-publish revoke ${lapsing.join(' ')} --key OTHER`
-  )
+  if (lapsing.length > 0)
+    operation.out.warn(
+      `revocations end with the key that signed them; to keep them, run: ota-publish revoke ${lapsing.join(' ')} --key OTHER`
+    )
+  if (merged.length + lapsing.length > 0 && isPrivateNetwork(trustState))
+    operation.out.warn(
+      'do that before this change is committed, or the next rekey lets the revoked nodes read the releases and variables published so far'
+    )
 }
 
 function warnOfEndedInvites(

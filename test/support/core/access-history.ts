@@ -198,7 +198,7 @@ export class AccessHistory {
     const label = this.#pick(this.#enrollers.slice(1))
     if (label === undefined) return
     if (this.#isStale) await this.#rekey()
-    const said = await this.#changeTrust(['revoke', label], [])
+    const said = await this.#changeTrust(['revoke', label], [], label)
     this.#enrollers = this.#enrollers.filter((other) => other !== label)
     this.#deleteKey(label)
     this.#signer(label).outAt = this.#releases.length
@@ -207,7 +207,6 @@ export class AccessHistory {
       machine.outAt = this.#releases.length
     }
     this.#invites = this.#invites.filter(({ signer }) => signer !== label)
-    await this.#repeatRevocations(said)
     this.reached.add('enroller removed')
   }
 
@@ -218,9 +217,11 @@ export class AccessHistory {
     const args = ['rotate', '--drop', old, '--add', `file:${label}.card`]
     if (isPlanned) args.push('--planned')
     const isOneStep = !this.#isStale && this.#random.next() < 0.5
+    const oneStep = ['trust', ...args, '-o', 'file:t.req', '--alone']
+    if (isOneStep) await this.#repeatRevocations(await this.#run(...oneStep, '--dry-run'), old)
     const said = isOneStep
-      ? await this.#run('trust', ...args, '-o', 'file:t.req', '--alone')
-      : await this.#changeTrust(args, [label])
+      ? await this.#run(...oneStep)
+      : await this.#changeTrust(args, [label], old)
     if (this.#invites.length > 0)
       check(/can read later releases/.test(said), 'nothing said that the old key still reads')
     if (!isPlanned) this.#signer(old).outAt = this.#releases.length
@@ -228,19 +229,24 @@ export class AccessHistory {
     this.#enrollers = [label, ...others]
     if (isOneStep) this.#deleteKey(old)
     else this.#rotated.push(old)
-    await this.#repeatRevocations(said)
     this.reached.add(isPlanned ? 'planned rotation' : 'rotation')
   }
 
   /** Does what the warning about revocations that end with their key says. */
-  async #repeatRevocations(said: string): Promise<void> {
+  async #repeatRevocations(said: string, leaving: string): Promise<void> {
     const targets = /ota-publish revoke (.+) --home \S+ --key OTHER/.exec(said)?.[1]?.split(' ')
-    if (targets !== undefined) await this.#revokeAs(...targets)
+    if (targets === undefined) return
+    check(said.includes('before this change is committed'), 'nothing said when to repeat them')
+    const other = this.#pick(this.#enrollers.filter((label) => label !== leaving))
+    check(other !== undefined, 'no other key can repeat the revocations')
+    if (this.#isStale) await this.#rekey()
+    await this.#run('revoke', ...targets, '--key', other!, '--alone')
   }
 
   /** Returns what was printed before the first signature. */
-  async #changeTrust(args: string[], added: string[]): Promise<string> {
+  async #changeTrust(args: string[], added: string[], leaving = ''): Promise<string> {
     const said = await this.#run('trust', ...args, '-o', 'file:t.req')
+    await this.#repeatRevocations(said, leaving)
     const jobs = [this.#enrollers[0]!, ...added].map((label) => ['file:t.req', label] as const)
     const releases = added.length > 0 ? this.#state.releases.map(({ id }) => toZ32(id)) : []
     const answers: string[] = []
