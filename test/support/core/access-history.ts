@@ -229,6 +229,8 @@ export class AccessHistory {
     this.#enrollers = [label, ...others]
     if (isOneStep) this.#deleteKey(old)
     else this.#rotated.push(old)
+    if (isOneStep && said.includes('an enroller must run: ota-publish rekey'))
+      await this.#run('rekey', '--key', others[0]!, '--alone')
     this.reached.add(isPlanned ? 'planned rotation' : 'rotation')
   }
 
