@@ -36,7 +36,7 @@ export function warnOfEnrolChanges(operation: Out, trustState: TrustState, next:
     )
   if (merged.length + lapsing.length > 0 && isPrivateNetwork(trustState))
     operation.out.warn(
-      'do that before this change is committed, or the next rekey lets the revoked nodes read the releases and variables published so far'
+      'repeat these revocations before this change is committed, or the next rekey lets the revoked nodes read the releases and variables published so far'
     )
 }
 
