@@ -151,7 +151,7 @@ export class OutageMonitor {
     }
   }
 
-  /** The group may need this member's ports and workers and scheduled jobs to elect a leader. */
+  /** The group may need this member's ports and workers to elect a leader. */
   #routeEvent(view: GroupView | null): Event | null {
     const start = this.#start
     if (start === null || start.isRouted || view === null) return null

@@ -279,8 +279,7 @@ export class AntiEntropy {
     this.#broadcast.wantList.addAnnounced(peer, set, [...remote])
     for (const [sid, id] of peer.sids(this.#view(peer, set))) {
       if (remote.has(sid) || !isBucketMarked(mask, bucketIndex(fromHex(sid)))) continue
-      const item = this.#context.pool.get(id)
-      if (item !== null) this.#broadcast.send(peer, item)
+      this.#broadcast.supply(peer, sid, id)
     }
   }
 

@@ -29,6 +29,8 @@ const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
 /** Each id is served at most twice per connection. */
 const maxSendsPerId = 2
 const advertisedMax = 2_048
+/** A peer that seems to lack an item this soon after it was sent has yet to receive it. */
+const transitMs = SECOND
 /** Copies of an item arrive within seconds, and are recognised without decoding them. */
 const recentMs = 10 * SECOND
 const recentMax = 512
@@ -49,6 +51,8 @@ interface State {
   /** Ids waiting to be announced, by set and short id. */
   readonly haves: Map<string, Map<string, Bytes>>
   readonly out: Bytes[]
+  /** Short ids of the items that were just supplied. Rounds that overlap ask for the same ones. */
+  readonly inTransit: Set<string>
   /** Memberships already sent along with their nodes' evidence. */
   readonly sentMemberships: Set<Bytes>
   readonly inbox: Bytes[]
@@ -98,6 +102,7 @@ export class Broadcast {
       advertised: new Map(),
       haves: new Map(),
       out: [],
+      inTransit: new Set(),
       sentMemberships: new Set(),
       inbox: [],
       credit: 0,
@@ -158,15 +163,25 @@ export class Broadcast {
     const state = this.#states.get(peer)
     if (state === undefined) return
     for (const sid of sids.slice(0, state.served.takeSome(sids.length))) {
-      const entry = state.advertised.get(toHex(sid))
+      const hex = toHex(sid)
+      const entry = state.advertised.get(hex)
       if (entry === undefined || entry.sendCount >= maxSendsPerId) continue
       entry.sendCount += 1
-      const item = this.#context.pool.get(entry.id)
-      if (item === null) continue
       // A repeated request suggests that the accompanying membership was lost too.
       if (entry.sendCount > 1) state.sentMemberships.clear()
-      this.send(peer, item)
+      this.supply(peer, hex, entry.id)
     }
+  }
+
+  /** Sends a stored item that the peer lacks, unless a copy is in transit. */
+  supply(peer: Peer, sid: string, id: Bytes): void {
+    const state = this.#states.get(peer)
+    if (state === undefined || state.inTransit.has(sid) || state.out.length >= inboxMax) return
+    const item = this.#context.pool.get(id)
+    if (item === null) return
+    if (state.inTransit.size === 0) this.#timers.after(transitMs, () => state.inTransit.clear())
+    state.inTransit.add(sid)
+    this.send(peer, item)
   }
 
   /** Queues an item for a batched push, preceded by its author's membership if needed. */

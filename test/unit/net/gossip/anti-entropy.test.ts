@@ -1,11 +1,13 @@
 /** Tests anti-entropy between a node with a large evidence set and an empty peer. */
 import test from 'brittle'
 import { alloc, toHex, type Bytes, equal } from '../../../../lib/core/base/bytes.ts'
-import { MINUTE } from '../../../../lib/core/base/units.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import type { GossipContext } from '../../../../lib/net/gossip/context.ts'
-import type { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
+import { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
 import { AntiEntropy } from '../../../../lib/net/gossip/evidence/anti-entropy.ts'
+import { decodePush } from '../../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { setKey, type SetRef } from '../../../../lib/core/records/frames/set-ref.ts'
 import { decodeIds, decodeSums } from '../../../../lib/core/records/frames/anti-entropy.ts'
@@ -66,6 +68,61 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
     })
   }
   t.alike(marks, alloc(8).fill(255))
+})
+
+/** A node with these records, and a peer that has none of them. */
+function supplierOf(count: number) {
+  const clock = new DrivenClock()
+  const own = new Map([...sids].slice(0, count))
+  const pushed: string[] = []
+  const send = (number: number, bytes: Bytes): void => {
+    if (number === FRAME.push) pushed.push(...decodePush(bytes).map(toHex))
+  }
+  // Casts: anti-entropy and pushes use only these members.
+  const peer = { label: 'new', hello: null, member: null, sids: () => own, send } as unknown as Peer
+  const pool = { sets: () => [view], get: (id: Bytes) => Uint8Array.of(0, 0, ...id) }
+  const authority = { privacy: () => 'public' }
+  const hub = { clock, random: new SeededRandom(1), pool, authority, scaled: (ms: number) => ms }
+  const broadcast = new Broadcast(hub as unknown as GossipContext, noop)
+  const antiEntropy = new AntiEntropy(hub as unknown as GossipContext, broadcast)
+  broadcast.joined(peer)
+  antiEntropy.joined(peer)
+  for (const [sid, id] of own) broadcast.advertise(peer, sid, id)
+  const wanted = [...own.values()].map((id) => id.subarray(0, 8))
+  return {
+    clock,
+    pushed,
+    list: () => antiEntropy.handleIds(peer, { set: ref, mask: alloc(8).fill(255), sids: [] }),
+    want: () => broadcast.handleWant(peer, wanted),
+    close: () => [antiEntropy, broadcast].forEach((part) => part.close())
+  }
+}
+
+test('rounds that overlap send a record once, and a later one repairs its loss', async (t) => {
+  const { clock, pushed, list, want, close } = supplierOf(16)
+  t.teardown(close)
+  for (const ask of [list, list, want, list]) {
+    ask()
+    await clock.drive(SECOND / 10)
+  }
+  t.alike([pushed.length, new Set(pushed).size], [16, 16])
+  for (const ask of [want, list]) {
+    await clock.drive(SECOND)
+    pushed.length = 0
+    ask()
+    await clock.drive(SECOND / 10)
+    t.is(pushed.length, 16)
+  }
+})
+
+test('records for which the queue had no room are sent with the next round', async (t) => {
+  const { clock, pushed, list, close } = supplierOf(1_500)
+  t.teardown(close)
+  for (const total of [1_024, 1_500]) {
+    list()
+    await clock.drive(SECOND / 10)
+    t.alike([pushed.length, new Set(pushed).size], [total, total])
+  }
 })
 
 async function countRounds(scalesRounds: boolean): Promise<number> {
