@@ -16,7 +16,7 @@ interface ShellOptions {
 }
 
 /** One line of `--json` output. */
-interface JsonLine {
+export interface JsonLine {
   readonly tag: string
   readonly data: Readonly<Record<string, unknown>>
 }

@@ -43,12 +43,13 @@ test(
       JSON.stringify(await w.control('old', '/why')).includes('requires daemon 0.6.0')
     )
     await w.settled('new', { 'running.label': 'site-2' })
+    // A record that the node has refused in a bundle is no longer requested from peers.
+    const refusals = () => w.events('old', 'gossip-refused').length
+    await w.until('it has refused the key record', () => refusals() > 0)
     await w.node(old, 'import @2.bundle --home @old')
     t.is(w.read('old/data/index.html'), 'site-1')
     const status = await w.control('old', '/status')
     t.alike([at(status, 'quarantine'), at(status, 'peers')], [[], 1], 'it keeps its peer')
-    const refusals = () => w.events('old', 'gossip-refused').length
-    await w.until('it has refused the key record', () => Promise.resolve(refusals() > 0))
     t.ok(refusals() <= 2, `the record is requested once per trust: ${refusals()}`)
 
     await w.stop('old')

@@ -10,7 +10,7 @@ import { stop } from '../../../demo/processes.ts'
 import { filesWith } from '../../../support/cli/private-team.ts'
 import { reservePort } from '../../../support/ports.ts'
 import { waitFor } from '../../../support/wait.ts'
-import type { Shell } from '../../install/shell.ts'
+import type { JsonLine, Shell } from '../../install/shell.ts'
 import { Shoppers, writeShop } from './drill-site.ts'
 import type { Postgres } from './postgres.ts'
 import type { ProductionService } from './service.ts'
@@ -42,6 +42,14 @@ export async function runSecrets(options: Options): Promise<void> {
     rotation.shoppers.forEach((shoppers) => shoppers.stop())
     await database.stop()
   }
+}
+
+/** The nodes on which 1.0.0 has logged the new user and a masked password, in the order of the lines. */
+function connectedNodes(lines: readonly JsonLine[]): readonly unknown[] {
+  const starts = lines.filter(
+    ({ data }) => data['version'] === '1.0.0' && data['line'] === 'connecting as green ***'
+  )
+  return [...new Set(starts.map(({ data }) => data['name']))]
 }
 
 class Rotation {
@@ -111,21 +119,14 @@ class Rotation {
 
   async #followRestart(): Promise<void> {
     const { shell } = this.#options
-    const earlier = JSON.stringify(await shell.withKey('logs', '-n', '1000'))
-    for (const n of [1, 2, 3, 4])
-      assert.match(
-        earlier,
-        new RegExp(`"web-${n}","version":"1.0.0","line":"connecting as green \\*\\*\\*`)
-      )
+    const earlier = await shell.withKey('logs', '-n', '1000')
+    assert.deepEqual(connectedNodes(earlier).toSorted(), ['web-1', 'web-2', 'web-3', 'web-4'])
     const following = shell.withKey('logs', '-f', '-n', '0', '--timeout', '75s')
     await new Promise((resolve) => setTimeout(resolve, 15 * SECOND))
     await shell.withKey('restart', 'web-1', 'web-4')
-    const followed = JSON.stringify(await following)
-    writeFileSync(join(shell.folder, 'logs.log'), earlier + followed)
-    const starts = [
-      ...followed.matchAll(/"(web-\d)","version":"[^"]*","line":"connecting as green/g)
-    ]
-    assert.deepEqual([...new Set(starts.map(([, name]) => name))], ['web-1', 'web-4'])
+    const followed = await following
+    writeFileSync(join(shell.folder, 'logs.log'), JSON.stringify([earlier, followed]))
+    assert.deepEqual(connectedNodes(followed), ['web-1', 'web-4'])
   }
 
   async #import(user: string, password: string, ...flags: string[]): Promise<void> {

@@ -16,7 +16,7 @@ test('era date warns of followers, and its result is the first line', socketTime
   const { join } = await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
   signers.writeBuild('build', '1.0.0')
   await signers.must('a', 'release', 'file:build', '--alone')
-  await signers.must('a', 'era', 'announce', 'mesh-2', '--alone')
+  await signers.must('a', 'era', 'announce', 'mesh-2', '-o', 'file:era.req', '--alone')
   const seed = signers.person('a').launch('seed', '--json', ...loopback)
   t.teardown(async () => void (await seed.stop()), { order: -1 })
   await seed.until('"address"')
