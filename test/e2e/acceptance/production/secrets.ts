@@ -45,11 +45,11 @@ export async function runSecrets(options: Options): Promise<void> {
 }
 
 /** The nodes on which 1.0.0 has logged the new user and a masked password, in the order of the lines. */
-function connectedNodes(lines: readonly JsonLine[]): readonly unknown[] {
+function connectedNodes(lines: readonly JsonLine[]): readonly string[] {
   const starts = lines.filter(
     ({ data }) => data['version'] === '1.0.0' && data['line'] === 'connecting as green ***'
   )
-  return [...new Set(starts.map(({ data }) => data['name']))]
+  return [...new Set(starts.map(({ data }) => String(data['name'])))]
 }
 
 class Rotation {
