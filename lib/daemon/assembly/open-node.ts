@@ -20,7 +20,7 @@ import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { VERSION } from '../../core/base/package-version.ts'
-import { zoneOffset } from '../../host/config/time-zone.ts'
+import { configuredOptions } from '../node/configured-options.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { DeployerOptions } from '../../host/deploy/deployer-options.ts'
 import type { TreeSource } from '../../host/deploy/repair/tree-repair.ts'
@@ -388,25 +388,13 @@ function nodeOptions(
   { clock, config, identity, join: networkJoin }: DaemonContext,
   { isSelfUpdate = false }: OpenNodeOptions
 ): NodeOptions {
-  const { policy } = config
   return {
     network: networkJoin.network,
     pair: identity.pair,
     membership: identity.membership,
     keyring: identity.keyring,
     platform,
-    channel: config.channel,
-    tier: policy.tier,
-    level: config.level,
-    attest: policy.attest,
-    windows: policy.windows,
-    zone: zoneOffset,
-    urgentWaits: policy.urgent === 'no',
-    consent: policy.consent,
-    hasMirror: config.mirrors.urls.length > 0,
-    refusesRestart: policy.shamRestart === 'no',
-    minAgeMs: policy.minAge ?? 0,
-    jitterMs: policy.jitter ?? 0,
+    ...configuredOptions(config),
     daemon: VERSION,
     selfStartedMs: isSelfUpdate ? clock.steadyMs() : null,
     pids: { daemon: process.pid, launcher: process.ppid }
