@@ -9,8 +9,11 @@ export interface ProcessFacts {
   readonly process: 'web' | 'worker'
   /** `completed` once the rollout is complete. Before that, `trial` during the node's trial, and then `rolling-out`. */
   readonly stage: 'trial' | 'rolling-out' | 'completed'
-  /** How the previous version fared under the same check. `untestable`: the node cannot roll back. */
-  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable'
+  /**
+   * How the previous version fared under the same check. `untestable`: the node cannot roll back.
+   * `incompatible`: it fails on data that the release has converted one way, as is to be expected.
+   */
+  readonly oldVersion: 'untested' | 'works' | 'fails' | 'untestable' | 'incompatible'
   /**
    * `present`: seen for the first time. `ended`: the old version has recovered. `returned`: seen
    * again at a second attempt. `lasting`: it has outlasted the time that it was given.
@@ -28,11 +31,16 @@ export interface ProcessFacts {
   readonly isFirstInstall: boolean
   /** Where the new version has been seen to work before this failure. */
   readonly hasWorked: 'nowhere' | 'elsewhere' | 'here'
+  /** The new version has passed its probe here, or has run until its start timeout. */
+  readonly hasRun: boolean
   /** The web process still serves: a worker fails, or the web process crashes only now and then. */
   readonly isServing: boolean
   /** The upgrade was within the last hour, and the app's settings have not changed since. */
   readonly isRecent: boolean
-  /** The process has just failed, and its last output says that it cannot reach another service. */
+  /**
+   * The process has just failed, and its last output says that it cannot reach another service.
+   * After a conversion, the last failure of either version counts.
+   */
   readonly loggedConnectionError: boolean
   /** The process has just failed, and a fault of the machine explains that. */
   readonly hasHostFault: boolean
@@ -150,6 +158,64 @@ const withOldVersion: readonly ProcessRow[] = [
     action: 'roll-back',
     fault: 'release',
     explanation: 'The release failed, and nothing points to an outage, so the release is blamed.'
+  }
+]
+
+/** The old version's failure says nothing here, so only other evidence shows an outage. */
+const afterConversion: readonly ProcessRow[] = [
+  {
+    name: 'conversion-connection-error',
+    when: { oldVersion: 'incompatible', loggedConnectionError: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The app says that it cannot reach another service, so the node assumes an outage and keeps starting the release that has converted the data.'
+  },
+  {
+    name: 'conversion-group-down',
+    when: { oldVersion: 'incompatible', loggedConnectionError: false, group: 'down' },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'Other members of the cluster are down too, so the node assumes an outage and keeps starting the release that has converted the data.'
+  },
+  {
+    name: 'conversion-awaits-group',
+    when: {
+      oldVersion: 'incompatible',
+      loggedConnectionError: false,
+      group: 'unknown',
+      signal: 'probe'
+    },
+    action: 'retry',
+    fault: 'unknown',
+    explanation:
+      'Other members of the cluster may be down too, so the node runs the release that has converted the data while it waits for their answers.'
+  },
+  {
+    name: 'conversion-again',
+    when: { oldVersion: 'incompatible', symptom: 'present' },
+    action: 'retry',
+    fault: 'unknown',
+    explanation:
+      'The previous version cannot read the converted data, so the node starts the release again before it blames it.'
+  },
+  {
+    name: 'conversion-keeps-failing',
+    when: { oldVersion: 'incompatible', symptom: 'lasting', hasRun: true },
+    action: 'wait',
+    fault: 'release',
+    explanation:
+      'The release has converted the data and keeps failing, so it is blamed, and it stays because the previous version cannot read that data.'
+  },
+  // The old version starts by itself once the operator has restored the data.
+  {
+    name: 'conversion-failed',
+    when: { oldVersion: 'incompatible' },
+    action: 'roll-back',
+    fault: 'release',
+    explanation:
+      'The release has converted the data and keeps failing, so it is blamed, and the node waits on the previous version for a fix or for restored data.'
   }
 ]
 
@@ -278,6 +344,7 @@ const beforeTest: readonly ProcessRow[] = [
 
 export const processRows: readonly ProcessRow[] = [
   ...withOldVersion,
+  ...afterConversion,
   ...beforeTest,
   {
     name: 'process-failed',

@@ -107,4 +107,6 @@ export interface Report extends OpCommand<'report'> {
   readonly verdicts: Verdicts | null
   /** Set if the op was a baseline restart rather than an upgrade. */
   readonly again?: true
+  /** Set if the failure has recurred within the op, so that it needs no second attempt. */
+  readonly isConfirmed?: true
 }

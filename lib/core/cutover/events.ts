@@ -167,6 +167,8 @@ export type Event =
     }
   /** A node has reported that the release works. */
   | { readonly tag: 'worked-elsewhere'; readonly release: ReleaseName }
+  /** The release's start converts the data, which its predecessor on this node then cannot read. */
+  | { readonly tag: 'conversion'; readonly release: ReleaseName }
   | GroupEvent
   | { readonly tag: 'tick' }
   /** A first install has missed its start timeout, but its process is working. */
@@ -231,6 +233,7 @@ export type ExternalEvent = Extract<
       | 'fleet-rollback'
       | 'resume'
       | 'worked-elsewhere'
+      | 'conversion'
       | 'completed'
       | 'superseded'
       | 'hold'

@@ -55,6 +55,8 @@ export type Observation =
     }
   /** The old version does not start. `isRepeat`: the release has worked since it last did not. */
   | { readonly tag: 'rollback-failed'; readonly op: Op; readonly isRepeat: boolean }
+  /** A release that has converted the data is stuck. `isLasting`: it has had time to recover. */
+  | { readonly tag: 'conversion-failed'; readonly op: Op; readonly isLasting: boolean }
   /** There is no version to roll back to. `isLasting`: the release has since had time to recover. */
   | { readonly tag: 'rollback-impossible'; readonly op: Op; readonly isLasting: boolean }
 
@@ -72,22 +74,25 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
   const attempts = suspected?.attempts ?? 0
   const isWorker = found !== null && found.finding.process !== mainProcess
   const isInTrial = op?.state === 'trial'
+  const compared = comparison(state, seen)
   return {
     signal: observedSignal(state, seen),
     process: suspected?.process ?? (isWorker ? 'worker' : 'web'),
     stage: isCompleted(state) ? 'completed' : isInTrial ? 'trial' : 'rolling-out',
-    ...comparison(state, seen),
+    ...compared,
     isLastAttempt: attempts >= attemptsMax,
     followsOutage: attempts > (hasFailedBefore(state, release) ? 2 : 1),
     mayHaveBrokenOld: mayHaveBrokenOld(state, release),
     isInTrial,
     isFirstInstall: isInTrial && op.from === null,
     hasWorked: whereItWorked(state, release),
+    hasRun: 'op' in seen && hasStayedUp(state, seen.op),
     isServing: found !== null,
     isRecent: found?.facts.isRecent === true,
-    loggedConnectionError: late
-      ? 'loggedConnectionError' in late.event
-      : found?.facts.loggedConnectionError === true,
+    loggedConnectionError:
+      compared.oldVersion === 'incompatible'
+        ? state.lacksService.some((one) => one === release || one === state.pointer?.release)
+        : loggedConnectionError(seen),
     hasHostFault: late
       ? quarantineKind(late.failure.reason) === 'host'
       : found?.facts.hasHostFault === true,
@@ -98,7 +103,14 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
   }
 }
 
+function loggedConnectionError(seen: Observation): boolean {
+  if (seen.tag === 'late-event') return 'loggedConnectionError' in seen.event
+  return seen.tag === 'finding' && seen.facts.loggedConnectionError === true
+}
+
 function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['signal'] {
+  if (seen.tag === 'conversion-failed' && seen.isLasting)
+    return versionHealth(state).status === 'unready' ? 'probe' : 'crash-loop'
   if (seen.tag === 'late-failure') {
     const isProbe = !seen.failure.isCrashLoop || versionHealth(state).status === 'unready'
     return isProbe ? 'probe' : 'crash-loop'
@@ -136,13 +148,19 @@ function comparison(
     }
     case 'old-version-observed': {
       const { release } = seen.failure
-      if (seen.hasFailed)
-        return { oldVersion: 'fails', symptom: period?.isWorking === true ? 'ended' : 'lasting' }
       const isRepeat =
         hasFailedBefore(state, release) || lateFailureOf(state)?.phase === 'confirmed'
-      return { oldVersion: 'works', symptom: isRepeat ? 'returned' : 'present' }
+      const symptom = isRepeat ? 'returned' : 'present'
+      if (!seen.hasFailed) return { oldVersion: 'works', symptom }
+      if (period?.isWorking === true) return { oldVersion: 'fails', symptom: 'ended' }
+      return state.conversion === release
+        ? { oldVersion: 'incompatible', symptom }
+        : { oldVersion: 'fails', symptom: 'lasting' }
     }
+    case 'conversion-failed':
+      return { oldVersion: 'incompatible', symptom: seen.isLasting ? 'lasting' : 'present' }
     case 'rollback-failed':
+      if (isConversion(state, seen.op)) return { oldVersion: 'incompatible', symptom: 'present' }
       // An old version that failed while the release worked proves no outage.
       return seen.isRepeat
         ? { oldVersion: 'untestable', symptom: 'returned' }
@@ -180,6 +198,18 @@ export function whereItWorked(state: CutoverState, release: string): ProcessFact
 /** Whether the release's command may be why the old version fails. */
 export function mayHaveBrokenOld({ migration }: CutoverState, release: string): boolean {
   return migration?.release === release
+}
+
+/** Whether the op's release has converted the data one way, and has then exited or failed its probe. */
+export function isConversion({ conversion }: CutoverState, op: Op): boolean {
+  return conversion === op.release && isProcessFailure(op.reason)
+}
+
+/** Whether the op's release has passed its probe here, or was still running when it failed. */
+export function hasStayedUp({ lastServed }: CutoverState, op: Op): boolean {
+  // Without a start, the op is that of a committed release.
+  const hasServed = op.starts === 0 || op.hasServed === true || lastServed === op.release
+  return hasServed || signalOf(op.reason) === 'probe'
 }
 
 /** Whether the installed release is an app whose rollout is complete. */

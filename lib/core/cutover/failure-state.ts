@@ -59,6 +59,7 @@ export interface FailedRollback {
   readonly kind: 'rollback-failed'
   /** The release that was to be rolled back. */
   readonly release: ReleaseName
+  readonly sinceMs: number
   /** An earlier rollback of the release has failed too, so it gets no further trial. */
   readonly isRepeat: boolean
   /** How often the node has returned to the release. */
@@ -121,7 +122,11 @@ export function mapFailureTimes(
   past: TimeMap,
   due: TimeMap
 ): StateWithHistory {
-  const mapRollback = (one: FailedRollback): FailedRollback => ({ ...one, dueMs: due(one.dueMs) })
+  const mapRollback = (one: FailedRollback): FailedRollback => ({
+    ...one,
+    sinceMs: past(one.sinceMs),
+    dueMs: due(one.dueMs)
+  })
   const mapInstalled = (one: InstalledFailure): InstalledFailure => {
     if (one.kind === 'held') return one
     if (one.kind === 'rollback-failed') return mapRollback(one)

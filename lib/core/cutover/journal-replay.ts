@@ -40,6 +40,8 @@ export const emptyState: CutoverState = {
   workedHere: [],
   workedElsewhere: null,
   lastServed: null,
+  conversion: null,
+  lacksService: [],
   recoveredMs: null,
   isRebooted: false,
   isDaemon: false,

@@ -22,6 +22,7 @@ import {
 import { continueRollback, finishIfRecovered } from './edges/rollback.ts'
 import { applySettings, retryWithNewSettings } from './edges/new-settings.ts'
 import { onSwitchFailed, onVersionSwitched } from './edges/failed-rollback.ts'
+import { onConversion } from './edges/failed-conversion.ts'
 import { onGroupEvent } from './edges/group-events.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as preInstall from './edges/pre-install-check.ts'
@@ -175,6 +176,8 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'worked-elsewhere':
       builder.set({ workedElsewhere: event.release })
       return true
+    case 'conversion':
+      return onConversion(builder, event.release)
     case 'completed':
       return onCompleted(builder, event.release)
     case 'superseded':

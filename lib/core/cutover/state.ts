@@ -272,6 +272,10 @@ export interface CutoverState {
   readonly workedElsewhere: ReleaseName | null
   /** The last release that has passed its probe during its upgrade, or may have. Not journaled. */
   readonly lastServed: ReleaseName | null
+  /** The last release whose start converts the data one way. Not journaled; set after each start. */
+  readonly conversion: ReleaseName | null
+  /** The last few releases whose last failure named a service that they cannot reach. Not journaled. */
+  readonly lacksService: readonly ReleaseName[]
   /** When this daemon started; null once it has installed a release. Not journaled. */
   readonly recoveredMs: number | null
   /** That daemon is the first of its launcher. Not journaled. */

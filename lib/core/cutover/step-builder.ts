@@ -194,12 +194,27 @@ export class StepBuilder {
     return true
   }
 
-  report(op: Op, result: Report['result'], reason: Reason | null): void {
+  report(
+    op: Op,
+    result: Report['result'],
+    reason: Reason | null,
+    more: Pick<Report, 'isConfirmed'> = {}
+  ): void {
     if (isSettingsHandover(op)) return
     const why = reason === null ? null : quarantineKind(reason)
     const { release, verdicts } = op
     const again = isRestartOp(op) ? { again: true as const } : {}
-    this.command({ tag: 'report', op: op.op, release, result, why, reason, verdicts, ...again })
+    this.command({
+      tag: 'report',
+      op: op.op,
+      release,
+      result,
+      why,
+      reason,
+      verdicts,
+      ...again,
+      ...more
+    })
   }
 }
 

@@ -256,10 +256,13 @@ function failure(subject: Subject): Finding | null {
   const isConverted = isRunning && isConversion(channel, release)
   const label = labelOf(channel, release)
   const failedFirst = (isStuck && node.faults?.unexplained?.release) || release
+  const ofPrevious = isConversion(channel, failedFirst)
+    ? `${label} fails after its one-way conversion of the data`
+    : `so does the previous version ${label}`
   const what =
     failedFirst === release
       ? `${label} failed${isRunning ? ' and is still installed' : ''}`
-      : `${labelOf(channel, failedFirst)} failed, and so does the previous version ${label}`
+      : `${labelOf(channel, failedFirst)} failed, and ${ofPrevious}`
   return {
     kind: 'failed',
     severity: isRunning ? 'critical' : 'warning',

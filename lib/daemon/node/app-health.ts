@@ -1,5 +1,6 @@
 /** Derives what the fleet and the operator are told about the installed release's health. */
 import type { Code } from '../../core/base/error-codes.ts'
+import { isOldFailureExpected } from '../../core/cutover/edges/failed-conversion.ts'
 import { isLateFirstInstall } from '../../core/cutover/edges/late-first-install.ts'
 import { isBefore } from '../../core/cutover/edges/operation.ts'
 import {
@@ -119,6 +120,7 @@ export function unexplainedFault(state: CutoverState): Pick<NodeFaults, 'unexpla
 export function releaseFailingLikeOld(state: CutoverState): string | undefined {
   const { op, pointer } = state
   if (isWorking(state)) return undefined
+  if (isOldFailureExpected(state)) return undefined
   const suspected = openSuspicion(state)
   if (suspected !== null && oldVersionCheckOf(state)?.hasOldVersionFailed === true)
     return suspected.release

@@ -2,6 +2,8 @@
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
+import { isBefore } from '../../core/cutover/edges/operation.ts'
+import type { Event } from '../../core/cutover/events.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { versionHealth } from '../../core/cutover/version-health.ts'
 import {
@@ -94,6 +96,17 @@ export class InstalledFormats {
   /** Whether the installed release has converted the data that the previous one had. */
   preventsRollback({ pointer }: CutoverState): boolean {
     return !!pointer?.prev && preventsReturn(this.#formatOf(pointer), this.#formatOf(pointer.prev))
+  }
+
+  /** Tells the cutover that the release which it installs, or has installed, converts the data. */
+  conversionEvents({ op, pointer, conversion, fault }: CutoverState): readonly Event[] {
+    const isSwitching = op !== null && op.from !== null && !isBefore(op.state, 'cutover')
+    const [later, earlier] = isSwitching
+      ? [{ release: op.release, gen: op.gen ?? '' }, op.from]
+      : [pointer, pointer?.prev]
+    if (!later || !earlier || later.release === conversion || fault !== null) return []
+    const converts = preventsReturn(this.#formatOf(later), this.#formatOf(earlier))
+    return converts ? [{ tag: 'conversion', release: later.release }] : []
   }
 
   facts(state: CutoverState, persisted: PersistedState): DataFacts {

@@ -140,7 +140,7 @@ function afterRestart(
 
 function afterReport(
   before: PersistedState,
-  { release, result, reason }: Report,
+  { release, result, reason, isConfirmed }: Report,
   now: { readonly ms: number; readonly resumeOf: (release: string) => number }
 ): PersistedState {
   // A commit leaves the upgrade running, and a shadow or block is not an upgrade.
@@ -162,7 +162,7 @@ function afterReport(
       state: 'failed',
       cause: evidenceCause(reason),
       // A regression is reported only after it has occurred twice.
-      tries: failedTries(before, release, resume) + (reason === 'regression' ? 2 : 1)
+      tries: failedTries(before, release, resume) + (reason === 'regression' || isConfirmed ? 2 : 1)
     }
   }
 }

@@ -4,6 +4,7 @@ import { retriesDue, previousRetentionMs, firstFailureLine } from '../quarantine
 import type { Op, CutoverState } from '../state.ts'
 import { nextSeq, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { nextStuckStep, switchBackoff, switchVersion, recoveryDueMs } from './failed-rollback.ts'
+import { conversionVerdictMs, blameConversion } from './failed-conversion.ts'
 import { releaseOldProcess } from './handover.ts'
 import { onCheckDeadline } from './pre-install-check.ts'
 import {
@@ -31,6 +32,7 @@ export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null)
   if (fault === null) {
     times.push(op?.deadline ?? null, gapEndMs(state), lateFailureDeadlineMs(state))
     times.push(nextStuckStep(state)?.atMs ?? null, recoveryDueMs(state), suspicionDeadlineMs(state))
+    times.push(conversionVerdictMs(state))
     // A scheduled rollback waits for a handover to finish; cleanup waits for any op.
     if (allowsRollback(op)) times.push(rollbackDueMs(state))
     if (op === null && pending === null) times.push(gcAt)
@@ -81,6 +83,10 @@ export function tick(step: StepBuilder): boolean {
 
 function advanceStuckOp(step: StepBuilder): boolean {
   const [{ op }, next] = [step.state, nextStuckStep(step.state)]
+  if (op !== null && (conversionVerdictMs(step.state) ?? Infinity) <= step.nowMs) {
+    blameConversion(step, op)
+    return true
+  }
   if (op !== null && (recoveryDueMs(step.state) ?? Infinity) <= step.nowMs) {
     step.line(firstFailureLine(op.release, op.reason ?? 'exit'))
     resumeAfterRepair(step, op)

@@ -11,7 +11,7 @@ import { failedRollbackRows, outgoingRows } from '../../blame/other-rows.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
-import { mayHaveBrokenOld } from '../failure-blame.ts'
+import { blameFailure, isConversion, mayHaveBrokenOld } from '../failure-blame.ts'
 import type { CutoverState, Op, SlotName } from '../state.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
@@ -126,7 +126,7 @@ export function recoveryDueMs(state: CutoverState): number | null {
     : null
 }
 
-/** Whether the op's release has run here, or has migrated, so that the node may return to it. */
+/** Whether the op's release has run here, or has changed the data, so that the node may return to it. */
 export function hasRun(state: CutoverState, op: Op): boolean {
   // Without a start, the op is that of a committed release.
   const wasCommitted = op.starts === 0
@@ -135,6 +135,7 @@ export function hasRun(state: CutoverState, op: Op): boolean {
     op.tries > 0 ||
     op.hasServed === true ||
     mayHaveBrokenOld(state, op.release) ||
+    (isConversion(state, op) && !(op.state === 'stuck' && isBlamed(op))) ||
     whileServing.has(op.reason) ||
     whileRunning.has(op.reason)
   )
@@ -152,7 +153,14 @@ export function trackFailedRollback(step: StepBuilder, op: Op): boolean {
   const isRepeat = earlier?.release === release
   const dueMs = step.nowMs + (hasLeft ? 0 : provenMs)
   const counts = { switches: 0, exits: 0, hasFailed: false, isRequested: false }
-  step.failure({ kind: 'rollback-failed', release, dueMs, isRepeat, ...counts })
+  step.failure({
+    kind: 'rollback-failed',
+    release,
+    sinceMs: step.nowMs,
+    dueMs,
+    isRepeat,
+    ...counts
+  })
   return true
 }
 
@@ -170,11 +178,12 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   if (event.tag === 'start-timeout' || event.tag === 'unhealthy') {
     const dueMs = group === null ? limitMs : Math.max(failed.dueMs, limitMs)
     updateFailedRollback(step, { hasFailed: true, dueMs })
-    step.follow(judgeReturn(op.reason, null))
+    followReturn(step, op, judgeReturn(op.reason, null))
     return isReplaceable
   }
   if (event.tag !== 'exited' && event.tag !== 'start-failed') return false
-  const row = step.follow(judgeReturn(op.reason, { state, event, wasServing: isUrgent }))
+  const row = judgeReturn(op.reason, { state, event, wasServing: isUrgent })
+  followReturn(step, op, row)
   // After an outage, the restarts are up to a minute apart, so two other exits must be enough.
   const exits = row.action === 'keep' ? Number(group === null) : failed.exits + 1
   const dueMs = group === null ? Math.min(failed.dueMs, limitMs) : failed.dueMs
@@ -183,6 +192,15 @@ export function onStuckSlotEvent(step: StepBuilder, event: SlotEvent): boolean {
   if (exits < exitsMax || !isDue || !maySwitch(state, op)) return false
   switchVersion(step, op)
   return true
+}
+
+/** After a conversion the versions do not take turns, so the row about the release is what happens. */
+function followReturn(step: StepBuilder, op: Op, row: (typeof failedRollbackRows)[number]): void {
+  const { state } = step
+  const isForRelease =
+    isConversion(state, op) && (isBackOnRelease(state) || row.action === 'switch')
+  const seen = { tag: 'conversion-failed', op, isLasting: isBlamed(op) } as const
+  step.follow(isForRelease ? blameFailure(state, seen) : row)
 }
 
 /** Notes an event of the version that is not installed. If it has exited, its traffic moves. */
@@ -269,7 +287,10 @@ export function onVersionSwitched(step: StepBuilder, op: Op): void {
   const isFleet = isReturn && (why === 'halted' || why === 'aborted')
   const scheduledRollback = isFleet ? { release, atMs: null, why } : null
   step.set({ pointer, scheduledRollback, group: group && { ...group, verdict: 'open' } })
-  step.edge('rollbackFailed', { ...op, next: null })
+  // A conversion that has been blamed is not started again.
+  const isFinal = !isReturn && isBlamed(op) && isConversion(step.state, op)
+  step.edge('rollbackFailed', { ...op, next: null, ...(isFinal && { tries: 0 }) })
+  if (isFinal) forgetFailedRollback(step)
   const other = otherSlot(live)
   const switches = (failedRollbackOf(step.state)?.switches ?? 0) + Number(isReturn)
   const isHealthy = slots[other]?.status === 'healthy'

@@ -2,6 +2,7 @@
 import type { Event } from '../events.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { isWorking } from '../version-health.ts'
+import { noteFailureOutput } from './failed-conversion.ts'
 import { endHeldFailure, failTrial } from './held-failure.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
@@ -28,6 +29,7 @@ export function onProcessFinding(
     return true
   }
   const { reason } = finding
+  noteFailureOutput(step, release, facts.loggedConnectionError === true)
   const seen = { tag: 'finding', finding, facts, nowMs: step.nowMs } as const
   const { action } = step.follow(blameFailure(step.state, seen))
   if (op?.state === 'trial') {

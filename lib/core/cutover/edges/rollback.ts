@@ -319,7 +319,7 @@ function markStuck(
   const { forbiddenTargets, noRollbackTo, pointer } = step.state
   const { release, reason: why } = op
   const isJudged = isProcessFailure(why) && op.from !== null && !step.state.isDaemon
-  const waits = isJudged && step.follow(blameFailure(step.state, seen)).action === 'wait'
+  const waits = isJudged && step.follow(blameFailure(step.state, seen)).fault !== 'release'
   const deadline = waits ? outageDeadlineMs(step, op) : null
   // Otherwise the fleet's rollback would be tried again, and would displace the next release.
   if ((why === 'halted' || why === 'aborted') && pointer?.release === release)

@@ -7,6 +7,8 @@ import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
 import { isBackOnRelease, onStuckOtherSlotEvent, onStuckSlotEvent } from './failed-rollback.ts'
+import { noteFailureOutput } from './failed-conversion.ts'
+import { failureReason } from './failure-reason.ts'
 import { endHeldFailure } from './held-failure.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
 import { awaitRecovery, onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
@@ -22,6 +24,8 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   // For a process being stopped, only its exit matters.
   if (before.status === 'ending' && !hasExited) return true
   step.slot(name, updatedSlot(before, event, step.nowMs))
+  if (failureReason(event) !== null && !('isPlanned' in event))
+    noteFailureOutput(step, before.release, 'loggedConnectionError' in event)
   endHeldFailure(step)
   if (name === step.state.live) endTrialForTest(step, event)
   const { op, live } = step.state

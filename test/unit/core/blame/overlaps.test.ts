@@ -26,6 +26,11 @@ const permitted: Readonly<Record<string, string>> = {
   'second-start-after-outage': 'only-new-fails',
   'no-way-to-test': 'brief-crashes-without-rollback only-new-fails',
   'brief-crashes-without-rollback': 'only-new-fails',
+  'conversion-connection-error': 'conversion-again conversion-keeps-failing conversion-failed',
+  'conversion-group-down': 'conversion-again conversion-keeps-failing conversion-failed',
+  'conversion-awaits-group': 'conversion-again conversion-keeps-failing conversion-failed',
+  'conversion-again': 'conversion-failed',
+  'conversion-keeps-failing': 'conversion-failed',
   'host-fault': `connection-error node-start outage-fix group-may-be-down group-is-down
     worker-connection-error brief-worker-crashes still-serving`,
   'connection-error': `node-start outage-fix group-may-be-down group-is-down

@@ -22,6 +22,7 @@ import {
   upgrade,
   SimulatedHost
 } from '../../../support/core/cutover/simulated-host.ts'
+import { Conversion } from '../../../support/core/cutover/conversion.ts'
 import { Server, type Worker } from '../../../support/core/judged-server.ts'
 import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
 
@@ -144,6 +145,18 @@ function afterRejection(sim: SimulatedHost): string {
   retried(repaired(sim))
   const started = sim.done.flatMap((one) => (one.tag === 'start' ? [one.release] : []))
   return [...running, ...started].includes(releaseB) ? 'new' : 'old'
+}
+
+const lostService = { loggedConnectionError: true } as const
+const converted = (node: Conversion): string => node.run(5 * MINUTE).outcome
+
+/** It has served, then crashes, and runs without passing its probe once the node has returned. */
+function unreadyConversion(verdict: GroupFacts['verdict']): Conversion {
+  return new Conversion(verdict)
+    .run(MINUTE)
+    .crashes()
+    .run(30 * SECOND)
+    .timesOut()
 }
 
 function countsMember(wasShutDown: boolean, failedForMs = 0): boolean {
@@ -465,6 +478,12 @@ const scenarios: readonly Scenario[] = [
       return sim.serving
     }
   ],
+  ['conversion-connection-error', 'new', () => converted(new Conversion().crashes(lostService))],
+  ['conversion-group-down', 'new', () => converted(new Conversion('lasting').crashes())],
+  ['conversion-awaits-group', 'new', () => converted(unreadyConversion('open'))],
+  ['conversion-again', 'new', () => converted(new Conversion().crashes().run(9_000).recovers())],
+  ['conversion-keeps-failing', 'new confirmed', () => converted(unreadyConversion('own'))],
+  ['conversion-failed', 'old confirmed', () => converted(new Conversion().crashes())],
   ['member-shut-down', false, () => countsMember(true)],
   ['member-harmed', true, () => countsMember(false)],
   ['member-harmed', true, () => countsMember(true, MINUTE)],
@@ -498,7 +517,10 @@ function isCaught(row: Decision, wrong: object): boolean {
 }
 
 test('a fault planted in any row changes what the node does', (t) => {
-  for (const row of processRows) t.ok(isCaught(row, wrongAnswers[row.action]), row.name)
+  for (const row of processRows) {
+    const isKeptAndBlamed = row.action === 'wait' && row.fault === 'release'
+    t.ok(isCaught(row, wrongAnswers[isKeptAndBlamed ? 'roll-back' : row.action]), row.name)
+  }
   // The release command runs on the host, whose tests cover its rows.
   const { releaseCommandRows: _, ...questions } = otherRows
   for (const rows of Object.values<readonly Decision[]>(questions)) {
