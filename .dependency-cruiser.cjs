@@ -12,7 +12,7 @@ const modules = {
     ['base'],
     ['records'],
     ['trust'],
-    ['evidence', 'blame'],
+    ['evidence', 'blame', 'grounds'],
     ['rollout', 'cutover', 'authority', 'artifact'],
     ['processes', 'variables', 'problems']
   ],

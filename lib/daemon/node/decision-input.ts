@@ -99,6 +99,7 @@ export function buildDecisionInput(
       busyWith: op?.state === 'back' ? 'rollback' : op?.turn === 'shadow' ? 'shadow' : undefined,
       bootedMs: (state.isRebooted ? state.recoveredMs : null) ?? undefined,
       upgrade: ownUpgrade && { ...ownUpgrade, release: fromZ32(ownUpgrade.release) },
+      attempted: decodeIds(Object.keys(persisted.attempts)),
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
       sources: current.sources,

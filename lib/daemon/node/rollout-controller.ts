@@ -23,7 +23,7 @@ import {
   findOperatorBlock
 } from '../../core/rollout/eligibility/operator-conditions.ts'
 import { findRestartBlock } from '../../core/rollout/reporting/baseline-restart.ts'
-import { findGroupBlock } from '../../core/rollout/progress/failing-member.ts'
+import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -156,10 +156,10 @@ export class RolloutController {
     return includesId(release, this.#decision?.halted)
   }
 
-  /** What blocks a handover in the operator's policy or in the node's group, or null. */
+  /** What blocks a handover in the operator's policy or by the switch rule, or null. */
   handoverBlocker(release: Bytes): string | null {
     const input = this.#input()
-    return findOperatorBlock(input, release)?.text ?? findGroupBlock(input, release)
+    return findOperatorBlock(input, release)?.text ?? findLostGround(input, release)
   }
 
   /** The final check before a baseline restart. */

@@ -13,10 +13,7 @@ export const paceMutants: Readonly<Record<string, Mutant>> = {
   },
   'victims-follow': {
     description: 'the members that a canary has taken down take its release as a fix',
-    edits: [
-      ['core/rollout/stages/upgrade-turn.js', 'suspectedHarm(context, run)', 'null'],
-      ['core/rollout/progress/failing-member.js', '!isUnderWay(run)', 'true']
-    ],
+    edits: [['core/rollout/decide/turn.js', 'suspectedHarm(context, run)', 'null']],
     suits: beginsWithHarm,
     needsCluster: true
   },

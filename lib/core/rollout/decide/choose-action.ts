@@ -12,8 +12,11 @@ import {
   isActive,
   stageAt
 } from '../progress/context.ts'
-import { evaluateTurn, type Turn, uncountedTurn } from '../stages/upgrade-turn.ts'
-import { enrol } from '../reporting/own-evidence.ts'
+import { isCounted, openEarlyStage, placeInPlan, type Place } from '../stages/upgrade-turn.ts'
+import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evidence.ts'
+import { findGround } from '../../grounds/switch-rule.ts'
+import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
+import { evaluateTurn, groupNeed, noPlace, type Turn } from './turn.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../reporting/baseline-restart.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
@@ -21,7 +24,12 @@ import { isEarlyShadowDue } from '../stages/early-shadow.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { isClockOff } from '../approval/authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
-import { areConditionsMet, evaluateConditions, listConditions } from './conditions.ts'
+import {
+  areConditionsMet,
+  evaluateConditions,
+  listConditions,
+  type InstallMode
+} from './conditions.ts'
 import type { RolloutAction, ConditionId } from '../state/decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
@@ -102,9 +110,20 @@ function chooseCatchUp(state: DecisionState): ChosenAction | null {
   if (late === undefined || late === live) return null
   // Its rollback or fix is on the way.
   if (isRepaired(late)) return null
-  const usual = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
-  const turn = spreadTurn(state, late, { mode: 'catch-up', turn: usual })
-  return actionForRelease(state, late, { mode: 'catch-up', turn })
+  const context = { input, facts: late, wakeup }
+  const usual = lateTurn(context, builder.getRun(late.hex))
+  const place = spreadTurn(state, late, { mode: 'catch-up', place: usual })
+  return actionForRelease(state, late, { mode: 'catch-up', turn: evaluateTurn(context, place) })
+}
+
+/** The next step for a release that the node would install outside any rollout's order. */
+function actionOutsidePlan(
+  state: DecisionState,
+  facts: ReleaseFacts,
+  mode: InstallMode
+): ChosenAction {
+  const turn = evaluateTurn({ input: state.builder.input, facts, wakeup: state.wakeup }, noPlace)
+  return actionForRelease(state, facts, { mode, turn })
 }
 
 /**
@@ -122,17 +141,16 @@ function chooseManual(state: DecisionState): ChosenAction | null {
       isNewer(input, candidate) &&
       !['halted', 'ended'].includes(rolloutStatus(input, candidate))
   )
-  return facts === undefined
-    ? null
-    : actionForRelease(state, facts, { mode: 'by-hand', turn: null })
+  return facts === undefined ? null : actionOutsidePlan(state, facts, 'by-hand')
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
 function chooseRollback(state: DecisionState): RolloutAction | null {
   const { input } = state.builder
   const { previous, cannotRollBack = false, isConverted = false } = input.node
-  if (previous === null || cannotRollBack || isConverted) return null
-  if (refusals(input.trustState, previous).floor !== null) return null
+  if (previous === null || cannotRollBack) return null
+  const isBarred = isConverted || refusals(input.trustState, previous).floor !== null
+  if (findGround({ to: 'previous', isBarred }).ground === null) return null
   const rollback = dueRollback(state)
   const isRestored = rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null
   return isRestored ? null : rollback
@@ -173,7 +191,7 @@ function chooseRestore(state: DecisionState): ChosenAction | null {
       ? isLeftUnproven(state)
       : state.wakeup.reached(rollback.atMs) && lacksPrevious(state)
   const target = isDue ? restoreTarget(state) : null
-  return target && actionForRelease(state, target, { mode: 'restore', turn: null })
+  return target && actionOutsidePlan(state, target, 'restore')
 }
 
 function isStopped({ builder }: DecisionState, facts: ReleaseFacts): boolean {
@@ -226,21 +244,21 @@ function restoreTarget(state: DecisionState): ReleaseFacts | null {
 
 function chooseFirstInstall(state: DecisionState): ChosenAction {
   const facts = state.isInformed ? firstRelease(state) : null
-  return facts === null
-    ? waitOnNewest(state)
-    : actionForRelease(state, facts, { mode: 'first', turn: null })
+  return facts === null ? waitOnNewest(state) : actionOutsidePlan(state, facts, 'first')
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
-function lateTurn(context: RolloutContext, run: Run | null): Turn {
+function lateTurn(context: RolloutContext, run: Run | null): Place {
   const { rollout } = context.facts
   // The old version may no longer work, for example after the release command.
-  if (run !== null && isCanary(run)) return uncountedTurn('its turn came during the rollout', true)
+  const hasEnrolled = run !== null && context.input.self.member && isCanary(run)
+  if (hasEnrolled || hasStartedHere(context))
+    return { awaits: null, text: () => 'its turn came during the rollout' }
   const stage = rollout.stagePlan.list.length
   // The nodes that were kept as the baseline upgrade now too.
   const delayMs = followsAllStages(context.input, rollout) ? turnWindowMs(context, stage) : 0
   const atMs = turnMs(context, stage, (run?.learnedMs ?? 0) + delayMs)
-  return uncountedTurn('late joiner', context.wakeup.reached(atMs))
+  return { awaits: context.wakeup.reached(atMs) ? null : 'delay', text: () => 'late joiner' }
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
@@ -271,30 +289,32 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const run = recoverEnrolment(context, stored)
   if (run !== stored) builder.setRun(facts.hex, run)
   const position = rolloutPosition(context)
-  const isResumed = hasBegunBeforeResume(context, run)
+  const isFollower = position.member === null
+  const isResumed = !isFollower && hasBegunBeforeResume(context, run)
   if (isResumed) enrolAgain(context, builder, run, position)
   if (isResumed || (running !== null && equal(running, facts.id))) return null
-  const usual = evaluateTurn(context, run, position)
-  const turn = spreadTurn(state, facts, { mode: 'live', turn: usual })
+  const usual = placeInPlan(context, run, position)
+  const place = spreadTurn(state, facts, { mode: 'live', place: usual, position })
+  const turn = evaluateTurn(context, place, position)
   if (isShadowTurn(context, run, position)) {
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
-  if (turn.isRepair === true) return chosen
-  if (!turn.isAdmitted && isEarlyShadowDue(context, run)) {
+  // A follower never enrols. A node that repairs its group keeps its place in the order.
+  if (isFollower || groupNeed(context, run)?.need === 'needs-repair') return chosen
+  if (!hasPlace(turn) && isEarlyShadowDue(context, run)) {
     const early = actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
     if (early.act.tag === 'shadow') return early
   }
   const claimsPlace =
     facts.rollout.rules.claimsPlace &&
-    turn.isAdmitted &&
+    hasPlace(turn) &&
     areConditionsMet(chosen.results(), ['jitter', 'ready'])
-  if (chosen.act.tag === 'upgrade' || claimsPlace || enrolsWithoutUpgrade(context, run, turn)) {
-    const stage = position.stage ?? run.stage
-    const counted = turn.isCounted && !isCanary(run) && !isExcludedFromArms(context)
-    const enrolled = counted
-      ? enrol(context, run, { arm: 'canary', stage, position })
-      : { run: isCanary(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
+  const enrolled =
+    chosen.act.tag === 'upgrade' || claimsPlace
+      ? enrolAsCanary(context, run, position)
+      : enrolWithoutUpgrade(context, run, position, turn)
+  if (enrolled !== null) {
     builder.update(facts.hex, enrolled)
     return chosen
   }
@@ -303,7 +323,8 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     const results = chosen.results()
     return eligibilityConditions.every((id) => results[id]?.ok === true)
   }
-  const isDue = turn.isEarly !== true && isBaselineDue(context, run, position.stage)
+  const isDue =
+    isBaselineDue(context, run, position.stage) && openEarlyStage(context, run, position) === null
   let updated = run
   if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
     const request = { arm: 'baseline', stage: run.stage, position } as const
@@ -314,19 +335,52 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
 }
 
+function hasPlace({ awaits }: Turn): boolean {
+  return awaits !== 'place' && awaits !== 'group'
+}
+
+/** Whether the node's enrolment as a canary would be part of the rollout's evidence. */
+function mayReport(context: RolloutContext, run: Run, position: RolloutPosition): boolean {
+  if (includesId(context.facts.id, context.input.self.appliedNow) || isCanary(run)) return false
+  return isCounted(context, run, position) && !isExcludedFromArms(context)
+}
+
+function enrolAsCanary(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition
+): EvidenceUpdate {
+  const stage = position.stage ?? run.stage
+  if (mayReport(context, run, position))
+    return enrol(context, run, { arm: 'canary', stage, position })
+  return { run: isCanary(run) ? run : enrolSilently(run, stage, context.input.nowMs), evidence: [] }
+}
+
 /**
  * A node that will never start the upgrade still enrols, so that nobody waits for it: at once to
  * withdraw, or in its turn to report that the release failed while it was being prepared.
  */
-function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
+function enrolWithoutUpgrade(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition,
+  turn: Turn
+): EvidenceUpdate | null {
   const { input, facts } = context
-  if (!turn.isCounted || isCanary(run)) return false
-  const mayEnrol = facts.rollout.rules.awaitsEveryMember ? run.phase === 'filling' : turn.isAdmitted
-  if (!mayEnrol) return false
+  const mayEnrol = facts.rollout.rules.awaitsEveryMember ? run.phase === 'filling' : hasPlace(turn)
+  if (!mayEnrol || turn.awaits === 'group' || isCanary(run)) return null
   const { upgrade } = input.node
-  if (upgrade === null || !equal(upgrade.release, facts.id)) return mustWithdraw(context)
-  const hasFailed = upgrade.state === 'failed' && upgrade.resume === run.resume
-  return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
+  const isKnown = upgrade !== null && equal(upgrade.release, facts.id)
+  const isDue = turn.ground !== null || turn.awaits === 'rollout'
+  const hasFailed = isKnown && upgrade.state === 'failed' && upgrade.resume === run.resume
+  if (!(isKnown ? hasFailed && isDue : mustWithdraw(context))) return null
+  if (!mayReport(context, run, position)) return null
+  const enrolled = enrolAsCanary(context, run, position)
+  if (hasFailed) return enrolled
+  // The withdrawal goes with the enrolment, which would otherwise reserve a turn out of order.
+  if (enrolled.evidence.length === 0) return null
+  const withdrawn = reportOutcomes(context, enrolled.run)
+  return { run: withdrawn.run, evidence: [...enrolled.evidence, ...withdrawn.evidence] }
 }
 
 /**
@@ -384,7 +438,7 @@ function enrolAgain(
 }
 
 function isCanary(run: Run): boolean {
-  return run.enrolments.some(({ arm }) => arm === 'canary')
+  return canaryEnrolment(run) !== undefined
 }
 
 /** Records a late or out-of-turn upgrade locally, without publishing it. */

@@ -14,7 +14,6 @@ import {
   type RolloutContext
 } from '../progress/context.ts'
 import { shadowText } from '../stages/shadow-phase.ts'
-import { type Turn, manualText } from '../stages/upgrade-turn.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import {
   conditionOrder,
@@ -26,6 +25,7 @@ import { type Quarantined, includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
+import { type Turn, manualText } from './turn.ts'
 
 /**
  * Why a release is to be installed: in its rollout, as a first install, to catch up after its
@@ -187,43 +187,42 @@ function fleetConditions(
     const outside = result(true, `${what}, outside the plan`)
     return { place: outside, shadow: outside, gate: outside, jitter: outside, ready }
   }
+  if (turn === null) return { ready }
   if (mode === 'by-hand') {
-    const reasons = suspensionReasons(context)
     const out = result(true, manualText)
-    const gate = reasons.length === 0 ? out : result(false, reasons.join(': '))
+    const reason = suspensionReason(context) ?? 'the rollout is about to be halted'
+    const gate = turn.ground === null ? result(false, reason) : out
     return { place: out, shadow: out, gate, jitter: out, ready }
   }
+  const jitter = delayCondition(context, run, turn)
   if (mode === 'catch-up') {
     const after = result(true, 'the rollout is completed')
-    const jitter = turn === null ? after : delayCondition(context, run, turn)
     return { place: after, shadow: after, gate: after, jitter, ready }
   }
-  if (run === null || turn === null) return { ready }
-  const evidence =
-    !facts.rollout.rules.hasBaseline || turn.isAllowedUnderHold ? [] : evidenceToHold(context, run)
+  return run === null ? { ready } : { ...liveConditions(context, run, turn), jitter, ready }
+}
+
+/** Explains the switch rule's answer. A node without a ground is told all that stands in its way. */
+function liveConditions(context: RolloutContext, run: Run, turn: Turn): ConditionResults {
+  const { input, facts } = context
+  const { ground, awaits } = turn
+  const hasEvidence = ground === null && facts.rollout.rules.hasBaseline
+  const evidence = hasEvidence ? evidenceToHold(context, run) : []
   const reasons = [...suspensionReasons(context), ...evidence]
-  const isNow = includesId(facts.id, input.self.appliedNow)
-  // A stalled rollout does not block `apply --now`.
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
-  const isBlocked = isStopped && !(isNow && run.phase === 'stalled')
+  const isOpen = awaits !== 'rollout' && reasons.length === 0 && !isStopped
+  const isTesting = run.phase === 'shadow' || (run.staged.solo && awaits === 'place')
+  const isNow = includesId(facts.id, input.self.appliedNow)
   return {
-    place: result(turn.isAdmitted, turn.text()),
-    shadow: result(
-      turn.isSoloWaitOver && (isNow || run.phase !== 'shadow'),
-      shadowText(context, run)
-    ),
-    gate: result(reasons.length === 0 && !isBlocked, [run.phase, ...reasons].join(': ')),
-    jitter: delayCondition(context, run, turn),
-    ready
+    place: result(awaits !== 'place' && awaits !== 'group', turn.text()),
+    shadow: result(awaits !== 'solo-canary' && (isNow || !isTesting), shadowText(context, run)),
+    gate: result(ground !== null || isOpen, [run.phase, ...reasons].join(': '))
   }
 }
 
 function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): CheckOutcome {
-  const isOver = isOwnDelayOver(context, run)
-  return result(
-    turn.isJitterOver && isOver,
-    isOver ? (turn.delay ?? 'random delay') : 'local random delay'
-  )
+  if (!isOwnDelayOver(context, run)) return result(false, 'local random delay')
+  return result(turn.awaits !== 'delay' && turn.delay === undefined, turn.delay ?? 'random delay')
 }
 
 function suspensionReasons(context: RolloutContext): readonly string[] {

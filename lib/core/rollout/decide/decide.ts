@@ -99,7 +99,8 @@ export function decide(input: DecideInput): Decision {
     wanted: [chosen, ...(chosen.alternatives ?? [])]
       .map(({ about }) => about)
       .filter((id) => id !== null),
-    about: chosen.about
+    about: chosen.about,
+    ground: chosen.ground ?? null
   })
 }
 
@@ -120,6 +121,7 @@ class LazyDecision implements Decision {
   readonly evidence: Decision['evidence']
   readonly wanted: Decision['wanted']
   readonly about: Decision['about']
+  readonly ground: Exclude<Decision['ground'], undefined>
   readonly #conditions: () => Decision['conditions']
   readonly #view: () => Decision['view']
 
@@ -140,6 +142,7 @@ class LazyDecision implements Decision {
     this.evidence = fields.evidence
     this.wanted = fields.wanted
     this.about = fields.about
+    this.ground = fields.ground ?? null
     this.#conditions = conditions
     this.#view = view
   }

@@ -15,8 +15,8 @@ import { completionDateMs } from '../outcome/completion-date.ts'
 import { isHalted } from '../outcome/outcome.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
 import { countSpreadMs } from '../plan/follower-spread.ts'
-import { suspensionCause, type RolloutContext } from '../progress/context.ts'
-import type { Turn } from '../stages/upgrade-turn.ts'
+import { suspensionCause, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
+import type { Place } from '../stages/upgrade-turn.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { hasMembers } from '../state/channel-members.ts'
 import type { ConditionId } from '../state/decision.ts'
@@ -26,6 +26,7 @@ import type { ReleaseFacts } from '../state/release-facts.ts'
 import { evaluateConditions } from './conditions.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { DecisionState } from './release-action.ts'
+import { evaluateTurn } from './turn.ts'
 
 /** The conditions that hold back all followers alike, and so release them at the same moment. */
 const sharedConditions: readonly ConditionId[] = [
@@ -37,8 +38,6 @@ const sharedConditions: readonly ConditionId[] = [
   'attestations',
   'votes',
   'endorsement',
-  'place',
-  'shadow',
   'gate'
 ]
 
@@ -47,15 +46,16 @@ const returnSyncMs = MINUTE
 
 interface TurnQuery {
   readonly mode: 'live' | 'catch-up'
-  readonly turn: Turn
+  readonly place: Place
+  readonly position?: RolloutPosition
 }
 
-/** Delays the turn of a follower. The turn of any other node is returned as it is. */
-export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: TurnQuery): Turn {
+/** Delays the turn of a follower. The place of any other node is returned as it is. */
+export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: TurnQuery): Place {
   const { builder, wakeup } = state
-  const { turn } = query
+  const { place } = query
   const context = { input: builder.input, facts, wakeup }
-  if (!isSpread(context)) return turn
+  if (!isSpread(context)) return place
   const run = builder.getRun(facts.hex)
   const plannedMs = plannedTurnMs(context, run)
   const isPlannedOver = plannedMs === null || wakeup.reached(plannedMs)
@@ -64,16 +64,16 @@ export function spreadTurn(state: DecisionState, facts: ReleaseFacts, query: Tur
   if (delay !== null) builder.setFollowerDelay(facts.hex, delay)
   if (!isPlannedOver) {
     const when = plannedMs === Infinity ? 'the members have completed' : utcMinute(plannedMs)
-    return waiting(turn, `the plan lets this one begin after ${when}`)
+    return waiting(place, `the plan lets this one begin after ${when}`)
   }
   if (delay === null)
-    return plannedMs === null || hasHeardPeers(context, plannedMs) ? turn : asking(turn)
-  if (delay.stoppedMs !== null) return waiting(turn, 'this one has yet to be given its time')
+    return plannedMs === null || hasHeardPeers(context, plannedMs) ? place : asking(place)
+  if (delay.stoppedMs !== null) return waiting(place, 'this one has yet to be given its time')
   const periodMs = countSpreadMs(delay.followers, facts.rollout.policy)
   const atMs =
     delay.startMs + followerDelayMs('count', facts.id, context.input.self.nodeKey, periodMs)
-  if (!wakeup.reached(atMs)) return waiting(turn, `this one begins at ${utcMinute(atMs)}`)
-  return hasHeardPeers(context, atMs) ? turn : asking(turn)
+  if (!wakeup.reached(atMs)) return waiting(place, `this one begins at ${utcMinute(atMs)}`)
+  return hasHeardPeers(context, atMs) ? place : asking(place)
 }
 
 /** Whether this node is a follower whose time in the plan's `followerSpread` has yet to come. */
@@ -155,10 +155,11 @@ function updateDelay(
 
 /** An operator's own hold or window frees only one follower, so the delay passes during those. */
 function couldUpgrade(context: RolloutContext, run: Run | null, query: TurnQuery): boolean {
-  if (!query.turn.isJitterOver || suspensionCause(context)?.isManual === true) return false
+  const turn = evaluateTurn(context, query.place, query.position)
+  if (turn.ground === null || suspensionCause(context)?.isManual === true) return false
   // The members' reports call for a halt, which has yet to be confirmed.
   if (rulesOf(context).haltsAfterCompletion && (run?.crossedMs ?? null) !== null) return false
-  const results = evaluateConditions(context, { ...query, run, behind: null })
+  const results = evaluateConditions(context, { mode: query.mode, turn, run, behind: null })
   const hasWindows = context.facts.rollout.policy.time.windows.length > 0
   if (hasWindows && results.window?.ok !== true) return false
   return sharedConditions.every((id) => results[id]?.ok === true)
@@ -173,12 +174,12 @@ function hasHeardPeers({ input, wakeup }: RolloutContext, turnMs: number): boole
   return wakeup.synced(network, changedMs, { anyPeer: true }) || wakeup.reached(nowMs + SECOND)
 }
 
-function asking(turn: Turn): Turn {
-  return waiting(turn, 'this one first asks its peers whether the release was halted')
+function asking(place: Place): Place {
+  return waiting(place, 'this one first asks its peers whether the release was halted')
 }
 
-function waiting(turn: Turn, detail: string): Turn {
-  return { ...turn, isJitterOver: false, delay: `${followerWaitText}; ${detail}` }
+function waiting(place: Place, detail: string): Place {
+  return { ...place, awaits: place.awaits ?? 'delay', delay: `${followerWaitText}; ${detail}` }
 }
 
 /** A fixed time, since a countdown would make every follower send its status each minute. */

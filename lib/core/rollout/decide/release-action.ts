@@ -3,7 +3,8 @@ import { equal, type Bytes } from '../../base/bytes.ts'
 import { prefetchMs } from '../../evidence/draws.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
-import type { Turn } from '../stages/upgrade-turn.ts'
+import type { Ground } from '../../grounds/grounds.ts'
+import type { Turn } from './turn.ts'
 import {
   evaluateConditions,
   awaitsRetry,
@@ -33,6 +34,8 @@ export interface DecisionState {
 export interface ChosenAction {
   readonly act: RolloutAction
   readonly about: Bytes | null
+  /** The ground on which the node may switch to that release. */
+  readonly ground?: Ground | null
   /** The other releases that the node may install, if it chose between several. */
   readonly alternatives?: readonly ChosenAction[]
   /** Lazy, because most decisions are to wait and are never displayed. */
@@ -52,7 +55,7 @@ export function actionForRelease(
   facts: ReleaseFacts,
   options: {
     readonly mode: InstallMode
-    readonly turn: Turn | null
+    readonly turn: Turn
     /** It is this node's turn to run a shadow, before any node cuts over. */
     readonly shadows?: boolean
   }
@@ -65,8 +68,8 @@ export function actionForRelease(
   const conditions = once(() => listConditions(results()))
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   const { busy, staged } = input.node
-  const isTurn =
-    shadows || turn === null || (turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver)
+  const { ground } = turn
+  const isTurn = shadows || ground !== null || turn.awaits === 'rollout'
   const staging = once(() => {
     // Eligible nodes prefetch ahead of their turn, after a per-node delay.
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.mode.level === 'notify'
@@ -78,7 +81,7 @@ export function actionForRelease(
     // A release that is too new must not evict one that is old enough.
     return isTurn && !isTooNew(context) ? 'turn' : 'prefetch'
   })
-  const wait: ReleaseAction = { about: facts.id, results, conditions, staging, act }
+  const wait: ReleaseAction = { about: facts.id, ground, results, conditions, staging, act }
   if (busy !== null) return wait
   if (staged === null || !equal(staged, facts.id))
     return staging() === null ? wait : { ...wait, act: { tag: 'fetch', release: facts.id } }
@@ -86,7 +89,7 @@ export function actionForRelease(
     const mayShadow = areConditionsMet(results(), ignoredForShadow) && !hasShadowed(context)
     return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
   }
-  if (!isTurn || !areConditionsMet(results(), [])) return wait
+  if (ground === null || !areConditionsMet(results(), [])) return wait
   const { upgrade } = input.node
   const hasFailed =
     upgrade?.state === 'failed' &&
@@ -96,7 +99,8 @@ export function actionForRelease(
   const mayRetry = (run !== null && awaitsRetry(run)) || includesId(facts.id, input.self.appliedNow)
   if (hasFailed && mode === 'live' && !mayRetry) return wait
   const isShadowed = facts.rollout.rules.shadowsEarly && hasShadowed(context)
-  const upgradeAction = { tag: 'upgrade', release: facts.id, first: mode === 'first' } as const
+  const first = ground === 'first-install'
+  const upgradeAction = { tag: 'upgrade', release: facts.id, ground, first } as const
   return { ...wait, act: isShadowed ? { ...upgradeAction, isShadowed } : upgradeAction }
 }
 

@@ -15,14 +15,16 @@ import { eligibilityConditions } from './eligibility.ts'
 import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
 import { canMigrateSchema, checkUpgradePath, isInRange } from './upgrade-path.ts'
 
+/** A release that is superseded after it has completed stays in service until its successor has. */
+export function hasCompleted(input: DecideInput, facts: ReleaseFacts): boolean {
+  if (rolloutStatus(input, facts) === 'completed') return true
+  return !facts.aborted && input.memory.runs[facts.hex]?.phase === 'completed'
+}
+
 /** The completed releases that are newer than the running one, oldest first. */
 export function missedReleases(input: DecideInput): readonly ReleaseFacts[] {
-  // A release that is superseded after it has completed stays in service until its successor has.
-  const hasCompleted = (facts: ReleaseFacts): boolean =>
-    rolloutStatus(input, facts) === 'completed' ||
-    (!facts.aborted && input.memory.runs[facts.hex]?.phase === 'completed')
   return channelReleases(input.trustState, input.self.channel).filter(
-    (facts) => hasCompleted(facts) && isNewer(input, facts)
+    (facts) => hasCompleted(input, facts) && isNewer(input, facts)
   )
 }
 

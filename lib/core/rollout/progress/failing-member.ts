@@ -1,14 +1,12 @@
 /** Keeps the members of a cluster from taking a release that may have made members fail. */
-import { equal, type Bytes } from '../../base/bytes.ts'
+import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { canariesOf, isActive, type RolloutContext } from './context.ts'
 import { isResourceHoldOverridden, resourceHolders, resourceReasons } from './resource-hold.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
-import { includesId, type DecideInput } from '../state/input.ts'
-import { isUnderWay, type Run } from '../state/memory.ts'
-import { channelReleases } from '../state/release-facts.ts'
-import { NextWakeup } from '../state/wakeup.ts'
+import { includesId } from '../state/input.ts'
+import type { Run } from '../state/memory.ts'
 
 /** A canary needs this long to notice that members fail, and to report it. */
 const noticeMs = 45 * SECOND
@@ -30,15 +28,6 @@ export function suspectedHarm(context: RolloutContext, run: Run): string | null 
   // A hold would let a stage fill, and each further member might take down another.
   const isHeld = resourceHolders(context).some(({ key }) => !equal(key, input.self.nodeKey))
   return isHeld ? resourceReasons(context).join('; ') : null
-}
-
-/** The same just before the handover, because a member can fail while it waits for its permit. */
-export function findGroupBlock(input: DecideInput, release: Bytes): string | null {
-  const releases = channelReleases(input.trustState, input.self.channel)
-  const facts = releases.find(({ id }) => equal(id, release))
-  const run = facts && input.memory.runs[facts.hex]
-  if (!facts || !run || !isUnderWay(run)) return null
-  return suspectedHarm({ input, facts, wakeup: new NextWakeup(input.nowMs) }, run)
 }
 
 /** Whether the member fails, and the release came too early to be meant as its fix. */

@@ -1,9 +1,9 @@
 /** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
 import { equal } from '../../base/bytes.ts'
-import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
 import type { RolloutContext } from '../progress/context.ts'
+import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { suspectedHarm } from '../progress/failing-member.ts'
 import { hasHostFault } from './fault-attribution.ts'
@@ -38,10 +38,9 @@ export function hasYieldedTurn(context: RolloutContext): boolean {
 export function isStandingBy(context: RolloutContext): boolean {
   const { input, facts } = context
   if (!facts.rollout.rules.awaitsEveryMember || input.node.busy !== null) return false
-  const hasWithdrawn = input.memory.runs[facts.hex]?.enrolments.some(
-    ({ arm, seq, mark }) => arm === 'canary' && seq === withdrawal.seq && mark === undefined
-  )
-  return hasWithdrawn === true && (hasYieldedTurn(context) || mustWithdraw(context))
+  const run = input.memory.runs[facts.hex]
+  if (run === undefined || !hasWithdrawn(run)) return false
+  return hasYieldedTurn(context) || mustWithdraw(context)
 }
 
 /** That failure was published as a shadow result, and must not count twice. */

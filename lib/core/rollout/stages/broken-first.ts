@@ -14,6 +14,7 @@ import {
   runningNode
 } from '../progress/broken-members.ts'
 import { badReleasesBefore, helpsNodesOf } from '../progress/broken-nodes.ts'
+import { keepsTurn } from '../progress/own-attempt.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import type { RolloutContext, RolloutPosition } from '../progress/context.ts'
 import { channelMembers } from '../state/channel-members.ts'
@@ -98,7 +99,7 @@ export function earlyStageOf(
   if (!wasBroken(rollout, position) || !appliesTo(context)) return null
   if (run.staged.awaitsBroken === true) return position.stage === null ? null : 1
   // A canary must be able to retry.
-  if (run.enrolments.some(({ arm }) => arm === 'canary')) return 1
+  if (keepsTurn(context, run)) return 1
   if (!activeCanaries(context).some(hasBaked) || !doBrokenMembersGoFirst(context, run)) return null
   const u = BigInt(Math.floor(Number(position.u) * brokenShare(context)))
   return stageOf(rollout.stagePlan, { u, population: 0, lag: position.lag })

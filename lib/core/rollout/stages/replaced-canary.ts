@@ -3,6 +3,7 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isInformed, type RolloutContext } from '../progress/context.ts'
+import { hasTried } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -25,12 +26,13 @@ function mayHaveBeenReplaced(context: RolloutContext): boolean {
 
 /**
  * Whether another canary runs the release, which no node has passed. A canary that is back on the old
- * version after a boot also waits for one that has yet to start the release.
+ * version after a boot also waits for one that has yet to start the release. So does one
+ * whose report is overdue before it has begun, because the others have passed over it.
  */
 function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   if (facts.rollout.rules.admitsEveryNode) return false
-  const { good, inFlight, retrying } = smallPlanProgress(context, run)
+  const { good, inFlight, retrying, silent } = smallPlanProgress(context, run)
   const { running, bootedMs = -Infinity } = input.node
   const ownKey = toHex(input.self.nodeKey)
   const runsIt = ({ hex }: Reporter): boolean =>
@@ -38,8 +40,14 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const wasAway =
     (running === null || !equal(running, facts.id)) &&
     run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs)
-  const isAhead = (other: Reporter): boolean => runsIt(other) || (wasAway && other.hex !== ownKey)
-  if (good.length > 0 || !(inFlight.some(isAhead) || retrying.some(runsIt))) return false
+  const isUntried = !hasTried(context, run)
+  const isPassedOver = isUntried && silent.some(({ hex }) => hex === ownKey)
+  const isAhead = (other: Reporter): boolean =>
+    runsIt(other) || ((wasAway || isPassedOver) && other.hex !== ownKey)
+  const isRetryAhead = retrying.some((other) => isUntried || runsIt(other))
+  const mustWait =
+    good.length > 0 ? isPassedOver && isRetryAhead : isRetryAhead || inFlight.some(isAhead)
+  if (!mustWait) return false
   return !isOpenWaitOver(context, run)
 }
 
@@ -55,8 +63,14 @@ export function yieldsToOtherCanary(context: RolloutContext): boolean {
   const mayYield = isThis(running)
     ? bootedMs !== undefined && hasGroup !== true && !isJudged
     : isThis(busy) && busyWith === undefined
+  return mayYield && leavesToOtherCanary(context)
+}
+
+/** Whether a canary whose turn has come must not go on, because another one has the release. */
+export function leavesToOtherCanary(context: RolloutContext): boolean {
+  const { input, facts } = context
   const { turnBy, needsFirstSuccess } = facts.rollout.rules
-  if (!mayYield || turnBy !== 'queue' || !needsFirstSuccess) return false
+  if (turnBy !== 'queue' || !needsFirstSuccess) return false
   const run = input.memory.runs[facts.hex]
   const isCounted = run?.enrolments.some(({ arm, isReporter }) => arm === 'canary' && isReporter)
   if (run?.phase !== 'filling' || isCounted !== true || input.node.blocksGroup === true)

@@ -12,6 +12,7 @@ import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
+import { keepsTurn } from '../progress/own-attempt.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import {
@@ -142,7 +143,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  */
 export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutPosition): boolean {
   const { input, facts, wakeup } = context
-  if (run.enrolments.some(({ arm }) => arm === 'canary') || isFixProven(context, run)) return true
+  if (keepsTurn(context, run) || isFixProven(context, run)) return true
   // A broken node needs no healthy one to go before it.
   if (facts.known.body.fixes === null && !soloGroup(context, run)(position))
     return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasBaked)

@@ -1,8 +1,7 @@
-/** Determines whether it is this node's turn to upgrade in a live rollout. */
-import { toHex, type Bytes } from '../../base/bytes.ts'
+/** Determines when the plan's order reaches this node. The switch rule decides what follows. */
+import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
-import { jitterDraw, type U64 } from '../../evidence/draws.ts'
-import type { Aggregate } from '../../evidence/reports/aggregator.ts'
+import type { Install } from '../../grounds/switch-rule.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import { earlyStageOf } from './broken-first.ts'
 import { awaitsOtherCanary } from './replaced-canary.ts'
@@ -12,7 +11,6 @@ import {
   stageByWeight,
   type RolloutContext,
   type RolloutPosition,
-  canariesOf,
   isActive,
   turnMs
 } from '../progress/context.ts'
@@ -28,99 +26,62 @@ import { describeMirrorWait } from '../progress/mirror-only.ts'
 import { haveTurnsPassed } from '../progress/presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
-import { evidenceToHold } from './hold-reasons.ts'
 import type { Run } from '../state/memory.ts'
-import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { cached } from '../../base/once.ts'
-import { includesId } from '../state/input.ts'
+import { canaryEnrolment, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
-import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { hasMembers } from '../state/channel-members.ts'
-import { renewedFailures } from './open-hold.ts'
 
-/** It is the node's turn when the first three fields are true. */
-export interface Turn {
-  /** The rollout has reached the node's stage, or its position in the queue. */
-  readonly isAdmitted: boolean
-  /** No other node is the solo canary. */
-  readonly isSoloWaitOver: boolean
-  readonly isJitterOver: boolean
+/** Where the node stands in the plan's order. */
+export interface Place {
+  /** The first thing that it waits for, or null if its time has come. */
+  readonly awaits: Install['awaits']
   /** The explanation for `why`. Lazy, because it is rarely read. */
   readonly text: () => string
   /** The reason for a delay beyond the normal jitter, if any. */
   readonly delay?: string
-  /** The node upgrades in its assigned stage, so its reports count. */
-  readonly isCounted: boolean
-  /** The node may upgrade despite a hold, to provide the evidence that resolves it. */
-  readonly isAllowedUnderHold: boolean
-  /** The release replaces a failing app out of turn. The node does not enrol, and keeps its place. */
-  readonly isRepair?: boolean
-  /** The node is broken, and so upgrades before its own stage. It is no baseline node. */
-  readonly isEarly?: boolean
 }
 
-export const manualText = 'applied manually, out of turn; its reports are not counted'
-
-/** The turn of a node that installs outside the stages, and so does not report. */
-export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
-  return {
-    isAdmitted: true,
-    isSoloWaitOver: true,
-    isJitterOver,
-    text: () => text,
-    isCounted: false,
-    isAllowedUnderHold: false
-  }
+export function placeInPlan(context: RolloutContext, run: Run, position: RolloutPosition): Place {
+  return places[context.facts.rollout.rules.turnBy](context, run, position)
 }
 
-export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
-  const { input, facts } = context
-  if (includesId(facts.id, input.self.appliedNow))
-    return { ...uncountedTurn(manualText, true), isAllowedUnderHold: true }
-  if (undoesOutage(context, run))
-    return {
-      ...uncountedTurn('its group is down, so a rollback needs no turn', true),
-      isRepair: true
-    }
-  const harm = suspectedHarm(context, run)
-  if (harm !== null) return { ...uncountedTurn(harm, true), isAdmitted: false }
-  // The nodes whose turn it is wait for this one, and the release may be its fix.
-  if (input.node.blocksGroup === true && isActive(run))
-    return { ...uncountedTurn('its app is failing, and others wait for it', true), isRepair: true }
-  const turn = turns[facts.rollout.rules.turnBy](context, run, position)
-  // Only another attempt can lift the node's own hold, and it exposes no further node.
-  return run.enrolments.some(({ mark }) => mark === 'held')
-    ? { ...turn, isAllowedUnderHold: true }
-    : turn
+const places = { stage: stagedTurn, queue: smallTurn, place: intermittentTurn, half: immediateTurn }
+
+/** Whether an upgrade in the node's turn would fall in the stage in which its reports count. */
+export function isCounted(context: RolloutContext, run: Run, position: RolloutPosition): boolean {
+  const { turnBy } = context.facts.rollout.rules
+  if (position.member === null) return false
+  if (turnBy === 'place') return true
+  if (run.isCatchingUp) return false
+  if (turnBy === 'queue') return true
+  const isAnyStage = turnBy === 'half' || openEarlyStage(context, run, position) !== null
+  const isOwnStage = isAnyStage ? position.stage !== null : position.stage === run.stage
+  return isOwnStage && !isInQuietPeriod(context, run)
 }
 
-const turns = { stage: stagedTurn, queue: smallTurn, place: intermittentTurn, half: immediateTurn }
+/** The open stage in which a broken node upgrades ahead of its own, or null. */
+export function openEarlyStage(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition
+): number | null {
+  const early = earlyStageOf(context, run, position)
+  const isOpen = early !== null && early <= run.stage && isActive(run)
+  return isOpen && (position.stage ?? Infinity) >= run.stage ? early : null
+}
 
-function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPosition): Place {
   const { isAdmitted, isConfirmed, text } = intermittentPlace(context, run, position)
-  return {
-    isAdmitted,
-    text,
-    isSoloWaitOver: true,
-    isJitterOver: isConfirmed,
-    delay: 'confirming its place with peers',
-    isCounted: true,
-    // A second attempt exposes nobody new, and may end the hold.
-    isAllowedUnderHold: run.failedTries > 0
-  }
+  if (!isAdmitted) return { awaits: 'place', text }
+  return isConfirmed
+    ? { awaits: null, text }
+    : { awaits: 'delay', text, delay: 'confirming its place with peers' }
 }
 
-function smallTurn(context: RolloutContext, run: Run): Turn {
-  const base = {
-    isSoloWaitOver: true,
-    isJitterOver: true,
-    isCounted: !run.isCatchingUp,
-    isAllowedUnderHold: false
-  }
-  const enrolment = run.enrolments.find(({ arm }) => arm === 'canary')
+function smallTurn(context: RolloutContext, run: Run): Place {
   if (run.failedTries > 0 && run.failedMs !== null) {
     const delayMs = Math.min(
       checkpointMs(context, checkpoint.first),
@@ -129,29 +90,22 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     const { rollout, widenedMs } = context.facts
     const isOverruled = rollout.rules.admitsEveryNode && widenedMs >= run.failedMs
     const isOver = isOverruled || context.wakeup.reached(run.failedMs + delayMs)
-    const isAdmitted = isOver && run.phase === 'filling' && !awaitsOtherCanary(context, run)
-    return {
-      ...base,
-      isAdmitted,
-      text: () => (isAdmitted ? 'its turn to retry' : 'waiting to retry')
-    }
+    return isOver && run.phase === 'filling' && !awaitsOtherCanary(context, run)
+      ? { awaits: null, text: () => 'its turn to retry' }
+      : { awaits: 'place', text: () => 'waiting to retry' }
   }
-  const hasRunRelease = enrolment?.mark !== undefined
-  // A node that withdrew because of its host queues again. A marked report can have the same
-  // number.
-  const hasWithdrawn =
-    enrolment?.isReporter === true && enrolment.seq === withdrawal.seq && !hasRunRelease
-  if (enrolment !== undefined && !hasWithdrawn) {
-    // A second attempt exposes no further node, and its result may be what a hold waits for.
-    const isAdmitted = run.phase === 'filling' || (run.phase === 'hold' && hasRunRelease)
-    if (isAdmitted && awaitsOtherCanary(context, run))
-      return { ...base, isAdmitted: false, text: () => 'waiting for the result of another canary' }
-    return { ...base, isAdmitted, text: () => "it is this node's turn" }
+  // A node that withdrew because of its host queues again.
+  if (context.input.self.member && keepsTurn(context, run) && !hasWithdrawn(run)) {
+    // The result of a second attempt may be what a hold waits for.
+    const hasReported = canaryEnrolment(run)?.mark !== undefined
+    const isOpen = run.phase === 'filling' || (run.phase === 'hold' && hasReported)
+    if (isOpen && awaitsOtherCanary(context, run))
+      return { awaits: 'place', text: () => 'waiting for the result of another canary' }
+    return { awaits: isOpen ? null : 'place', text: () => "it is this node's turn" }
   }
   if (run.phase === 'waiting')
     return {
-      ...base,
-      isAdmitted: false,
+      awaits: 'place',
       text: () =>
         describeMirrorWait(context.input, context.facts, run) ??
         withAwaited(context, run, 'syncing with the fleet')
@@ -168,7 +122,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
     return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
   }
-  return { ...base, isAdmitted: isSmallPlanTurn(context, run), text }
+  return { awaits: isSmallPlanTurn(context, run) ? null : 'place', text }
 }
 
 function describeUnqueued({ input, facts }: RolloutContext): string {
@@ -192,54 +146,62 @@ function isDelayed(context: RolloutContext, run: Run): boolean {
  * A follower's failure warns nobody, so it stays one stage behind the members, and never goes before
  * one of them has passed. A stage that the signers open by hand includes its followers.
  */
-function followerTurn(context: RolloutContext, run: Run, { stage }: RolloutPosition): Turn {
+function followerTurn(context: RolloutContext, run: Run, { stage }: RolloutPosition): Place {
   const { input, facts, wakeup } = context
   const { done, failed } = input.pool.aggregate(facts.hex)
   const reached = Math.max(
     done > failed ? run.stage - 1 : 0,
     Math.min(run.stage, facts.widenTo > 1 ? facts.widenTo : 0)
   )
-  const isAdmitted = isActive(run) && stage !== null && stage <= reached
-  const text =
+  const text = (): string =>
     describeMirrorWait(input, facts, run) ??
     `this node has no invite, so it upgrades after the members${stage === null ? '' : ` of stage ${stage}`}`
-  const isJitterOver = isAdmitted && wakeup.reached(turnMs(context, run.stage, run.startMs))
-  return { ...uncountedTurn(text, isJitterOver), isAdmitted, isSoloWaitOver: !run.staged.solo }
+  if (!isActive(run) || stage === null || stage > reached) return { awaits: 'place', text }
+  if (run.staged.solo) return { awaits: 'solo-canary', text }
+  return { awaits: wakeup.reached(turnMs(context, run.stage, run.startMs)) ? null : 'delay', text }
 }
 
-function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
-  const early = earlyStageOf(context, run, position)
+/** What a node whose stage is open still waits for. */
+function awaitedInStage(
+  context: RolloutContext,
+  run: Run,
+  position: RolloutPosition,
+  isDelayOver: boolean
+): Place['awaits'] {
+  if (run.staged.solo && !isSoloTurn(context, run, position)) return 'solo-canary'
+  return isDelayOver ? null : 'delay'
+}
+
+function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Place {
   // Staying on a release that this one fixes is no safer.
   if (
     position.member === null &&
     populationOf(position.stratum) === 0 &&
     hasMembers(context.input, context.facts.rollout)
-  )
-    return followerTurn(context, run, { ...position, stage: early ?? position.stage })
+  ) {
+    const stage = earlyStageOf(context, run, position) ?? position.stage
+    return followerTurn(context, run, { ...position, stage })
+  }
+  const early = openEarlyStage(context, run, position)
+  if (early !== null) return earlyTurn(context, run, position, early)
   const { stage } = position
-  if (early !== null && early <= run.stage && (stage ?? Infinity) >= run.stage && isActive(run))
-    return earlyTurn(context, run, position, early)
   const text = () =>
     describeMirrorWait(context.input, context.facts, run) ??
     (isDelayed(context, run)
       ? withAwaited(context, run, positionText(context, run, position))
       : positionText(context, run, position))
-  const isAdmitted = isActive(run) && stage !== null && stage <= run.stage
+  if (!isActive(run) || stage === null || stage > run.stage) return { awaits: 'place', text }
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
   const isOwn = stage === run.stage
   const hasJitter = isOwn || stageByWeight(context) === run.stage
   // A node back from a long absence may have to postpone its turn.
-  const isLater = isAdmitted && isOwn && effectiveStartMs(context, run) > run.startMs
+  const isLater = isOwn && effectiveStartMs(context, run) > run.startMs
   const waits = isLater && isReportNeeded(context, run, position)
-  const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
-  const isJitterOver =
-    isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, run.stage, opened.startMs)))
-  const isSoloWaitOver = !run.staged.solo || isSoloTurn(context, run, position)
-  const isCounted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
-  const isAllowedUnderHold = isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
-  const turn = { isAdmitted, isSoloWaitOver, isJitterOver, text, isCounted, isAllowedUnderHold }
-  const delay = waits ? describeQuietPeriod(context, run) : null
-  return delay === null ? turn : { ...turn, delay }
+  const openedMs = waits ? effectiveStartMs(context, run) : run.startMs
+  const isDelayOver = !hasJitter || context.wakeup.reached(turnMs(context, run.stage, openedMs))
+  const awaits = awaitedInStage(context, run, position, isDelayOver)
+  const delay = waits && !isDelayOver ? describeQuietPeriod(context, run) : null
+  return delay === null ? { awaits, text } : { awaits, text, delay }
 }
 
 /** The turn of a broken node whose `early` stage has opened. */
@@ -248,38 +210,22 @@ function earlyTurn(
   run: Run,
   position: RolloutPosition,
   early: number
-): Turn {
+): Place {
   const isFirst = run.staged.awaitsBroken === true
-  const hasBegun = run.enrolments.some(({ arm }) => arm === 'canary')
-  const hasJitter = early === run.stage && !isFirst && !hasBegun
-  const isJitterOver = !hasJitter || context.wakeup.reached(turnMs(context, early, run.startMs))
-  const isCounted = position.stage !== null && !run.isCatchingUp && !isInQuietPeriod(context, run)
-  const isOwn = position.stage === run.stage && isCounted && isJitterOver
+  const hasJitter = early === run.stage && !isFirst && !keepsTurn(context, run)
+  const isDelayOver = !hasJitter || context.wakeup.reached(turnMs(context, early, run.startMs))
   return {
-    isAdmitted: true,
-    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, position),
-    isJitterOver,
-    text: () => 'a stopped release has left this node broken, so it is among the first',
-    isCounted,
-    isAllowedUnderHold: isFirst || hasBegun || (isOwn && mayUpgradeUnderHold(context, run)),
-    isEarly: true
+    awaits: awaitedInStage(context, run, position, isDelayOver),
+    text: () => 'a stopped release has left this node broken, so it is among the first'
   }
 }
 
 /** Each node reports in its own stage, although the rollout has jumped to the last. */
-function immediateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+function immediateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Place {
   const { stage, u } = position
-  const isAdmitted = isActive(run) && stage !== null
-  const isJitterOver = isAdmitted && isImmediateTurn(context, run, u)
-  const isCounted = isAdmitted && !run.isCatchingUp && !isInQuietPeriod(context, run)
-  return {
-    isAdmitted,
-    isSoloWaitOver: !run.staged.solo || isSoloTurn(context, run, position),
-    isJitterOver,
-    text: () => (stage === null ? 'upgrades after all other nodes' : 'every node upgrades now'),
-    isCounted,
-    isAllowedUnderHold: isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
-  }
+  const text = () => (stage === null ? 'upgrades after all other nodes' : 'every node upgrades now')
+  if (!isActive(run) || stage === null) return { awaits: 'place', text }
+  return { awaits: awaitedInStage(context, run, position, isImmediateTurn(context, run, u)), text }
 }
 
 function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
@@ -292,61 +238,4 @@ function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPo
         `stage ${run.stage} reaches ${reach.toFixed(1)} %`
   const quietPeriod = describeQuietPeriod(context, run)
   return `${where}${armText(context, run)}${quietPeriod === null ? '' : `; ${quietPeriod}`}`
-}
-
-/**
- * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
- * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
- * stage's number of reporters.
- */
-function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
-  const { input, facts, wakeup } = context
-  const { rollout } = facts
-  const planned = rollout.stagePlan.list[run.stage - 1]
-  const aggregate = input.pool.aggregate(facts.hex)
-  if (planned === undefined || evidenceToHold(context, run).length === 0) return false
-  if (!input.self.member || renewedFailures(context).length > 0) return false
-  // After a brake or pause, continue only once the evidence has cleared.
-  if ((run.lapsedMs ?? null) !== null) return false
-  const maxCanaries =
-    run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
-  if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
-  if (run.enrolments.some(({ arm, stage }) => arm === 'canary' && stage === run.stage)) return true
-  const last = lastSwitched(context, run.stage)
-  if (last === null) return true
-  const openMs = last.receivedMs + checkpointMs(context, checkpoint.first)
-  if (!wakeup.reached(openMs)) return false
-  const { settleMs } = rollout.policy.gate
-  // The eligible range doubles every `settle`, because the next nodes may be offline.
-  const arm = Math.max(1, Math.floor((rollout.stagePlan.nodes * planned.widthPpm) / PPM))
-  const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
-  let ticks = 0
-  while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++
-  return wakeup.reached(openMs + ticks * settleMs)
-}
-
-interface Switched {
-  readonly receivedMs: number
-  readonly delay: U64
-}
-
-/** The latest enrolment time and the largest jitter draw among a stage's canaries. */
-function lastSwitched(context: RolloutContext, stage: number): Switched | null {
-  const aggregate = context.input.pool.aggregate(context.facts.hex)
-  const byStage = cached(cache, aggregate, () => new Map())
-  return cached(byStage, stage, () => {
-    const canaries = canariesOf(context).filter((reporter) => reporter.stage === stage)
-    if (canaries.length === 0) return null
-    const delays = canaries.map(({ key }) => delayOf(context, stage, key))
-    return {
-      receivedMs: Math.max(...canaries.map(({ receivedMs }) => receivedMs)),
-      delay: delays.reduce((a, b) => (a > b ? a : b))
-    }
-  })
-}
-
-const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()
-
-function delayOf({ facts }: RolloutContext, stage: number, nodeKey: Bytes): U64 {
-  return jitterDraw({ draw: facts.rollout.draw, stage, nodeKey })
 }

@@ -2,6 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'
+import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 
@@ -16,6 +17,7 @@ export type RolloutAction =
   | {
       readonly tag: 'upgrade'
       readonly release: Bytes
+      readonly ground: Ground
       /** A first install, which uses local checks only and joins no arm. */
       readonly first: boolean
       /** The shadow run was done for this turn, and need not be repeated. */
@@ -141,6 +143,8 @@ export interface Decision {
   readonly wanted: readonly Bytes[]
   /** The release that `conditions` describes, or null. */
   readonly about: Bytes | null
+  /** The ground on which the node may switch to that release once its conditions are met. */
+  readonly ground?: Ground | null
   /** Computed on first access from the live pool, so read it before the next event. */
   readonly conditions: readonly Condition[]
   /** Computed lazily, like `conditions`. */

@@ -127,6 +127,8 @@ export interface NodeFacts {
   /** When the machine booted, unless a handover has begun a trial since. */
   readonly bootedMs?: number | undefined
   readonly upgrade: OwnUpgrade | null
+  /** The recent releases whose handover has begun here at least once. */
+  readonly attempted?: readonly Bytes[]
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null
   /** The last baseline restart, if any. */

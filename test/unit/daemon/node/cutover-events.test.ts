@@ -122,7 +122,7 @@ test('no other release is requested during a handover', (t) => {
 
 test('upgrade fetches a missing release, then starts its cutover', (t) => {
   const sim = installed(nameA)
-  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, ground: 'turn', first: false }
   t.alike(apply(sim, { act }), ['set-target'])
   t.alike(apply(sim, { act }), ['upgrade'])
   t.alike(apply(sim, { act }), [])
@@ -132,7 +132,7 @@ test('upgrade fetches a missing release, then starts its cutover', (t) => {
 test('a retry first lifts the local quarantine', (t) => {
   const sim = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(sim, nameB)
-  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, ground: 'turn', first: false }
   t.alike(apply(sim, { act }), ['retry', 'set-target'])
   t.is(sim.state.op?.state, 'waiting')
 })
@@ -249,7 +249,7 @@ test('a floor bars rollback below it, once (S102)', (t) => {
 
 test('a damaged journal suppresses upgrade, halt and completion events', (t) => {
   const state: CutoverState = { ...waiting().state, fault: 'JOURNAL_DAMAGED' }
-  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, ground: 'turn', first: false }
   t.alike(eventsFor({ act, halted: [idC], completed: [idA] }, state), [])
 })
 

@@ -1,0 +1,85 @@
+/**
+ * The switch rule: a node starts another release only on a ground that `findGround` returns. Other
+ * code proposes a release, orders the nodes and adds conditions, such as signatures and the
+ * operator's settings. None of that can allow a switch.
+ */
+import type { Ground } from './grounds.ts'
+
+/** A switch between the two versions that a node has on disk. */
+export interface WayBack {
+  /** `left` is the release that a rollback has left. */
+  readonly to: 'previous' | 'left'
+  /** It is below a floor, or cannot read the data any more. */
+  readonly isBarred: boolean
+  /** It must not run at all, for example because an era forbids it. */
+  readonly isForbidden?: boolean
+  /** The installed version does not stay up. */
+  readonly isAppDown?: boolean
+}
+
+/** The installation of a release of the node's channel. */
+export interface Install {
+  /** How the release relates to the running one. `first` means that none runs. */
+  readonly to: 'first' | 'newer' | 'older'
+  /** `stopped` is halted or aborted. */
+  readonly outcome: 'undecided' | 'completed' | 'stopped'
+  /** The operator has given the release to `apply --now`. */
+  readonly isCommanded: boolean
+  /** Under `maxUnavailable`: the release may repair the node's group, or may have harmed it. */
+  readonly group: 'needs-repair' | 'harmed' | null
+  /** What the plan's order makes the node wait for, or null if its time has come. */
+  readonly awaits: 'place' | 'solo-canary' | 'delay' | null
+  /** `tried` and `broken` are members: one that has run or failed the release, one that needs a fix. */
+  readonly node: 'member' | 'tried' | 'broken' | 'follower'
+  /** Lazy, because it evaluates the reports, and most decisions end before that. */
+  readonly rollout: () => RolloutStanding
+}
+
+/**
+ * - `open`: a stage is open.
+ * - `blocked`: reports have blocked it. With `needs-result`, this node's report may decide it.
+ * - `idle`: it has not begun, or has stalled.
+ * - `closed`: it is suspended, about to halt, or replaced by another.
+ */
+export type RolloutStanding = 'open' | 'blocked' | 'needs-result' | 'idle' | 'closed'
+
+export type Wait = NonNullable<Install['awaits']> | 'group' | 'rollout' | 'barred'
+
+export type Ruling =
+  | { readonly ground: Ground; readonly awaits: null }
+  | { readonly ground: null; readonly awaits: Wait }
+
+const allow = (ground: Ground): Ruling => ({ ground, awaits: null })
+const refuse = (awaits: Wait): Ruling => ({ ground: null, awaits })
+
+/** Returns the ground on which this node may make the switch now, or else what prevents it. */
+export function findGround(next: WayBack | Install): Ruling {
+  if ('isBarred' in next) {
+    // A version below a floor is still better than no app.
+    if (next.isForbidden || (next.isBarred && !next.isAppDown)) return refuse('barred')
+    return allow(next.to === 'previous' ? 'rollback' : 'return')
+  }
+  const { to, outcome, isCommanded, group, awaits, node } = next
+  if (outcome === 'stopped') return refuse('rollout')
+  if (to === 'first') return allow('first-install')
+  if (to === 'older') return outcome === 'completed' ? allow('restore') : refuse('rollout')
+  if (outcome === 'completed' && !isCommanded)
+    return awaits === null ? allow('completed') : refuse(awaits)
+  if (isCommanded) {
+    const isClosed = outcome !== 'completed' && next.rollout() === 'closed'
+    return isClosed ? refuse('rollout') : allow('command')
+  }
+
+  // The release is unproven, and nobody has asked for it here.
+  if (group === 'harmed') return refuse('group')
+  if (group === null && awaits !== null) return refuse(awaits)
+  const rollout = next.rollout()
+  if (rollout === 'idle' || rollout === 'closed') return refuse('rollout')
+  if (rollout === 'open' && group === 'needs-repair') return allow('repair')
+  // Another attempt exposes no further node, and its result may lift a block.
+  if (node === 'tried' && awaits === null) return allow('second-attempt')
+  if (rollout === 'needs-result' && awaits === null) return allow('evidence')
+  if (rollout !== 'open') return refuse('rollout')
+  if (node === 'follower') return allow('follower')
+  return allow(node === 'broken' ? 'broken-first' : 'turn')
+}
