@@ -1,6 +1,6 @@
 /** Opens a subscription's components from its options. */
 import { dirname } from 'node:path'
-import type { Facts } from '../../core/base/errors.ts'
+import { OtaError, type Facts } from '../../core/base/errors.ts'
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { realDisk } from '../../host/system/disk.ts'
@@ -25,6 +25,11 @@ import type { SubscribeOptions } from './subscribe-types.ts'
 import { addressesInInvite, inviteDefaults } from '../../net/replica/invite-addresses.ts'
 import type { CipherLookup } from '../../core/trust/private/core-cipher.ts'
 import { type Own, openReplica } from '../../net/replica/replication.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import { coresOf } from '../../core/records/authority/platforms.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { StoreOptions } from '../../net/feed/store-session.ts'
 
 /** Injected I/O. */
 export interface SubscriptionIo {
@@ -83,7 +88,7 @@ export async function openComponents(
   const replica = { ...io, authority, pool, identity, channel }
   const cipherOf: CipherLookup = async (core) =>
     identity.keyring.cipherOf(authority.trustState, core)
-  const shared = options.store === undefined ? {} : { corestore: options.store }
+  const shared = sharedStoreOptions(options, authority)
   const storeOptions = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
   const runs = () => describeRunningRelease(authority.trustState, memory.value.running)
   const parts = {
@@ -120,6 +125,25 @@ export async function openComponents(
   return { identity, memory, authority, pool, store, gossip, participant, search }
 }
 
+/** Beside an app's own replication, only the cores of this channel and platform are served. */
+function sharedStoreOptions(
+  options: SubscribeOptions,
+  authority: Authority
+): Pick<StoreOptions, 'corestore' | 'ownCores'> {
+  const { store, swarm, channel = 'stable' } = options
+  if (store === undefined && swarm === undefined) return {}
+  const ownCores = (): readonly Bytes[] =>
+    admittedReleases(authority.trustState, channel)
+      .flatMap(({ body }) => selectArtifact(body.artifacts, platformOf(options)).artifact ?? [])
+      .flatMap(coresOf)
+      .map(({ key }) => key)
+  return { ownCores, ...(store !== undefined && { corestore: store }) }
+}
+
+export function platformOf({ platform }: SubscribeOptions): string {
+  return platform ?? `${process.platform}-${process.arch}`
+}
+
 /** Uses the app's hyperswarm, if it has one. An empty `bootstrap` leaves only the given peers. */
 async function networkSettings({ disk, log }: SubscriptionIo, options: SubscribeOptions) {
   const { folder, bootstrap, peers, host, port, swarm } = withInviteAddresses(options)
@@ -129,13 +153,19 @@ async function networkSettings({ disk, log }: SubscriptionIo, options: Subscribe
     port: port ?? null,
     host: host ?? null,
     peers: peers ?? [],
-    bootstrap:
-      bootstrap === undefined ? 'public' : hasNoDht ? 'none' : bootstrap.map(parseHostPort),
+    bootstrap: bootstrap === undefined ? 'public' : hasNoDht ? 'none' : bootstrap.map(toHostPort),
     rendezvous: false,
     ...(hasNoDht &&
       swarm === undefined && { passive: await openPeerCache(disk, log, `${folder}/peers`) }),
     ...(swarm === undefined ? {} : { swarm })
   } as const
+}
+
+/** Also accepts Hyperswarm's form of an address. Throws `USAGE`. */
+function toHostPort(node: NonNullable<SubscribeOptions['bootstrap']>[number]) {
+  if (typeof node === 'string') return parseHostPort(node)
+  if (typeof node?.host === 'string') return parseHostPort(`${node.host}:${node.port}`)
+  throw new OtaError('USAGE', 'each entry of "bootstrap" must be "HOST:PORT" or { host, port }')
 }
 
 /** Adds the invite's peers, and its DHT unless the app has chosen one. */

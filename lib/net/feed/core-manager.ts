@@ -16,6 +16,8 @@ interface CoreManagerOptions {
   readonly servesAll?: boolean
   /** A core that a peer asked for could not be opened. */
   readonly onServeError?: (error: unknown) => void
+  /** False for the cores of an app that shares the store. */
+  readonly isOwn?: (discoveryKey: Bytes) => boolean
 }
 
 /**
@@ -29,18 +31,33 @@ export class CoreManager {
   /** Cores opened here are not offered on existing connections. */
   readonly passiveStore: Corestore
   readonly #deletionGuard: DeletionGuard
+  readonly #isOwn: (discoveryKey: Bytes) => boolean
   /** Held while a core is opened, inspected, unloaded or replaced. */
   readonly #mutex = new KeyedMutex()
 
   constructor(
     store: Corestore,
-    { servesAll = true, onServeError = noop }: CoreManagerOptions = {}
+    { servesAll = true, onServeError = noop, isOwn = () => true }: CoreManagerOptions = {}
   ) {
     this.store = store
     this.passiveStore = store.session({ active: false })
     this.#deletionGuard = new DeletionGuard(store, { servesAll, onServeError })
     this.#deletionGuard.guard(this.passiveStore)
-    store.watch((core) => cleanUpAfter(store, core))
+    this.#isOwn = isOwn
+    this.watch((core) => cleanUpAfter(store, core))
+  }
+
+  /** Calls `fn` for each of Upswell's cores that is loaded, before it is open. */
+  watch(fn: (core: InnerCore) => void): void {
+    this.store.watch((core) => {
+      if (this.#isOwn(core.discoveryKey)) fn(core)
+    })
+  }
+
+  /** Attaches a core that a peer has asked for, if it is stored. Never rejects. */
+  async serve(muxer: object, discoveryKey: Bytes): Promise<void> {
+    // oxlint-disable-next-line no-underscore-dangle -- corestore's own name; see the contract tests
+    await this.passiveStore._attachMaybe(muxer, discoveryKey)
   }
 
   /** Opens a passive session. The caller must close it, unless `erase` or `replace` does. */
@@ -242,7 +259,10 @@ class DeletionGuard {
   readonly #attach: Corestore['_attachMaybe']
 
   /* oxlint-disable no-underscore-dangle -- corestore's own name; see the contract tests */
-  constructor(store: Corestore, { servesAll, onServeError }: Required<CoreManagerOptions>) {
+  constructor(
+    store: Corestore,
+    { servesAll, onServeError }: Required<Omit<CoreManagerOptions, 'isOwn'>>
+  ) {
     const attach = store._attachMaybe.bind(store)
     this.#attach = async (muxer, discoveryKey) => {
       const name = toHex(discoveryKey)

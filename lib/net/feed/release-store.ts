@@ -50,6 +50,8 @@ interface StreamPeer {
   readonly isData?: boolean
   /** Returns the peer's data connection, or null. Starts one if possible. */
   readonly data?: () => object | null
+  /** Calls `fn` if replication must end although the connection stays open. */
+  readonly onDetach?: (fn: () => void) => void
 }
 
 /** Unwraps a connection to its Noise stream, by which hypercore identifies it. */
@@ -60,6 +62,7 @@ function unwrapNoise(stream: object): object {
 
 interface ClosingStream {
   once(event: 'close' | 'error', fn: (error?: unknown) => void): unknown
+  off(event: 'close' | 'error', fn: (error?: unknown) => void): unknown
 }
 
 /** Null if the error is not the store's, or nothing is left to try. */
@@ -200,7 +203,7 @@ export class ReleaseStore extends Resource {
     this.#isDown = false
     this.#wasFull = false
     for (const stream of this.#streams) session.replicate(stream, this.#isData(stream))
-    await session.feedSet.openFeeds(this.#feedKeys)
+    await session.openFeeds(this.#feedKeys)
     this.#deps.log('store-opened-anew', { folder: this.#options.folder })
   }
 
@@ -261,18 +264,25 @@ export class ReleaseStore extends Resource {
   }
 
   /**
-   * Replicates over a connection until it closes. Idempotent per stream. `peer.isBehind` is read on
-   * each request to set its priority.
+   * Replicates over a connection until it closes or is detached. Idempotent per stream.
+   * `peer.isBehind` is read on each request to set its priority.
    */
   replicate(stream: object, peer?: StreamPeer): void {
-    if (this.#streams.has(stream) || this.closing !== null) return
     if (peer !== undefined) this.#peers.set(unwrapNoise(stream), peer)
+    if (this.#streams.has(stream) || this.closing !== null) return
     const session = this.#isDown ? null : this.#requireSession()
     this.#streams.add(stream)
     // Every swarm connection is a duplex with this event.
     const closing = stream as ClosingStream
-    closing.once('close', () => this.#streams.delete(stream))
-    closing.once('error', (error) => void this.#resetIfCorrupt(error))
+    const onError = (error: unknown): void => void this.#resetIfCorrupt(error)
+    const detach = (): void => {
+      closing.off('close', detach)
+      closing.off('error', onError)
+      if (this.#streams.delete(stream)) this.#session?.detach(stream)
+    }
+    closing.once('close', detach)
+    closing.once('error', onError)
+    peer?.onDetach?.(detach)
     session?.replicate(stream, this.#isData(stream))
   }
 
@@ -283,7 +293,7 @@ export class ReleaseStore extends Resource {
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
     await this.#reopening?.catch(noop)
     try {
-      if (!this.#isDown) await this.#requireSession().feedSet.openFeeds(keys)
+      if (!this.#isDown) await this.#requireSession().openFeeds(keys)
     } catch (error) {
       if (!this.#resetIfCorrupt(error)) throw error
     }

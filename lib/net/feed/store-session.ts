@@ -2,7 +2,7 @@ import Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import { errorCode, isOtaError } from '../../core/base/errors.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
-import type { Bytes } from '../../core/base/bytes.ts'
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
 import { inBackground, type Closable } from '../../core/base/resource.ts'
@@ -11,6 +11,7 @@ import { isHostFault } from './store-corruption.ts'
 import { translateStoreError } from './store-errors.ts'
 import { FeedSet, type FeedListeners } from './signer-feeds/feed-set.ts'
 import type { MirrorSet } from './mirror/mirror-set.ts'
+import { OwnCoreReplication } from './own-core-replication.ts'
 import type { SeedingPolicy } from './seeding-policy.ts'
 import { StaticCores } from './static-cores.ts'
 import { UploadThrottle } from './upload-throttle.ts'
@@ -52,6 +53,11 @@ export interface StoreOptions {
   readonly cipherOf?: CipherLookup
   /** A corestore shared with the embedding app. It is left open. */
   readonly corestore?: object
+  /**
+   * Required if an app shares the store or the connections. Returns the keys of the static cores
+   * that may be served. Nothing else but the feeds is then replicated.
+   */
+  readonly ownCores?: () => readonly Bytes[]
 }
 
 export interface StoreSessionDeps extends FeedListeners {
@@ -74,14 +80,24 @@ export class StoreSession {
   readonly feedSet: FeedSet
   readonly trees: StaticCores
   readonly #resources: readonly Closable[]
+  readonly #ownCores: StoreOptions['ownCores']
+  readonly #ownReplication: OwnCoreReplication | null
 
   private constructor(deps: StoreSessionDeps, options: StoreOptions, handle: CorestoreHandle) {
     const { clock, streams, isLast, onServeError } = deps
     const { disk, folder, mirrors, seed = 'full', stallMs = 60 * SECOND } = options
-    const cores = new CoreManager(handle.corestore, { servesAll: seed !== 'off', onServeError })
+    const own = new Map<string, Bytes>()
+    const cores = new CoreManager(handle.corestore, {
+      servesAll: seed !== 'off',
+      onServeError,
+      isOwn: (discoveryKey) => options.corestore === undefined || own.has(toHex(discoveryKey))
+    })
     this.cores = cores
+    this.#ownCores = options.ownCores
+    const isShared = (options.corestore ?? options.ownCores) !== undefined
+    this.#ownReplication = isShared ? new OwnCoreReplication(cores, own) : null
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
-    const throttle = new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast })
+    const throttle = new UploadThrottle(clock, cores, { bytesPerSecond, isLast })
     const shared = { ...deps, disk, cores }
     this.feedSet = new FeedSet({
       ...shared,
@@ -97,7 +113,12 @@ export class StoreSession {
     }
     const settings = { folder, mirrors, work, lgwinMax, cipherOf, stallMs, seeding }
     this.trees = new StaticCores({ ...shared, ...settings, journal: `${folder}/feeds/building` })
-    this.#resources = [this.trees.presence, this.feedSet, throttle, handle]
+    const parts = [this.trees.presence, this.feedSet, throttle]
+    // Closing an app's store is left to the app, so the sessions on it are closed one by one.
+    this.#resources =
+      this.#ownReplication === null
+        ? [...parts, handle]
+        : [this.#ownReplication, ...parts, cores.passiveStore, handle]
   }
 
   /** Throws the errors of `ReleaseStore.start`, leaving nothing open. */
@@ -115,8 +136,21 @@ export class StoreSession {
 
   /** Replicates over a connection. On a data connection, cores are opened only on demand. */
   replicate(stream: object, isData: boolean): void {
-    if (isData) this.cores.passiveStore.replicate(stream)
+    if (this.#ownReplication !== null) this.#ownReplication.add(stream, isData)
+    else if (isData) this.cores.passiveStore.replicate(stream)
     else this.cores.store.replicate(stream)
+  }
+
+  /** Forgets a connection that has closed, or ends replication on an app's connection. */
+  detach(stream: object): void {
+    this.#ownReplication?.remove(stream)
+  }
+
+  /** Replaces the feeds being read. It is called after every new statement, and so reads `ownCores`. */
+  async openFeeds(keys: readonly Bytes[]): Promise<void> {
+    this.#ownReplication?.include([...keys, ...(this.#ownCores?.() ?? [])])
+    await this.feedSet.openFeeds(keys)
+    this.#ownReplication?.offer(keys)
   }
 
   /** Closes every component, then throws the first failure, if any. */

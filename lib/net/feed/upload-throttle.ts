@@ -1,8 +1,8 @@
-import type Corestore from 'corestore'
 import type { BlockMessage, HypercorePeer, InnerCore } from 'hypercore'
 import type { Clock } from '../../core/base/ports.ts'
 import { KIB, SECOND } from '../../core/base/units.ts'
 import { inBackground } from '../../core/base/resource.ts'
+import type { CoreManager } from './core-manager.ts'
 
 const retryIntervalMs = 50
 /** Token bucket size: one block of the maximum size. */
@@ -52,13 +52,13 @@ export class UploadThrottle {
   #isServing = false
   #closed = false
 
-  constructor(clock: Clock, store: Corestore, options: UploadOptions) {
+  constructor(clock: Clock, cores: Pick<CoreManager, 'watch'>, options: UploadOptions) {
     this.#clock = clock
     this.#options = options
     this.#isLimited = Number.isFinite(options.bytesPerSecond)
     this.#tokens = this.#isLimited ? burstBytes : Infinity
     this.#refilledMs = clock.steadyMs()
-    store.watch((core) => this.#hookCore(core))
+    cores.watch((core) => this.#hookCore(core))
   }
 
   close(): void {
@@ -88,7 +88,8 @@ export class UploadThrottle {
     const cancel = peer.oncancel.bind(peer)
     const queue: QueuedRequest[] = []
     const onrequest = async (message: BlockMessage): Promise<void> => {
-      if (message.block === null || !isStatic(core)) return await serve(message)
+      // In a shared store, a core can stay in memory after the subscription has closed.
+      if (this.#closed || message.block === null || !isStatic(core)) return await serve(message)
       const sinceMs = this.#clock.steadyMs()
       const isLowPriority = this.#options.isLast(peer.stream)
       if (!isLowPriority) this.#lastPriorityRequestMs = sinceMs

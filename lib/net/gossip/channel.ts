@@ -3,7 +3,7 @@ import { alloc, concat, copy, fromText, type Bytes } from '../../core/base/bytes
 import { inBackground } from '../../core/base/resource.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
 
-const protocol = 'upswell/gossip/1'
+export const gossipProtocol = 'upswell/gossip/1'
 /** Queue length at which evidence frames are dropped. */
 const dropThreshold = 256
 /** Queue length at which logs and signers' messages are dropped, so that they never delay a rollout. */
@@ -79,7 +79,7 @@ export class GossipChannel {
     this.#mux = mux
     this.#events = events
     const channel = mux.createChannel({
-      protocol,
+      protocol: gossipProtocol,
       id: network,
       handshake: rawEncoding,
       onopen: (hello) => this.#guard(() => events.opened(hello)),
@@ -96,7 +96,7 @@ export class GossipChannel {
     )
   }
 
-  /** Creates the channel, at most once per connection. `sendHello` then opens it. */
+  /** Creates the channel, of which a connection has one at a time. `sendHello` then opens it. */
   static open(stream: object, network: Bytes, events: ChannelEvents): GossipChannel {
     return new GossipChannel(Protomux.from(stream), network, events)
   }

@@ -2,8 +2,8 @@ import type { Connection } from 'hyperswarm'
 import { compare, copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOtaError, attempt } from '../../core/base/errors.ts'
-import { frameBytesMax, peersOutMax, waitingPeersMax } from '../../core/base/limits.ts'
-import { HOUR, SECOND } from '../../core/base/units.ts'
+import { frameBytesMax, waitingPeersMax } from '../../core/base/limits.ts'
+import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import {
   decodeHello,
   encodeHello,
@@ -17,7 +17,7 @@ import {
   encodeExchange,
   exchangeMax
 } from '../../core/records/frames/connection.ts'
-import type { Random } from '../../core/base/ports.ts'
+import { ChannelOpener } from './channel-opener.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
 import { Peer } from './peer.ts'
@@ -29,6 +29,7 @@ import {
   originOf,
   pickPendingToDrop
 } from './admission/inbound-limits.ts'
+import { outboundLimit, pickPeerToRotate } from './admission/peer-rotation.ts'
 import { explainRefusal, type NoPeersCause } from './discovery/no-peers.ts'
 import { RedialDelays } from './admission/redial-delays.ts'
 import type { GossipContext } from './context.ts'
@@ -49,15 +50,14 @@ const retryAfterS = { member: 5, nonMember: 60 }
 const enoughPeers = 4
 const helloTimeoutMs = 10 * SECOND
 const proofTimeoutMs = 5 * SECOND
+/** An app's connection is not redialled after a refusal or a timeout, so its channel is reopened. */
+const rejoinMs = MINUTE
 const flushDelayMs = 200
 const expelDelayMs = SECOND
 /** Time for a burst of channels to be paired. */
 const backlogGraceMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
-
-/** With this many outbound peers, hyperswarm stops dialling lookup results. */
-const outboundLimit = peersOutMax - 4
 
 export interface ConnectionOptions {
   /** Range of supported protocol versions. */
@@ -83,6 +83,15 @@ export interface ConnectionEvents {
   stream(stream: Connection, peer: Peer): void
 }
 
+/** An open connection, which can carry one gossip channel after another. */
+interface Link {
+  readonly opener: ChannelOpener
+  /** The peer of the latest channel. */
+  peer: Peer | null
+  /** Stops watching the connection. */
+  readonly release: () => void
+}
+
 /** Manages the lifecycle of connections: admission, HELLO, membership proof and disconnection. */
 export class ConnectionManager {
   readonly #context: GossipContext
@@ -93,6 +102,9 @@ export class ConnectionManager {
   readonly #replicating = new Map<Connection, Peer>()
   /** Inbound peers that found no room unless they prove a membership, with their origins. */
   readonly #waiting = new Map<Peer, string>()
+  readonly #links = new Map<Connection, Link>()
+  /** Each function cancels a timer. */
+  readonly #deadlines = new Map<Peer, () => void>()
   readonly #bans: BanList
   readonly #redialDelays: RedialDelays
   #refusal: { readonly cause: NoPeersCause; readonly atMs: number } | null = null
@@ -140,32 +152,69 @@ export class ConnectionManager {
   close(): void {
     this.#closed = true
     this.#timers.close()
+    for (const peer of this.#deadlines.keys()) this.#cancelDeadline(peer)
     for (const peer of this.#waiting.keys()) peer.destroy()
     for (const { peer } of this.#peers.values()) {
-      peer.bye(BYE.leaving, 0, this.#options)
+      // Protomux holds back an app's messages while frames wait for a channel that has not opened.
+      if (peer.hello !== null || !this.#options.guest) peer.bye(BYE.leaving, 0, this.#options)
       peer.phase = 'closed'
-      if (this.#options.guest) peer.channel.close()
+      if (this.#options.guest) this.#detach(peer)
     }
+    for (const { release } of this.#links.values()) release()
   }
 
   /** Handles a new authenticated connection, from the swarm or over TCP. */
   accept(stream: Connection, { tcpHost }: { readonly tcpHost?: string } = {}): void {
-    const key = copy(stream.remotePublicKey)
-    stream.on('error', ({ message }) => this.#context.log('gossip-connection', { error: message }))
-    if (this.#closed || this.#bans.has(key)) return this.#hangUp(stream)
-    const isTcp = tcpHost !== undefined
-    const host = tcpHost ?? stream.rawStream?.remoteHost ?? ''
-    const port = isTcp ? 0 : (stream.rawStream?.remotePort ?? 0)
-    const name = toHex(key)
-    const existing = this.#peers.get(name)
-    if (existing !== undefined && keepsExisting(existing.peer, stream, isTcp)) {
-      // If the peer has lost that connection, this makes it fail now.
-      existing.stream.sendKeepAlive()
-      return stream.destroy()
-    }
-    existing?.peer.destroy()
-    this.#peers.delete(name)
+    const { clock, network, log } = this.#context
     const { guest } = this.#options
+    const onError = ({ message }: Error): void => log('gossip-connection', { error: message })
+    if (guest && (this.#closed || this.#links.has(stream))) return
+    stream.on('error', onError)
+    if (!guest && !this.#mayKeep(stream, tcpHost !== undefined)) return stream.destroy()
+    const opener = new ChannelOpener(clock, stream, network, () => this.#begin(stream, tcpHost))
+    const link: Link = {
+      opener,
+      peer: null,
+      release: () => {
+        opener.close()
+        this.#links.delete(stream)
+        if (!guest) return
+        stream.off('error', onError)
+        stream.off('close', onClose)
+      }
+    }
+    const onClose = (): void => {
+      link.release()
+      this.#replicating.delete(stream)
+      if (link.peer !== null) this.#remove(link.peer)
+    }
+    this.#links.set(stream, link)
+    stream.on('close', onClose)
+    // On an app's connection the unpaired channels are the app's.
+    if (!guest) stream.on('data', () => link.peer && this.#checkBacklog(link.peer))
+    opener.open()
+  }
+
+  #mayKeep(stream: Connection, isTcp: boolean): boolean {
+    if (this.#closed || this.#bans.has(stream.remotePublicKey)) return false
+    const existing = this.#peers.get(toHex(stream.remotePublicKey))
+    if (existing === undefined || !keepsExisting(existing.peer, stream, isTcp)) return true
+    // If the peer has lost that connection, this makes it fail now.
+    existing.stream.sendKeepAlive()
+    return false
+  }
+
+  /** Begins gossip on a connection, for the first time or again. */
+  #begin(stream: Connection, tcpHost: string | undefined): void {
+    const { guest } = this.#options
+    const key = copy(stream.remotePublicKey)
+    const link = this.#links.get(stream)
+    if (link === undefined || (!guest && link.peer?.phase === 'closed')) return
+    if (this.#bans.has(key)) return link.opener.openAfter(rejoinMs)
+    if (link.peer !== null) this.#remove(link.peer)
+    const name = toHex(key)
+    this.#peers.get(name)?.peer.destroy()
+    this.#peers.delete(name)
     const channel = GossipChannel.open(stream, this.#context.network, {
       opened: (hello) => this.#onHello(stream, peer, hello),
       frame: (number, bytes) => this.#onFrame(stream, peer, number, bytes),
@@ -173,23 +222,26 @@ export class ConnectionManager {
         this.#context.traffic.framesOut += 1
         this.#context.traffic.bytesOut += bytes
       },
-      closed: () => (guest ? this.#detach(peer) : this.#onChannelEnd(peer)),
+      closed: () => {
+        if (!guest) return this.#onChannelEnd(peer)
+        this.#remove(peer)
+        link.opener.openAfter(Math.max(rejoinMs, this.redialDelayMs(key)))
+      },
       broken: (reason) => this.#abort(peer, reason)
     })
+    const isTcp = tcpHost !== undefined
+    const host = tcpHost ?? stream.rawStream?.remoteHost ?? ''
+    const port = isTcp ? 0 : (stream.rawStream?.remotePort ?? 0)
     const { isInitiator: outbound, handshakeHash } = stream
     const peer = new Peer(
       { key, outbound, host, port, isTcp, handshakeHash: copy(handshakeHash) },
       channel,
       () => (guest ? this.#detach(peer) : stream.destroy())
     )
+    link.peer = peer
     const isAdmitted = outbound || this.#hasRoomForNonMember(peer)
     if (isAdmitted) this.#admit(stream, peer)
     else this.#wait(peer)
-    stream.on('close', () => {
-      this.#replicating.delete(stream)
-      this.#remove(peer)
-    })
-    stream.on('data', () => this.#checkBacklog(peer))
     channel.sendHello(encodeHello(this.#helloFor(peer)))
     const isOpenToAll = !guest && this.#context.authority.access() === 'any'
     if (isAdmitted && isOpenToAll) this.#replicate(stream, peer)
@@ -266,12 +318,14 @@ export class ConnectionManager {
 
   #replicate(stream: Connection, peer: Peer): void {
     this.#replicating.set(stream, peer)
+    peer.detachListeners.push(() => this.#replicating.delete(stream))
     this.#events.stream(stream, peer)
   }
 
-  /** Ends even an app's connection, since replication cannot be detached from a stream. */
+  /** Ends replication at once, which a daemon can do only by ending the connection. */
   #expel(stream: Connection, peer: Peer): void {
     this.#context.log('gossip-cut', { peer: peer.label, why: 'not a member' })
+    if (this.#options.guest) return this.#disconnect(peer, BYE.members, HOUR / SECOND, expelDelayMs)
     this.#replicating.delete(stream)
     peer.bye(BYE.members, HOUR / SECOND, this.#options)
     // What is already written is delivered, and nothing after it.
@@ -279,11 +333,6 @@ export class ConnectionManager {
     this.#onChannelEnd(peer)
     peer.phase = 'closed'
     this.#timers.after(expelDelayMs, () => stream.destroy())
-  }
-
-  /** Closes the connection unless it belongs to an app. */
-  #hangUp(stream: Connection): void {
-    if (!this.#options.guest) stream.destroy()
   }
 
   /** Ends gossip on an app's connection and leaves the connection open. */
@@ -295,7 +344,7 @@ export class ConnectionManager {
   #remove(peer: Peer): void {
     this.#onChannelEnd(peer)
     peer.phase = 'closed'
-    this.#timers.cancel(deadlineName(peer))
+    this.#cancelDeadline(peer)
     this.#waiting.delete(peer)
     const name = toHex(peer.key)
     if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
@@ -340,10 +389,16 @@ export class ConnectionManager {
   /** Calls `fn` unless the peer has left its current phase by then. A peer has one deadline. */
   #setDeadline(peer: Peer, delayMs: number, fn: () => void): void {
     const { phase } = peer
-    this.#timers.cancel(deadlineName(peer))
-    this.#timers.once(deadlineName(peer), delayMs, () => {
+    this.#cancelDeadline(peer)
+    const cancel = this.#context.clock.after(delayMs, () => {
       if (peer.phase === phase) fn()
     })
+    this.#deadlines.set(peer, cancel)
+  }
+
+  #cancelDeadline(peer: Peer): void {
+    this.#deadlines.get(peer)?.()
+    this.#deadlines.delete(peer)
   }
 
   /** Suggests other peers, reports that this node is full, and disconnects. */
@@ -456,6 +511,7 @@ export class ConnectionManager {
 
   /** Marks the channel as ended. The connection may still be open. */
   #onChannelEnd(peer: Peer): void {
+    if (this.#options.guest) for (const listener of peer.detachListeners.splice(0)) listener()
     if (peer.phase === 'closed' || peer.phase === 'apart') return
     const wasReady = peer.ready
     peer.phase = 'apart'
@@ -498,33 +554,4 @@ function keepsExisting(existing: Peer, stream: Connection, isTcp: boolean): bool
   if (!isTcp) return true
   const hasLowerKey = compare(stream.publicKey, existing.key) < 0
   return existing.outbound !== stream.isInitiator && existing.outbound === hasLowerKey
-}
-
-function deadlineName({ linkKey }: Peer): string {
-  return `deadline ${toHex(linkKey)}`
-}
-
-interface Candidate {
-  readonly outbound: boolean
-  readonly ready: boolean
-  readonly member: unknown
-}
-
-/**
- * Picks an outbound peer to disconnect, or null. Without rotation, an attacker who floods the topic
- * once could keep all outbound connections forever, so one is dropped each hour (`isDue`). If
- * this node is a member (`hasSlot`), each call drops a non-member until at least half of the
- * outbound peers are members.
- */
-export function pickPeerToRotate<P extends Candidate>(
-  random: Random,
-  peers: readonly P[],
-  { isDue, hasSlot }: { readonly isDue: boolean; readonly hasSlot: boolean }
-): P | null {
-  const dialled = peers.filter(({ outbound, ready }) => outbound && ready)
-  if (dialled.length < outboundLimit) return null
-  const nonMembers = dialled.filter(({ member }) => member === null)
-  const hasTooFewMembers = hasSlot && 2 * nonMembers.length > dialled.length
-  const [selected] = sampleItems(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
-  return selected ?? null
 }

@@ -87,6 +87,8 @@ interface StreamInfo {
   readonly isData: boolean
   /** Returns the peer's data connection, or null. Starts one if possible. */
   data(): object | null
+  /** Calls `fn` if replication must end although the connection stays open. */
+  onDetach(fn: () => void): void
 }
 
 type StreamListener = (stream: object, info: StreamInfo) => void
@@ -513,7 +515,8 @@ export class GossipNetwork extends Resource {
         return peer.isBehind
       },
       isData,
-      data: () => (isData ? null : this.#handlers.data.getOrDial(peer))
+      data: () => (isData ? null : this.#handlers.data.getOrDial(peer)),
+      onDetach: (fn) => void peer.detachListeners.push(fn)
     }
   }
 

@@ -79,6 +79,8 @@ export class Peer {
   isChosen = false
   /** Whether our certificate has been sent to the peer. */
   proofSent = false
+  /** Called when gossip ends on an app's connection, which stays open. */
+  readonly detachListeners: (() => void)[] = []
   readonly #disconnect: () => void
   readonly #shortIdCache = new Map<
     string,

@@ -69,6 +69,9 @@ declare module 'hypercore' {
     readonly destroyed: boolean
     /** Also true after the peer has refused or closed the channel. */
     attached(muxer: object): boolean
+    /** Whether a session is active, or was in the last seconds. */
+    readonly downloading: boolean
+    attachTo(muxer: object): void
     detachFrom(muxer: object): void
     /** Opens a channel unless there is one. */
     _makePeer(muxer: object): void

@@ -1,6 +1,6 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Connection } from 'hyperswarm'
-import { copy, type Bytes } from '../../../core/base/bytes.ts'
+import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
@@ -15,6 +15,8 @@ export class SharedSwarm implements SwarmAdapter {
   readonly #swarm: Hyperswarm
   readonly #onConnection: (stream: Connection) => void
   readonly #topics: JoinedTopics
+  /** The keys that Upswell has asked the swarm to dial. Those of the app are left alone. */
+  readonly #dialled = new Map<string, Bytes>()
   #subscriptions: readonly TopicSubscription[]
   #isClosed = false
 
@@ -71,11 +73,14 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   dial(key: Bytes): void {
+    if ([...(this.#swarm.explicitPeers ?? [])].some(({ publicKey }) => equal(publicKey, key)))
+      return
+    this.#dialled.set(toHex(key), key)
     this.#swarm.joinPeer(key)
   }
 
   dialAddress({ key }: StaticPeer): void {
-    this.#swarm.joinPeer(key)
+    this.dial(key)
   }
 
   /** An app's swarm dials by key alone. */
@@ -88,7 +93,7 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   forget(key: Bytes): void {
-    this.#swarm.leavePeer(key)
+    if (this.#dialled.delete(toHex(key))) this.#swarm.leavePeer(key)
   }
 
   /** The address is managed by the app. */
@@ -99,6 +104,7 @@ export class SharedSwarm implements SwarmAdapter {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#swarm.off('connection', this.#onConnection)
+    for (const key of this.#dialled.values()) this.forget(key)
     await this.#topics.leave()
   }
 }

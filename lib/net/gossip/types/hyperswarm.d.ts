@@ -13,6 +13,7 @@ declare module 'hyperswarm' {
     readonly destroyed: boolean
     on(event: 'close' | 'data', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void
+    off(event: 'close' | 'error', fn: (error: Error) => void): void
     readonly rawBytesRead: number
     sendKeepAlive(): void
     end(): void
@@ -45,6 +46,8 @@ declare module 'hyperswarm' {
     })
     readonly keyPair: SwarmKeyPair
     readonly connections: Iterable<Connection>
+    /** The peers passed to `joinPeer`. */
+    readonly explicitPeers?: Iterable<PeerInfo>
     /** The number of dials under way. */
     readonly connecting: number
     readonly destroyed: boolean

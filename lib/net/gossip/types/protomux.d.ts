@@ -23,12 +23,20 @@ declare module 'protomux' {
     open(handshake?: Uint8Array): void
     close(): void
   }
+  /** Without an id, `pair` handles the ids that have no handler of their own. */
+  interface ChannelName {
+    readonly protocol: string
+    readonly id?: Uint8Array
+  }
   export default class Protomux {
     static from(stream: object): Protomux
     /** Number of unpaired remote channels. Internal API, covered by a contract test. */
     readonly _remoteBacklog: number
     /** Calls `notify` when the peer opens a channel, which stays unpaired until that resolves. */
-    pair(options: { readonly protocol: string }, notify: () => Promise<void>): void
+    pair(name: ChannelName, notify: () => Promise<void> | void): void
+    unpair(name: ChannelName): void
+    /** Whether this end has opened such a channel and not closed it. */
+    opened(name: ChannelName): boolean
     /** Until `uncork`, messages are collected and then written as one. */
     cork(): void
     uncork(): void

@@ -29,6 +29,7 @@ declare module '@hyperswarm/secret-stream' {
     end(): void
     on(event: 'close' | 'data', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void
+    off(event: 'close' | 'error', fn: (error: Error) => void): void
     destroy(): void
   }
 }
