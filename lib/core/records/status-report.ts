@@ -28,6 +28,7 @@ const checksTag = 175
 const responsibilityTag = 170
 const groupTag = 172
 const runningProcessesTag = 180
+const recordsErrorsTag = 191
 const runningProcessesMax = 32
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
@@ -117,6 +118,8 @@ const reason = struct({
 export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
   /** Whether it answers its signers' requests for its failures. */
   readonly sharesFailures?: boolean
+  /** Whether a program that embeds the library records `errors`. Older libraries omit it. */
+  readonly recordsErrors?: boolean
   /** Whether no other member is among its peers. Older nodes omit it. */
   readonly isAlone?: boolean
   /** Whether this is its last report before an orderly stop. Older nodes and libraries omit it. */
@@ -287,6 +290,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.isAlone === true) flags.push({ tag: isAloneTag, bytes: alloc(0) })
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
+  if (value.recordsErrors !== undefined)
+    flags.push({ tag: recordsErrorsTag, bytes: Uint8Array.of(value.recordsErrors ? 1 : 0) })
   if (value.hasStopped !== undefined)
     flags.push({ tag: hasStoppedTag, bytes: Uint8Array.of(value.hasStopped ? 1 : 0) })
   if (value.clockMs !== undefined)
@@ -348,6 +353,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const responsibility = read(responsibilityTag, u8)
   const group = read(groupTag, nodeGroup)
   const stopped = extensions.find(({ tag }) => tag === hasStoppedTag)
+  const recordsErrors = read(recordsErrorsTag, u8)
   const clockMs = read(clockTag, uint)
   const processes = read(processesTag, sharedProcesses)
   const listenedMs = read(listenedTag, uint)
@@ -368,6 +374,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
     ...(faults && { faults }),
     ...(applied && { variables: applied }),
     ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
+    ...(recordsErrors !== null && { recordsErrors: recordsErrors === 1 }),
     ...(isSharing && { sharesFailures: true }),
     ...(extensions.some(({ tag }) => tag === isAloneTag) && { isAlone: true }),
     ...(invite && { hasInvite: invite.bytes[0] === 1 })

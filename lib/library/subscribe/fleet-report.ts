@@ -1,40 +1,98 @@
 import { VERSION } from '../../core/base/package-version.ts'
-import { equal } from '../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import type { Random } from '../../core/base/ports.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
+import { sealToSigners } from '../../core/trust/private/signer-box.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
 import type { Components } from './components.ts'
-import type { SubscribeOptions } from './subscribe-types.ts'
+import type { FailureNote } from './failure-notes.ts'
+import type { FailureCause, SubscribeOptions } from './subscribe-types.ts'
 
 type Decided = { readonly input: DecideInput; readonly decision: Decision }
-type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus'>
+type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus' | 'shareFailures'>
 
-/** Gossips a subscription's status, from its first decision on. */
+const causeTexts: Readonly<Record<FailureCause, string>> = {
+  crash: 'the program crashed',
+  health: 'the program was unhealthy',
+  migration: 'the program could not migrate its data'
+}
+
+/** Gossips a subscription's status and serves its failures, from its first decision on. */
 export class SubscriptionStatus {
+  readonly #random: Random
   readonly #identity: Pick<StatusReport, 'name' | 'labels'> | null
+  readonly #shareFailures: boolean | undefined
+  readonly #recordsErrors: () => boolean
   #latest: Decided | null = null
 
-  constructor({ name = '', labels = {}, shareStatus = true }: StatusOptions) {
+  constructor(random: Random, options: StatusOptions, recordsErrors: () => boolean) {
+    const { name = '', labels = {}, shareStatus = true, shareFailures } = options
     const texts = typeof labels === 'object' && labels !== null ? Object.values(labels) : [null]
     if ([name, ...texts].some((text) => typeof text !== 'string')) {
       throw new OtaError('USAGE', '`name` must be a string, and `labels` an object of strings')
     }
+    if (shareFailures !== undefined && typeof shareFailures !== 'boolean') {
+      throw new OtaError('USAGE', 'the option "shareFailures" must be true or false')
+    }
     const list = Object.entries(labels).map(([key, value]) => ({ name: key, value }))
+    this.#random = random
     this.#identity = shareStatus ? { name, labels: list } : null
+    this.#shareFailures = shareFailures
+    this.#recordsErrors = recordsErrors
   }
 
-  update({ gossip, identity: { pair } }: Components, input: DecideInput, decision: Decision): void {
-    const identity = this.#identity
-    if (identity === null) return
+  update(components: Components, input: DecideInput, decision: Decision): void {
+    const { gossip, authority, identity } = components
+    const shown = this.#identity
+    if (shown === null) return
     const isFirst = this.#latest === null
     const first = (this.#latest = { input, decision })
     if (!isFirst) return gossip.status.refresh()
+    const { pair } = identity
+    gossip.failures.serve({ pair, read: async () => this.#sealedFailures(components) })
     gossip.names.report({
       pair,
-      read: () => ({ ...identity, ...buildReport(this.#latest ?? first) })
+      read: () => ({
+        ...shown,
+        ...buildReport(this.#latest ?? first),
+        recordsErrors: this.#recordsErrors(),
+        sharesFailures: this.#sharesFailures(authority.trustState.trust?.body)
+      })
     })
+  }
+
+  #sharesFailures(trust: Trust | undefined): trust is Trust {
+    return trust !== undefined && (this.#shareFailures ?? isPrivate(trust))
+  }
+
+  #sealedFailures({ authority, identity, memory }: Components): Bytes | null {
+    const trust = authority.trustState.trust?.body
+    if (!this.#sharesFailures(trust)) return null
+    const failures = (memory.value.notes ?? []).map(toReported).toReversed()
+    const report = encodeFailureReport({ node: identity.pair.key, failures })
+    return sealToSigners(trust, report, this.#random)
+  }
+}
+
+/** The first line of a message is its summary. The rest, such as a stack, is shown as output. */
+function toReported({ release, cause, atMs, message = '' }: FailureNote): ReportedFailure {
+  const [summary = '', ...rest] = message.split('\n')
+  return {
+    release: fromZ32(release),
+    atMs,
+    source: 'app',
+    message: summary === '' ? causeTexts[cause] : `${causeTexts[cause]}: ${summary}`,
+    probe: null,
+    fault: null,
+    routes: [],
+    output: rest.join('\n')
   }
 }
 

@@ -12,6 +12,7 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
   name: null,
   labels: null,
   shareStatus: null,
+  shareFailures: null,
   runValidation: null,
   ignoreActivate: null,
   eras: null,

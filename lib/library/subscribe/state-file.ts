@@ -5,6 +5,7 @@ import { SerialQueue } from '../../core/base/queue.ts'
 import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
 import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
+import type { FailureNote } from './failure-notes.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import type { Receipts } from './report-receipts.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -36,7 +37,9 @@ export interface SubscriptionState {
   readonly rollout: RolloutMemory
   /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
   readonly kept: readonly PersistedRecord[]
-  /** The id of the last failure taken from the updater's state, so that none counts twice. */
+  /** The latest failures, for the signers. */
+  readonly notes?: readonly FailureNote[] | undefined
+  /** The id of the last failure taken from the updater or the analysis, so that none counts twice. */
   readonly lastFailure?: string | undefined
   readonly receipts?: Receipts | undefined
 }
@@ -58,6 +61,13 @@ const evidence = json.converted<[Bytes, number], PersistedRecord>(
   ({ wire, receivedMs }) => [wire, receivedMs]
 )
 
+const noteFormat = json.object<FailureNote>({
+  release: ['release', json.id],
+  cause: ['cause', json.oneOf('crash', 'health', 'migration')],
+  atMs: ['atMs', json.number],
+  message: ['message', json.optional(json.string)]
+})
+
 const fileFormat = json.object<SubscriptionState>(
   {
     running: ['running', json.nullable(json.id)],
@@ -68,6 +78,7 @@ const fileFormat = json.object<SubscriptionState>(
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
     rollout: ['rollout', rolloutMemoryFormat],
     kept: ['kept', json.withDefault(json.array(evidence), [])],
+    notes: ['notes', json.optional(json.array(noteFormat))],
     lastFailure: ['lastFailure', json.optional(json.string)],
     receipts: ['receipts', json.optional(json.record(json.number))]
   },

@@ -51,7 +51,10 @@ interface ProgressEvent {
   readonly msLeft: number | null
 }
 
-/** The release must not be started: the fleet halted it or a quorum aborted it. */
+/**
+ * The release must not be started: the fleet halted it or a quorum aborted it. Also emitted if it
+ * made the app's own metrics worse, in which case a second `turn` may follow, to rule out an outage.
+ */
 interface HaltedEvent {
   readonly tag: 'halted'
   readonly release: ReleaseInfo
@@ -229,9 +232,15 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   /**
    * Reports that a release failed. It gets no further `turn`, except for the single retry in a
    * small fleet. If it was running, the app is assumed to be back on the previous release. A
-   * member's failure is published, and enough failures halt the rollout.
+   * member's failure is published, and enough failures halt the rollout. The signers can read
+   * `message` if failures are shared; see `shareFailures`.
    */
-  failed(release: string, cause: FailureCause): void
+  failed(release: string, cause: FailureCause, message?: string | Error): void
+  /**
+   * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
+   * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
+   */
+  metric(name: string, value: number): void
   /**
    * Disconnects until `resume`, for example while a device sleeps. With the `swarm` option, only
    * leaves the topic and keeps the app's connections open.
@@ -282,6 +291,11 @@ export interface SubscribeOptions {
   readonly labels?: Readonly<Record<string, string>>
   /** False stops this program from gossiping its status. */
   readonly shareStatus?: boolean
+  /**
+   * Whether the signers may read this program's failure messages, which are encrypted for them.
+   * Default: only in a private network, unless `shareStatus` is false.
+   */
+  readonly shareFailures?: boolean
   /** False skips the validation command of data releases. */
   readonly runValidation?: boolean
   /**
@@ -291,16 +305,17 @@ export interface SubscribeOptions {
   readonly ignoreActivate?: boolean
   /** Names of the eras that this program supports. */
   readonly eras?: readonly string[]
-  /** An existing corestore. Default: a new one in `folder`. */
+  /** An existing corestore, of which Upswell replicates only its own cores. Default: a new one in `folder`. */
   readonly store?: OwnStore
   /**
-   * An existing hyperswarm. The app then manages `peers`, `bootstrap`, `host` and `port` itself.
+   * An existing hyperswarm. The app then manages `peers`, `bootstrap`, `host` and `port` itself,
+   * and its own protocol must use Protomux.
    */
   readonly swarm?: OwnSwarm
   /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
-  /** `HOST:PORT` of DHT bootstrap nodes to replace the public ones. Empty: use only `peers`. */
-  readonly bootstrap?: readonly string[]
+  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty: use only `peers`. */
+  readonly bootstrap?: readonly (string | { readonly host: string; readonly port: number })[]
   /** Address to bind; on a loopback address nothing leaves the machine. Default: all. */
   readonly host?: string
   /** UDP port. Default: any. */

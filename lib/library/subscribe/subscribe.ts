@@ -3,8 +3,9 @@ import { inBackground } from '../../core/base/resource.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { EventStream } from './event-stream.ts'
-import { SubscriptionNode } from './subscription-node.ts'
-import { createIo } from './components.ts'
+import { failureMessage } from './failure-notes.ts'
+import { SubscriptionMetrics } from './metrics/subscription-metrics.ts'
+import { createIo, type SubscriptionIo } from './components.ts'
 import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
 import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
 
@@ -13,20 +14,25 @@ import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
  * and the first iteration. Throws `USAGE` for an invalid join string.
  */
 export function subscribe(options: SubscribeOptions): Subscription {
+  return openSubscription(createIo(options), options)
+}
+
+/** `subscribe` with injected I/O. */
+export function openSubscription(io: SubscriptionIo, options: SubscribeOptions): Subscription {
   const network = toZ32(parseJoin(options.network).network)
   if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
   // Programs share one object with `check`, and a subscription waits without limit anyway.
   warnOfUnknownOptions(options, [...subscribeOptionNames, 'timeoutMs'])
-  const platform = options.platform ?? `${process.platform}-${process.arch}`
   const events = new EventStream()
-  const node = new SubscriptionNode(createIo(options), options, { platform, events })
+  const metrics = new SubscriptionMetrics(io, options, events)
+  const { node } = metrics
   const opened = node.ready()
   opened.catch((error: unknown) => events.end(error))
   const closing = new AbortController()
   const close = async (): Promise<void> => {
     closing.abort()
     events.end()
-    await node.close()
+    await metrics.close()
   }
   const onAbort = (): void => void close().catch(inBackground)
   if (options.signal?.aborted === true) onAbort()
@@ -46,7 +52,7 @@ export function subscribe(options: SubscribeOptions): Subscription {
         await node.fetch(release, folder, { reuse: reuse ?? [], signal })
       } catch (error) {
         if (isOtaError(error, 'HEALTH_FAILED') && !closing.signal.aborted)
-          node.failed(release, 'health')
+          node.failed(release, 'health', failureMessage(error))
         throw error
       }
     },
@@ -55,7 +61,8 @@ export function subscribe(options: SubscribeOptions): Subscription {
     eras: () => node.eras(),
     count: (counter, value) => node.count(counter, value),
     vote: (release, choice, reason = '') => node.vote(release, choice, reason),
-    failed: (release, cause) => node.failed(release, cause),
+    failed: (release, cause, message) => node.failed(release, cause, failureMessage(message)),
+    metric: (name, value) => metrics.add(name, value),
     suspend: () => node.setSuspended(true),
     resume: () => node.setSuspended(false),
     close,

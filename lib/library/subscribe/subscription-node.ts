@@ -6,7 +6,8 @@ import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
 import { BoundedClock, clockErrorMs } from '../../net/replica/bounded-clock.ts'
@@ -43,6 +44,7 @@ import type {
   ReleaseInfo,
   SubscribeOptions
 } from './subscribe-types.ts'
+import { withNote } from './failure-notes.ts'
 import { validateData } from './validate-data.ts'
 import type { SubscriptionState, SubscriptionStateFile } from './state-file.ts'
 import { type Own, connectReplica } from '../../net/replica/replication.ts'
@@ -62,7 +64,8 @@ const maxFailedReleases = 8
  */
 export class SubscriptionNode extends Resource {
   readonly #io: SubscriptionIo & { readonly clock: BoundedClock }
-  #nowMs = (): number => this.#io.clock.wallMs()
+  /** The time of its decisions, which ignores a wrong clock. */
+  nowMs = (): number => this.#io.clock.wallMs()
   readonly #options: SubscribeOptions
   readonly #platform: string
   readonly #events: EventStream
@@ -90,7 +93,11 @@ export class SubscriptionNode extends Resource {
     this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
     this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
     this.#peerEvents = new PeerEvents(deps.events)
-    this.#status = new SubscriptionStatus(options)
+    this.#status = new SubscriptionStatus(
+      io.random,
+      options,
+      () => deps.driver?.recordsErrors === true
+    )
     this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
     this.#fetcher = new TreeFetcher(io.disk)
     this.#driver = deps.driver
@@ -103,9 +110,10 @@ export class SubscriptionNode extends Resource {
 
   protected override async start(): Promise<void> {
     const own: Own = (child) => this.own(child)
+    await this.#driver?.open?.()
     this.#components = await openComponents(this.#io, this.#options, own)
     const { authority, memory } = this.#components
-    this.#nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
+    this.nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
     this.own(this.#timer)
     const hooks = {
       onChange: () => this.#scheduleReconcile(debounceMs),
@@ -142,7 +150,7 @@ export class SubscriptionNode extends Resource {
   /** Returns false if it repeats the current vote. Throws as `draftVote`. */
   async vote(release: string, choice: VoteChoice, reason: string): Promise<boolean> {
     const { participant } = this.components
-    return await participant.vote({ release: fromZ32(release), choice, reason }, this.#nowMs())
+    return await participant.vote({ release: fromZ32(release), choice, reason }, this.nowMs())
   }
 
   runs(): string | null {
@@ -166,7 +174,7 @@ export class SubscriptionNode extends Resource {
 
   freshness(): Freshness {
     if (this.#components === null) return { state: 'none', ageMs: null, withheld: false }
-    return currentFreshness(this.#components.pool, this.#nowMs())
+    return currentFreshness(this.#components.pool, this.nowMs())
   }
 
   /** Records the running release. Throws `USAGE` for an invalid id. */
@@ -181,11 +189,13 @@ export class SubscriptionNode extends Resource {
   }
 
   /** Records that a release failed. Throws `USAGE` for an invalid id. */
-  failed(release: string, cause: FailureCause): void {
+  failed(release: string, cause: FailureCause, message?: string): void {
     const { memory } = this.components
     const id = fromZ32(release)
     const context = this.#trialContext(release)
-    memory.set(afterFailed(memory.value, { release, cause }, context))
+    const note = { release, cause, atMs: Math.round(context.nowMs), message }
+    const notes = withNote(memory.value.notes ?? [], note)
+    memory.set({ ...afterFailed(memory.value, { release, cause }, context), notes })
     this.#decisionEvents.resetTurn(id)
     this.#scheduleReconcile(0)
   }
@@ -193,7 +203,11 @@ export class SubscriptionNode extends Resource {
   #trialContext(release: string | null): TrialContext {
     const { trustState } = this.components.authority
     const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
-    return { nowMs: this.#nowMs(), resume }
+    const [next, current] = [release, this.runs()].map((id) =>
+      id === null ? null : findHeldRelease(trustState, fromZ32(id))
+    )
+    const isNewer = next != null && current != null && compareOrder(next.body, current.body) > 0
+    return { nowMs: this.nowMs(), resume, isNewer }
   }
 
   async fetch(
@@ -254,7 +268,7 @@ export class SubscriptionNode extends Resource {
 
   /** Decides now, publishes the resulting evidence and emits events. */
   reconcile(): Reconciled {
-    const nowMs = this.#nowMs()
+    const nowMs = this.nowMs()
     const { authority, memory, pool, gossip, participant, search } = this.components
     const { trustState } = authority
     const clockSkewMs = gossip.clockSkewMs()
@@ -354,7 +368,10 @@ export interface SubscriptionNodeDeps {
 }
 
 /** A caller that times the node's decisions itself. */
-interface SubscriptionDriver {
+export interface SubscriptionDriver {
+  /** Called before the node opens. */
+  open?(): Promise<void>
+  readonly recordsErrors: boolean
   /** Whether fetched releases are prepared for seeding. */
   readonly seeds: boolean
   /** The driver should call `reconcile` soon. */
@@ -472,6 +489,8 @@ interface TrialContext {
   readonly nowMs: number
   /** The rollout's resume number. */
   readonly resume: number
+  /** The release is newer than the running one, so that a return to it is a second try. */
+  readonly isNewer?: boolean
 }
 
 type Change = Partial<SubscriptionState>
@@ -486,7 +505,7 @@ export function afterRunning(
   const base = { running: release, previous: running ?? previous }
   if (release === null) return base
   // A rollback clears the trial, unless it records a failure.
-  if (running === null || release === previous) {
+  if (running === null || (release === previous && context.isNewer !== true)) {
     return { ...base, trial: trial?.state === 'failed' ? trial : null }
   }
   const tries = trial?.release === release ? trial.tries : 0

@@ -2,6 +2,7 @@
 export { isOtaError, OtaError } from '../../core/base/errors.ts'
 export { check, openUpdater } from './open.ts'
 export { userFolder } from './user-folder.ts'
+export type { FailureCause, ReleaseInfo } from '../subscribe/subscribe-types.ts'
 export type {
   CheckOptions,
   CheckResult,

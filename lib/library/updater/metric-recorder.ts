@@ -1,25 +1,14 @@
-import { OtaError } from '../../core/base/errors.ts'
 import { toText } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
-import type { MetricTotals } from '../../core/records/measurement.ts'
-import { Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
-import { isMetricName, scaleReading } from '../../core/rollout/plan/metric-reading.ts'
+import {
+  defaultWindowMs,
+  OpenWindow,
+  type MetricWindow,
+  type Readings
+} from '../subscribe/metrics/window.ts'
 import type { UpdaterIo } from './io.ts'
 import type { VersionStore } from './version-store.ts'
-
-interface Readings extends MetricTotals {
-  readonly name: string
-  readonly cells: readonly [number, number][]
-}
-
-/** What one instance measured in a few seconds, or in one short run. */
-export interface MetricWindow {
-  /** Null for the bundled version. */
-  readonly release: string | null
-  readonly atMs: number
-  readonly readings: readonly Readings[]
-}
 
 /** Windows that the online instance has yet to analyse, and the length it wants them to have. */
 interface Spool {
@@ -27,12 +16,11 @@ interface Spool {
   readonly windows: readonly MetricWindow[]
 }
 
-export const spoolFile = 'metrics.json'
-export const emptySpool: Spool = { windowMs: 10 * SECOND, windows: [] }
+const spoolFile = 'metrics.json'
+const emptySpool: Spool = { windowMs: defaultWindowMs, windows: [] }
 /** One window per line, from processes that exited without `close`. */
 const exitFile = 'metrics.log'
 const windowsMax = 256
-const namesMax = 64
 
 const readingsFormat = json.object<Readings>({
   name: ['name', json.string],
@@ -46,10 +34,20 @@ const windowFormat = json.object<MetricWindow>({
   atMs: ['atMs', json.number],
   readings: ['readings', json.array(readingsFormat)]
 })
-export const spoolFormat = json.object<Spool>(
+const spoolFormat = json.object<Spool>(
   { windowMs: ['windowMs', json.count], windows: ['windows', json.array(windowFormat)] },
   { v: 1 }
 )
+
+/** The windows that running instances have ended since `clearSpool` was last called. */
+export async function spooledWindows(store: VersionStore): Promise<readonly MetricWindow[]> {
+  return (await store.readFile(spoolFile, spoolFormat))?.windows ?? []
+}
+
+/** Also tells the instances how long their windows should be. Call with the store locked. */
+export async function clearSpool(store: VersionStore, windowMs: number): Promise<void> {
+  await store.writeFile(spoolFile, spoolFormat, { windowMs, windows: [] })
+}
 
 /** Removes and returns the windows that exiting processes have left. Call with the store locked. */
 export async function takeExitWindows(store: VersionStore): Promise<readonly MetricWindow[]> {
@@ -66,7 +64,7 @@ export class MetricRecorder {
   readonly #io: UpdaterIo
   readonly #store: VersionStore
   readonly #onError: (error: unknown) => void
-  readonly #totals = new Map<string, { sketch: Sketch; sum: number; sumOfSquares: number }>()
+  readonly #window: OpenWindow
   #release: string | null = null
   #windowMs = SECOND
   #cancelTimer: (() => void) | null = null
@@ -75,26 +73,14 @@ export class MetricRecorder {
     this.#io = io
     this.#store = store
     this.#onError = onError
+    this.#window = new OpenWindow(onError)
   }
 
-  /** Throws `USAGE` for an invalid name. A bad value is only reported, since it may be transient. */
+  /** Throws `USAGE` for an invalid name. */
   add(release: string | null, name: string, value: number): void {
-    if (typeof name !== 'string' || !isMetricName(name)) {
-      throw new OtaError('USAGE', `"${name}" is not a metric name`, {
-        hint: 'use up to 32 of a-z, 0-9, ".", "_" and "-", starting with a letter'
-      })
-    }
-    const scaled = typeof value === 'number' ? scaleReading(value) : null
-    if (scaled === null) {
-      return this.#onError(new OtaError('USAGE', `metric "${name}" needs a number from 0 to 4e9`))
-    }
     if (release !== this.#release) void this.flush()
     this.#release = release
-    const totals = this.#totals.get(name) ?? { sketch: new Sketch(), sum: 0, sumOfSquares: 0 }
-    totals.sketch.add(scaled)
-    totals.sum += value
-    totals.sumOfSquares += value * value
-    if (this.#totals.size < namesMax) this.#totals.set(name, totals)
+    this.#window.add(name, value)
     this.#cancelTimer ??= this.#io.idleClock.after(this.#windowMs, () => void this.flush())
   }
 
@@ -123,11 +109,6 @@ export class MetricRecorder {
   #takeWindow(): MetricWindow | null {
     this.#cancelTimer?.()
     this.#cancelTimer = null
-    if (this.#totals.size === 0) return null
-    const readings = [...this.#totals].map(([name, { sketch, sum, sumOfSquares }]) => {
-      return { name, count: sketch.count, sum, sumOfSquares, cells: sketch.cells() }
-    })
-    this.#totals.clear()
-    return { release: this.#release, atMs: this.#io.clock.wallMs(), readings }
+    return this.#window.take(this.#release, this.#io.clock.wallMs())
   }
 }

@@ -8,11 +8,6 @@ import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { DecideInput, SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
-import {
-  dataFormatOf,
-  preventsReturn,
-  type DataFormat
-} from '../../core/records/authority/data-format.ts'
 import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
@@ -20,13 +15,21 @@ import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { errorMessage, isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
-import { createIo, type Components, type SubscriptionIo } from '../subscribe/components.ts'
+import {
+  createIo,
+  platformOf,
+  type Components,
+  type SubscriptionIo
+} from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
+import { failureMessage } from '../subscribe/failure-notes.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
-import { applyComparison, applyVerdict } from './canary.ts'
-import { MetricMonitor } from './metric-monitor.ts'
+import { canReturn } from '../subscribe/can-return.ts'
+import { MetricMonitor } from '../subscribe/metrics/monitor.ts'
+import { clearSpool, spooledWindows, takeExitWindows } from './metric-recorder.ts'
+import { applyVerdict, versionsOf } from './metric-verdict.ts'
 import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
 import { toCheckResult } from './check-result.ts'
@@ -72,7 +75,9 @@ export class Session extends Resource implements OnlineSession {
   #state: UpdaterState | null = null
 
   static async open(deps: SessionDeps, io = createIo(deps.options)): Promise<Session> {
-    const session = new Session(deps, io, await MetricMonitor.open(deps.store))
+    const { disk, log } = deps.store
+    const files = { disk, log, folder: deps.store.path('network'), owner: 'updater' } as const
+    const session = new Session(deps, io, await MetricMonitor.open(files))
     await session.ready()
     return session
   }
@@ -85,11 +90,14 @@ export class Session extends Resource implements OnlineSession {
     this.#deps = deps
     this.#clock = deps.io.clock
     this.#startedMs = this.#clock.steadyMs()
-    this.#platform = options.platform ?? `${process.platform}-${process.arch}`
+    this.#platform = platformOf(options)
     const events = new EventStream()
     events.on('progress', emit)
     const driver = {
       seeds: staysOnline(options),
+      get recordsErrors() {
+        return metrics.recordsErrors
+      },
       onDecisionDue: (): void => {
         this.#isDecisionDue = true
       },
@@ -127,7 +135,9 @@ export class Session extends Resource implements OnlineSession {
 
   /** The background step. Decides again if the network or the shared state has changed. */
   async poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult> {
-    const isDue = this.#isDecisionDue || this.#metrics.isObserving
+    const isDue =
+      this.#isDecisionDue ||
+      (this.#metrics.isObserving && (await spooledWindows(this.#deps.store)).length > 0)
     if (!isDue && this.#decidedFor === JSON.stringify(state)) return this.#result
     const agreement = agreementOf(this.#node.components)
     if (agreement.includes(true) && this.#result.status === 'offline') {
@@ -165,16 +175,7 @@ export class Session extends Resource implements OnlineSession {
   async #decide(transition = (state: UpdaterState) => state): Promise<CheckResult> {
     let result = offline
     const decided = await this.#deps.store.change(async (stored) => {
-      const changed = transition(stored)
-      const { authority, pool } = this.#node.components
-      const canary = await this.#metrics.update(changed, authority.trustState, pool)
-      const hasBundled = this.#deps.options.bundled !== undefined
-      const comparison = this.#metrics.compare(authority.trustState, this.#clock.wallMs())
-      const analysed = applyComparison(
-        applyVerdict(changed, canary, hasBundled),
-        comparison,
-        hasBundled
-      )
+      const analysed = await this.#analyse(transition(stored))
       let reconciled = await this.#reconcile(analysed)
       const state = this.#follow(analysed, reconciled)
       if (state !== analysed) reconciled = await this.#reconcile(state)
@@ -190,14 +191,30 @@ export class Session extends Resource implements OnlineSession {
     return result
   }
 
+  /** Analyses the readings of all instances. Call with the store locked. */
+  async #analyse(state: UpdaterState): Promise<UpdaterState> {
+    const { store, options } = this.#deps
+    const { authority, pool } = this.#node.components
+    const windows = [...(await spooledWindows(store)), ...(await takeExitWindows(store))]
+    // Emptied first: a kill or a full disk may lose these windows, but cannot count them twice.
+    const { windowMs } = this.#metrics
+    if (windows.length > 0) await clearSpool(store, windowMs)
+    const { trustState } = authority
+    this.#metrics.advance(windows, versionsOf(state), { trustState, pool })
+    if (this.#metrics.windowMs !== windowMs) await clearSpool(store, this.#metrics.windowMs)
+    await this.#metrics.save()
+    const verdict = this.#metrics.verdict(trustState, this.#clock.wallMs())
+    return applyVerdict(state, verdict, options.bundled !== undefined)
+  }
+
   /** Tells the node what happened since it was last online, and lets it decide. */
   async #reconcile(state: UpdaterState): Promise<Reconciled> {
     const node = this.#node
     const { memory } = node.components
     const reported = state.failures.findIndex(({ id }) => id === memory.value.lastFailure)
-    for (const { id, release, cause } of state.failures.slice(reported + 1)) {
+    for (const { id, release, cause, message } of state.failures.slice(reported + 1)) {
       // Both changes are saved in one write.
-      node.failed(release, cause)
+      node.failed(release, cause, message)
       memory.set({ lastFailure: id })
     }
     const confirmed = lastConfirmed(state)
@@ -240,14 +257,9 @@ export class Session extends Resource implements OnlineSession {
     const state = this.#bundled.preferIfNewer(unstaged, this.#node.releases(), isUsable)
     if (current === null || state.current === null) return state
     const { act } = reconciled.decision
-    const refusalsOf = (id: string) => refusals(reconciled.input.trustState, fromZ32(id))
+    const { trustState } = reconciled.input
     const target = state.previous?.id ?? this.#bundled.release(this.#node.releases())
-    if (target !== null && refusalsOf(target).floor !== null) return state
-    const formatOf = (id: string | null): DataFormat | null => {
-      const known = id === null ? null : findHeldRelease(reconciled.input.trustState, fromZ32(id))
-      return known && dataFormatOf(known.body)
-    }
-    if (preventsReturn(formatOf(current.id), formatOf(target))) return state
+    if (!canReturn(trustState, current.id, target)) return state
     const hasBundled = this.#deps.options.bundled !== undefined
     if (act.tag === 'rollback' && equal(act.release, fromZ32(current.id))) {
       // Other instances read the system clock, which may be behind the node's time.
@@ -261,7 +273,7 @@ export class Session extends Resource implements OnlineSession {
     const isStopped =
       current.confirmedMs === null
         ? isWithdrawn(reconciled, current.id)
-        : refusalsOf(current.id).aborted.length > 0
+        : refusals(trustState, fromZ32(current.id)).aborted.length > 0
     return isStopped ? afterRollback(state, hasBundled) : state
   }
 
@@ -334,7 +346,7 @@ async function downloadVersion(
   const path = store.path('versions', id)
   const reject = (cause: OtaError): Failure => {
     emit({ tag: 'error', error: cause })
-    return { id: randomUUID(), release: id, cause: 'health' }
+    return { id: randomUUID(), release: id, cause: 'health', message: failureMessage(cause) }
   }
   const request = { signal, bases, reuse, others, overwrite: true }
   const error = await attempt(() => node.fetch(id, path, request), 'HEALTH_FAILED')

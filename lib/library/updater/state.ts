@@ -23,6 +23,7 @@ export interface FailureDraft {
 export interface Failure extends FailureDraft {
   /** Unique, so that the failure is reported to the fleet once. */
   readonly id: string
+  readonly message?: string | undefined
 }
 
 /**
@@ -83,7 +84,8 @@ const version = json.nullable(
 const failureFormat = json.object<Failure>({
   id: ['id', json.string],
   release: ['release', json.id],
-  cause: ['cause', json.oneOf('crash', 'health', 'migration')]
+  cause: ['cause', json.oneOf('crash', 'health', 'migration')],
+  message: ['message', json.optional(json.string)]
 })
 const rollbackFormat = json.object<NonNullable<UpdaterState['rollback']>>({
   from: ['from', json.id],

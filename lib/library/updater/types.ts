@@ -70,11 +70,14 @@ export interface Updater {
   url(file: string): string
   /** Confirms that the current version works. If it crashes first, the next start rolls back. */
   confirm(): Promise<void>
-  /** Marks the current version as failed. `next` becomes the version before it, if there is one. */
-  fail(cause?: FailureCause): Promise<void>
+  /**
+   * Marks the current version as failed. `next` becomes the version before it, if there is one. The
+   * signers can read `message` if failures are shared; see `shareFailures`.
+   */
+  fail(cause?: FailureCause, message?: string | Error): Promise<void>
   /** Switches to `next` without a restart, or returns false. Load it, then call `confirm`. */
   apply(): Promise<boolean>
-  /** Records a reading for the plan's `gate.metrics`. Throws `USAGE` for an invalid name. */
+  /** Records a reading of `errors` or of a plan's metric. Throws `USAGE` for an invalid name. */
   metric(name: string, value: number): void
   /** Asks peers for an update, without downloading it. */
   check(options?: Pick<UpdateOptions, 'timeoutMs'>): Promise<CheckResult>

@@ -11,6 +11,7 @@ import type { FileLock } from '../../host/system/file-lock.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
 import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
+import { failureMessage } from '../subscribe/failure-notes.ts'
 import type { FailureCause } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
 import type { UpdaterIo } from './io.ts'
@@ -169,14 +170,14 @@ export class AppUpdater implements Updater {
     }
   }
 
-  async fail(cause: FailureCause = 'health'): Promise<void> {
+  async fail(cause: FailureCause = 'health', message?: string | Error): Promise<void> {
     this.#requireOpen()
     if (!['crash', 'health', 'migration'].includes(cause)) {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
     }
     const { id } = this.current
     const state = await this.#store.change((stored) =>
-      stored.current?.id === id ? this.#failCurrent(stored, cause) : stored
+      stored.current?.id === id ? this.#failCurrent(stored, cause, failureMessage(message)) : stored
     )
     this.#wasConfirmed = false
     this.#observe(state)
@@ -299,9 +300,9 @@ export class AppUpdater implements Updater {
     return true
   }
 
-  #failCurrent(state: UpdaterState, cause: FailureCause): UpdaterState {
+  #failCurrent(state: UpdaterState, cause: FailureCause, message?: string): UpdaterState {
     if (state.current === null) return state
-    const failure = { id: uniqueName(), release: state.current.id, cause }
+    const failure = { id: uniqueName(), release: state.current.id, cause, message }
     this.#store.log('updater.failed', { release: failure.release, cause })
     return afterFailure(state, failure, this.#options.bundled !== undefined)
   }

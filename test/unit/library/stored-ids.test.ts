@@ -7,7 +7,7 @@ import * as json from '../../../lib/core/records/json-format.ts'
 import { ownUpgradeFormat } from '../../../lib/core/rollout/state/memory-format.ts'
 import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { MetricMonitor } from '../../../lib/library/updater/metric-monitor.ts'
+import { MetricMonitor } from '../../../lib/library/subscribe/metrics/monitor.ts'
 import { VersionStore } from '../../../lib/library/updater/version-store.ts'
 import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
 import { statusFormat } from '../../../lib/library/updater/shared-status.ts'
@@ -79,12 +79,14 @@ test('an updater with damaged ids uses its state copy and discards its analysis'
   mkdirSync(store.path('network'))
   const format = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
   await store.writeFile('network/analysis.json', format, node.canary)
-  t.ok((await MetricMonitor.open(store)).isObserving, 'the intact analysis continues')
+  const { disk, log } = store
+  const files = { disk, log, folder: store.path('network'), owner: 'updater' } as const
+  t.ok((await MetricMonitor.open(files)).isObserving, 'the intact analysis continues')
 
   for (const path of [store.path('state.json'), store.path('network/analysis.json')]) {
     writeFileSync(path, readFileSync(path, 'utf8').replace(release, `${release.slice(0, -1)}b`))
   }
   t.alike(await store.locked(() => store.read()), saved)
-  t.absent((await MetricMonitor.open(store)).isObserving)
+  t.absent((await MetricMonitor.open(files)).isObserving)
   t.alike(events, ['updater.file-damaged', 'updater.file-damaged'])
 })

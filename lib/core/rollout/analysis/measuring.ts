@@ -78,7 +78,7 @@ function isSufficient(
   hasOtherEvidence: boolean,
   { policy, metrics }: AnalysisSettings
 ): boolean {
-  const required = policy === 'require' ? metrics : []
+  const required = policy === 'require' ? metrics.filter(({ isOptional }) => !isOptional) : []
   const names = signals.map(({ name }) => name)
   const hasRequired = required.every(({ name }) => names.includes(`metric ${name}`))
   return (hasOtherEvidence || names.length > 0) && hasRequired

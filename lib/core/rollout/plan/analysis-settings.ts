@@ -41,7 +41,8 @@ const earlyResults = {
 
 /** What the canary analysis takes from a release's plan. */
 export interface AnalysisSettings extends AnalysisTerms {
-  readonly metrics: readonly MetricSpec[]
+  /** A plan that requires data does not wait for an optional metric. */
+  readonly metrics: readonly (MetricSpec & { readonly isOptional?: boolean })[]
   /** The kinds of request signals that are not tested, because a finding would not count. */
   readonly ignoredKinds?: readonly string[]
   /** Whether requests for routes that the baseline lacks are left out. */

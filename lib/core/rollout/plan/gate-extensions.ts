@@ -22,6 +22,15 @@ export interface MetricSpec {
   readonly denMin: number
 }
 
+/** The share of a program's operations that fail. */
+export const errorsMetric: MetricSpec = {
+  name: 'errors',
+  kind: 'rate',
+  margin: 100,
+  bad: 'up',
+  denMin: 1
+}
+
 /** A fixed threshold, as in hawkBit or Argo. It can hold a rollout but never halt it. */
 export interface ExtraStop {
   readonly what: 'failed' | 'silent'

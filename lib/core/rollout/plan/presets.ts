@@ -7,7 +7,7 @@ import {
 } from '../../records/authority/pace-extension.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
-import { withGateExtensions } from './gate-extensions.ts'
+import { errorsMetric, withGateExtensions } from './gate-extensions.ts'
 
 export const presets = [
   'auto',
@@ -135,8 +135,7 @@ function intermittentPolicy(nodes: number): Policy {
     approvals: { ...approvals, shadow: 'off' as const },
     ext
   }
-  const errors = { name: 'errors', kind: 'rate', margin: 100, bad: 'up', denMin: 1 } as const
-  return asIntermittent(withGateExtensions(base, { metrics: [errors], stops: [] }))
+  return asIntermittent(withGateExtensions(base, { metrics: [errorsMetric], stops: [] }))
 }
 
 /** Its nodes form no baseline arm, so older nodes must not wait for one. */

@@ -1,25 +1,40 @@
-/** Applies the canary analysis to the updater's state. Pure. */
+/** Applies the canary analysis to the versions of a program. Pure. */
 import {
   followInstallation,
   observedRelease,
   observeTraffic,
   recordWindow,
   withoutSplit,
+  type Attempt,
   type Canary,
   type Installation
-} from '../../core/rollout/analysis/driver.ts'
-import type { Sample } from '../../core/rollout/analysis/sample.ts'
-import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
-import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from './state.ts'
-import type { Comparison } from '../../core/rollout/analysis/compare-runs.ts'
+} from '../../../core/rollout/analysis/driver.ts'
+import { defaultContext } from '../../../core/rollout/analysis/finding.ts'
+import { readingsOf, type Sample } from '../../../core/rollout/analysis/sample.ts'
+import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 
 /** Stands for the bundled version in place of a release id. */
 export const bundledKey = 'bundled'
 
+/** What a program runs. Versions are release ids or `bundledKey`. */
+export interface Versions {
+  /** The last version that the program has confirmed. */
+  readonly running: string
+  readonly previous: string
+  /** When it was confirmed. Null if it is bundled, or a newer version is on trial. */
+  readonly sinceMs: number | null
+  /** The program has gone back to it from a newer version. */
+  readonly isRollback: boolean
+  /** Whether a run of it has ended well, and how the last runs ended if they did not. */
+  readonly hasRun?: boolean | undefined
+  readonly streak?: { readonly crashes: number } | undefined
+}
+
 interface CanaryInput extends Pick<Installation, 'precedent'> {
-  readonly state: UpdaterState
+  readonly versions: Versions
   readonly windows: readonly { release: string; atMs: number; sample: Sample }[]
   readonly settingsOf: (release: string) => AnalysisSettings | null
+  readonly canRollBack: (attempt: Attempt) => boolean
 }
 
 /** Only windows with readings advance the analysis, so it can span many short runs. */
@@ -32,54 +47,38 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   const settings = attempt && input.settingsOf(attempt.release)
   if (attempt !== null && settings !== null) {
     attempt = withoutSplit(attempt, settings)
+    const context = { ...defaultContext, canRollBack: input.canRollBack(attempt) }
     for (const { release, sample, atMs } of input.windows) {
-      if (attempt.analysis.state === 'regressed') break
+      if (attempt.analysis.state === 'regressed' && context.canRollBack) break
       if (release !== observedRelease(attempt) || atMs < attempt.id) continue
-      const window = { durationMs: settings.windowMs, samples: new Map([[release, sample]]) }
-      attempt = observeTraffic(attempt, window, settings)
+      const samples = new Map([[release, sample]])
+      attempt = observeTraffic(
+        attempt,
+        { durationMs: settings.windowMs, samples, context },
+        settings
+      )
     }
   }
   return attempt === canary.attempt ? canary : { ...canary, attempt }
 }
 
 /** A version counts from its confirmation, whose time is the attempt's id. */
-function installationOf({ state, settingsOf, precedent }: CanaryInput): Installation {
-  const running = lastConfirmed(state)?.id ?? bundledKey
-  const id = state.rollback === null ? (state.current?.confirmedMs ?? null) : null
+function installationOf({ versions, settingsOf, precedent }: CanaryInput): Installation {
+  const { running, previous, sinceMs, isRollback } = versions
+  const id = isRollback ? null : sinceMs
   const settings = id === null ? null : settingsOf(running)
-  const previous = state.previous?.id ?? bundledKey
   const upgrade =
     id === null || settings === null ? null : { release: running, previous, id, settings }
   return { running, upgrade, precedent }
 }
 
-/** Rolls back a regression, and fails a release that regressed twice. Idempotent. */
-export function applyVerdict(
-  state: UpdaterState,
-  { attempt }: Canary,
-  hasBundled: boolean
-): UpdaterState {
-  if (attempt === null) return state
-  const { release, id: startedMs, analysis } = attempt
-  if (analysis.state === 'regressed' && state.current?.id === release) {
-    return afterRollback(state, hasBundled)
+/** Says how the metric behind `signal` has changed. */
+export function describeRegression(signal: string | null, before: Sample, after: Sample): string {
+  const name = [...after.metrics.keys()].find((one) => signal === `metric ${one}`)
+  if (name === undefined) return 'a metric is worse than before the update'
+  const mean = (sample: Sample): string => {
+    const { sum, count } = readingsOf(sample, name)
+    return `${Number((sum / count).toPrecision(3))} in ${count} readings`
   }
-  if (analysis.state !== 'failed') return state
-  return [1, 2]
-    .map((count) => `regression ${startedMs} ${count}`)
-    .filter((id) => !state.failures.some((failure) => failure.id === id))
-    .reduce((next, id) => afterFailure(next, { id, release, cause: 'health' }, hasBundled), state)
-}
-
-/** Fails a version whose runs are certainly worse. Idempotent. */
-export function applyComparison(
-  state: UpdaterState,
-  comparison: Comparison | null,
-  hasBundled: boolean
-): UpdaterState {
-  const { current, failures } = state
-  if (comparison?.result !== 'regressed' || current === null) return state
-  const id = `regression ${current.confirmedMs}`
-  if (failures.some((failure) => failure.id === id)) return state
-  return afterFailure(state, { id, release: current.id, cause: 'health' }, hasBundled)
+  return `the mean of metric ${name} was ${mean(before)} before the update, and ${mean(after)} after it`
 }

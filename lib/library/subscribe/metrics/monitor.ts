@@ -1,71 +1,120 @@
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import type { PoolView } from '../../core/evidence/pool-view.ts'
-import type { Policy } from '../../core/records/authority/policy.ts'
+import { fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
+import { memoize } from '../../../core/base/memoize.ts'
+import type { Disk, Log } from '../../../core/base/ports.ts'
+import { DAY } from '../../../core/base/units.ts'
+import { planRules } from '../../../core/evidence/modes.ts'
+import type { PoolView } from '../../../core/evidence/pool-view.ts'
+import type { Policy } from '../../../core/records/authority/policy.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { isUndecided } from '../../../core/rollout/analysis/analysis.ts'
+import { baselineOf, samplesOf } from '../../../core/rollout/analysis/baseline.ts'
+import { compareRuns, type Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
+import { emptyCanary, type Canary } from '../../../core/rollout/analysis/driver.ts'
+import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
+import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
+import { addSamples, emptySample, type Sample } from '../../../core/rollout/analysis/sample.ts'
+import { Sketch } from '../../../core/rollout/gate/quantile-sketch.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../../core/rollout/plan/analysis-settings.ts'
+import { errorsMetric, metricsOf } from '../../../core/rollout/plan/gate-extensions.ts'
+import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
+import { precedentOf } from '../../../core/rollout/progress/pace.ts'
+import type { Decision } from '../../../core/rollout/state/decision.ts'
+import type { DecideInput } from '../../../core/rollout/state/input.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { admittedReleases } from '../../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
 import {
   countEnrolments,
   measuredSinceMs,
   MetricHistory
-} from '../../net/replica/metric-history.ts'
-import { isUndecided } from '../../core/rollout/analysis/analysis.ts'
-import { baselineOf } from '../../core/rollout/analysis/baseline.ts'
-import { emptyCanary, type Canary } from '../../core/rollout/analysis/driver.ts'
-import { canaryFormat } from '../../core/rollout/analysis/format.ts'
-import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
-import { emptySample } from '../../core/rollout/analysis/sample.ts'
-import {
-  analysisSettings,
-  type AnalysisSettings
-} from '../../core/rollout/plan/analysis-settings.ts'
-import type { DecideInput } from '../../core/rollout/state/input.ts'
-import { Sketch } from '../../core/rollout/gate/quantile-sketch.ts'
-import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
-import type { Reconciled } from '../subscribe/subscription-node.ts'
-import { precedentOf } from '../../core/rollout/progress/pace.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import { admittedReleases } from '../../core/trust/state/release-order.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
-import { advanceCanary, bundledKey } from './canary.ts'
-import { emptySpool, spoolFile, spoolFormat, takeExitWindows } from './metric-recorder.ts'
-import { lastConfirmed, type UpdaterState } from './state.ts'
-import type { VersionStore } from './version-store.ts'
-import { DAY } from '../../core/base/units.ts'
-import { compareRuns, type Comparison } from '../../core/rollout/analysis/compare-runs.ts'
+} from '../../../net/replica/metric-history.ts'
+import { canReturn } from '../can-return.ts'
+import { advanceCanary, bundledKey, describeRegression, type Versions } from './canary.ts'
 import { trialResult } from './trial-result.ts'
-import { isRollbackRelease } from '../../core/rollout/plan/rollback-release.ts'
-import { planRules } from '../../core/evidence/modes.ts'
+import { defaultWindowMs, type MetricWindow } from './window.ts'
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY
 const notCompared: Comparison = { result: 'none', signal: null }
-const canaryFile = 'network/analysis.json'
 const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
+const nothingRuns: Versions = {
+  running: bundledKey,
+  previous: bundledKey,
+  sinceMs: null,
+  isRollback: false
+}
 
-/** Feeds the readings of all instances to the canary analysis and the rollout gate. */
+/** What the program must do about a release whose metrics are worse. */
+export interface MetricVerdict {
+  readonly release: string
+  /** The failed tries to record, by unique ids. With none, it goes back to test the old version. */
+  readonly failures: readonly string[]
+  readonly message: string
+}
+
+interface MonitorFiles {
+  readonly disk: Disk
+  readonly log: Log
+  readonly folder: string
+  /** Prefix of the log events. */
+  readonly owner: 'updater' | 'subscribe'
+}
+
+/** Feeds a program's readings to the canary analysis and the rollout gate. */
 export class MetricMonitor {
-  readonly #store: VersionStore
+  readonly #files: MonitorFiles
   readonly #readings: MetricHistory
   #canary: Canary
-  #running = bundledKey
-  #state: UpdaterState | null = null
+  #saved: Canary
+  #hasNewReadings = false
+  #versions = nothingRuns
+  #windowMs = defaultWindowMs
 
-  private constructor(store: VersionStore, readings: MetricHistory, canary: Canary) {
-    this.#store = store
+  private constructor(files: MonitorFiles, readings: MetricHistory, canary: Canary) {
+    this.#files = files
     this.#readings = readings
-    this.#canary = canary
+    this.#canary = this.#saved = canary
   }
 
-  static async open(store: VersionStore): Promise<MetricMonitor> {
-    const readings = await MetricHistory.open(store.disk, store.log, store.path('network/readings'))
-    const canary = await store.readFile(canaryFile, fileFormat)
-    return new MetricMonitor(store, readings, canary ?? emptyCanary)
+  /** A damaged file counts as empty. Throws `JOURNAL_NEWER` for a later format. */
+  static async open(files: MonitorFiles): Promise<MetricMonitor> {
+    const { disk, log, folder, owner } = files
+    const readings = await MetricHistory.open(disk, log, `${folder}/readings`)
+    const file = `${folder}/analysis.json`
+    const bytes = await disk.read(file)
+    if (bytes === null) return new MetricMonitor(files, readings, emptyCanary)
+    const canary = json.parseOr(fileFormat, toText(bytes), (problem) => {
+      json.rejectNewer(toText(bytes), file)
+      log(`${owner}.file-damaged`, { file, problem })
+      return emptyCanary
+    })
+    return new MetricMonitor(files, readings, canary)
   }
 
   get isObserving(): boolean {
     return this.#canary.attempt !== null && isUndecided(this.#canary.attempt.analysis)
   }
 
-  /** A release that regressed is not staged again until the old version has been measured. */
+  get hasReadings(): boolean {
+    return this.#canary.history.length > 0
+  }
+
+  /** Whether the next release can be compared with the running version's `errors`. */
+  get recordsErrors(): boolean {
+    const samples = samplesOf(this.#canary.history, this.#versions.running)
+    return samples.some(({ metrics }) => metrics.has(errorsMetric.name))
+  }
+
+  /** The length that the analysis wants its windows to have. */
+  get windowMs(): number {
+    return this.#windowMs
+  }
+
+  /** A release that regressed is not installed again until the old version has been measured. */
   get suspended(): readonly Bytes[] {
     const { attempt } = this.#canary
     const isSuspended =
@@ -73,81 +122,103 @@ export class MetricMonitor {
     return isSuspended ? [fromZ32(attempt.release)] : []
   }
 
-  /** Takes the spooled windows. Call with the store locked. */
-  async update(state: UpdaterState, trustState: TrustState, pool: PoolView): Promise<Canary> {
-    const store = this.#store
-    const spool = (await store.readFile(spoolFile, spoolFormat)) ?? emptySpool
-    const taken = [...spool.windows, ...(await takeExitWindows(store))]
+  /** Takes new windows, and follows an upgrade or a rollback. `save` stores the result. */
+  advance(
+    taken: readonly MetricWindow[],
+    versions: Versions,
+    { trustState, pool }: { readonly trustState: TrustState; readonly pool: PoolView }
+  ): void {
     const windows = taken
       .toSorted((a, b) => a.atMs - b.atMs)
       .map(({ release, atMs, readings }) => {
         const metrics = new Map(readings.map((entry) => [entry.name, entry]))
-        return {
-          release: release ?? bundledKey,
-          atMs,
-          readings,
-          sample: { ...emptySample, metrics }
-        }
+        const sample = { ...emptySample, metrics }
+        return { release: release ?? bundledKey, atMs, readings, sample }
       })
-    this.#running = lastConfirmed(state)?.id ?? bundledKey
-    const before = this.#canary
-    const canary = advanceCanary(before, {
-      state,
+    const before = this.#canary.attempt
+    this.#versions = versions
+    this.#canary = advanceCanary(this.#canary, {
+      versions,
       windows,
       settingsOf: (id) => (comparesAcrossRuns(trustState, id) ? null : settingsOf(trustState, id)),
-      precedent: (id) => precedentOf(pool, toHex(fromZ32(id)))
+      precedent: (id) => precedentOf(pool, toHex(fromZ32(id))),
+      canRollBack: (attempt) => canRollBack(trustState, attempt)
     })
-    const { attempt } = canary
-    if (windows.length > 0) {
-      const settings = attempt && settingsOf(trustState, attempt.release)
-      // Emptied first: a kill may lose these windows, but cannot count them twice.
-      await store.writeFile(spoolFile, spoolFormat, {
-        windowMs: (settings ?? emptySpool).windowMs,
-        windows: []
-      })
-      for (const { release, atMs, readings } of windows) {
-        for (const { name, sum, cells } of readings) {
-          this.#readings.merge({ release, name, sum, sketch: Sketch.of(cells) }, atMs)
-        }
+    for (const { release, atMs, readings } of windows) {
+      this.#hasNewReadings = true
+      for (const { name, sum, cells } of readings) {
+        this.#readings.merge({ release, name, sum, sketch: Sketch.of(cells) }, atMs)
       }
-      await this.#readings.save()
     }
-    if (canary !== before) await store.writeFile(canaryFile, fileFormat, canary)
-    this.#canary = canary
-    this.#state = state
-    if (attempt !== null && attempt.analysis.state !== before.attempt?.analysis.state) {
+    const { attempt } = this.#canary
+    const settings = attempt && settingsOf(trustState, attempt.release)
+    this.#windowMs = settings?.windowMs ?? defaultWindowMs
+    if (attempt !== null && attempt.analysis.state !== before?.analysis.state) {
       const { release, analysis } = attempt
-      store.log('updater.analysis', { release, state: analysis.state, signal: analysis.signal })
+      const { log, owner } = this.#files
+      log(`${owner}.analysis`, { release, state: analysis.state, signal: analysis.signal })
     }
-    return canary
   }
 
-  /** Compares the current version with the one before, if its plan is intermittent and it is new. */
-  compare(trustState: TrustState, nowMs: number): Comparison | null {
-    const { current = null, previous = null } = this.#state ?? {}
-    if (current?.confirmedMs == null || !comparesAcrossRuns(trustState, current.id)) return null
-    const settings = settingsOf(trustState, current.id)
-    if (settings === null || nowMs > current.confirmedMs + comparedMs) return notCompared
-    const versions = { release: current.id, previous: previous?.id ?? bundledKey }
-    return compareRuns(this.#canary.history, versions, settings)
+  async save(): Promise<void> {
+    const { disk, folder } = this.#files
+    const canary = this.#canary
+    if (this.#hasNewReadings) {
+      this.#hasNewReadings = false
+      await this.#readings.save()
+    }
+    if (canary === this.#saved) return
+    const text = json.stringify(fileFormat, canary)
+    await disk.writeDurable(`${folder}/analysis.json`, fromText(text))
+    this.#saved = canary
+  }
+
+  /** Null also if the program cannot go back. Its reports then stop the rollout by themselves. */
+  verdict(trustState: TrustState, nowMs: number): MetricVerdict | null {
+    const { attempt, history } = this.#canary
+    const { running, previous, sinceMs } = this.#versions
+    const comparison = this.#compare(trustState, nowMs)
+    if (comparison?.result === 'regressed') {
+      if (!canRollBack(trustState, { release: running, previous })) return null
+      const total = (id: string): Sample => samplesOf(history, id).reduce(addSamples, emptySample)
+      const message = describeRegression(comparison.signal, total(previous), total(running))
+      return { release: running, failures: [`regression ${sinceMs}`], message }
+    }
+    if (attempt === null) return null
+    const { release, id, analysis } = attempt
+    if (analysis.state !== 'regressed' && analysis.state !== 'failed') return null
+    if (release === running && !canRollBack(trustState, attempt)) return null
+    const message = describeRegression(analysis.signal, analysis.baseline, analysis.canary)
+    // The analysis fails a release at its second regression, so both tries count.
+    const tries = analysis.state === 'failed' ? [1, 2] : []
+    return { release, failures: tries.map((count) => `regression ${id} ${count}`), message }
+  }
+
+  /** Compares the running version with the one before, if its plan is intermittent and it is new. */
+  #compare(trustState: TrustState, nowMs: number): Comparison | null {
+    const { running: release, previous, sinceMs } = this.#versions
+    if (sinceMs === null || !comparesAcrossRuns(trustState, release)) return null
+    const settings = settingsOf(trustState, release)
+    if (settings === null || nowMs > sinceMs + comparedMs) return notCompared
+    return compareRuns(this.#canary.history, { release, previous }, settings)
   }
 
   /** Adds the measurements to a decision's facts. */
-  facts(input: DecideInput) {
+  facts(input: DecideInput): DecideInput['node'] {
     const { node, self, trustState, memory, nowMs } = input
     const { history, attempt } = this.#canary
-    const running = this.#running
+    const { running } = this.#versions
     const [newest] = admittedReleases(trustState, self.channel)
     const specs = (newest && metricsOf(newest.body.policy)) ?? []
     const measured = {
       ...node,
       metrics: this.#readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) }),
       hasBaseline: (policy: Policy) =>
-        isMeasurable(baselineOf(history, running), analysisSettings(policy))
+        isMeasurable(baselineOf(history, running), programSettings(policy))
     }
-    const comparison = this.compare(trustState, nowMs)
-    if (comparison !== null && this.#state !== null && !this.isObserving)
-      return { ...measured, analysis: trialResult(input, this.#state, comparison) }
+    const comparison = this.#compare(trustState, nowMs)
+    if (comparison !== null && !this.isObserving)
+      return { ...measured, analysis: trialResult(input, this.#versions, comparison) }
     const settings = attempt && settingsOf(trustState, attempt.release)
     if (attempt === null || settings === null) return measured
     const release = fromZ32(attempt.release)
@@ -167,11 +238,18 @@ export class MetricMonitor {
   }
 
   /** An enrolment ends the gate's baseline. */
-  async afterDecision({ input, decision }: Reconciled): Promise<void> {
-    if (countEnrolments(decision.memory) > countEnrolments(input.memory)) {
-      await this.#readings.cut(input.nowMs)
+  async afterDecision(step: { input: DecideInput; decision: Decision }): Promise<void> {
+    if (countEnrolments(step.decision.memory) > countEnrolments(step.input.memory)) {
+      await this.#readings.cut(step.input.nowMs)
     }
   }
+}
+
+function canRollBack(
+  trustState: TrustState,
+  { release, previous }: { readonly release: string; readonly previous: string }
+): boolean {
+  return canReturn(trustState, release, previous === bundledKey ? null : previous)
 }
 
 function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
@@ -183,5 +261,12 @@ function comparesAcrossRuns(trustState: TrustState, release: string): boolean {
 function settingsOf(trustState: TrustState, release: string): AnalysisSettings | null {
   const known = findHeldRelease(trustState, fromZ32(release))
   if (known === null || isRollbackRelease(trustState, known)) return null
-  return analysisSettings(known.body.policy)
+  return programSettings(known.body.policy)
 }
+
+/** No proxy counts a program's failed requests, so its `errors` take their place under every plan. */
+const programSettings = memoize((policy: Policy): AnalysisSettings => {
+  const settings = analysisSettings(policy)
+  if (settings.metrics.some(({ name }) => name === errorsMetric.name)) return settings
+  return { ...settings, metrics: [...settings.metrics, { ...errorsMetric, isOptional: true }] }
+})

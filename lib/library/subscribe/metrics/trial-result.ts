@@ -1,10 +1,10 @@
-import { HOUR, MINUTE } from '../../core/base/units.ts'
-import type { Comparison } from '../../core/rollout/analysis/compare-runs.ts'
-import type { DecideInput } from '../../core/rollout/state/input.ts'
-import { channelReleases } from '../../core/rollout/state/release-facts.ts'
-import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
-import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
-import type { UpdaterState } from './state.ts'
+import { HOUR, MINUTE } from '../../../core/base/units.ts'
+import type { Comparison } from '../../../core/rollout/analysis/compare-runs.ts'
+import type { DecideInput } from '../../../core/rollout/state/input.ts'
+import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
+import { intermittentProgress } from '../../../core/rollout/outcome/intermittent-progress.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { Versions } from './canary.ts'
 
 /** A run that has lasted this long counts like one that has ended well. */
 const provenMs = 5 * MINUTE
@@ -14,22 +14,21 @@ const readingsWaitMs = 20 * HOUR
 /** What this installation can say about its confirmed version, under an intermittent plan. */
 export function trialResult(
   input: DecideInput,
-  { current, streak }: UpdaterState,
+  { running, sinceMs, hasRun, streak }: Versions,
   { result, signal }: Comparison
-): NonNullable<DecideInput['node']['analysis']> | null {
-  if (current === null) return null
-  const release = fromZ32(current.id)
+): NonNullable<DecideInput['node']['analysis']> {
+  const release = fromZ32(running)
   const hasCrashed = (streak?.crashes ?? 0) > 0
   if (hasCrashed || signal !== null) {
     const hold = hasCrashed ? 'the program has crashed' : `${signal} is worse`
     return { release, state: 'not-measured', hold }
   }
   const facts = channelReleases(input.trustState, input.self.channel).find(
-    ({ id }) => toZ32(id) === current.id
+    ({ id }) => toZ32(id) === running
   )
   const isFirstStage = facts === undefined || intermittentProgress(input, facts).stage.step === 1
-  const ageMs = input.nowMs - (current.confirmedMs ?? input.nowMs)
-  const hasWorked = current.hasRun === true || (streak === undefined && ageMs >= provenMs)
+  const ageMs = input.nowMs - (sinceMs ?? input.nowMs)
+  const hasWorked = hasRun === true || (streak === undefined && ageMs >= provenMs)
   const lacksReadings = result === 'few' && ageMs < readingsWaitMs
   if (isFirstStage && (!hasWorked || lacksReadings)) return { release, state: 'measuring' }
   return { release, state: result === 'fine' ? 'passed' : 'not-measured' }

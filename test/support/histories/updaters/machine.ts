@@ -225,6 +225,7 @@ function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: (
     whyNoPeers: () => null,
     close: noop,
     names: { report: noop },
+    failures: { serve: noop },
     status: { refresh: noop, flush: async () => false }
   }
 }

@@ -1,0 +1,19 @@
+import {
+  dataFormatOf,
+  preventsReturn,
+  type DataFormat
+} from '../../core/records/authority/data-format.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+
+/** False if `target` is below a floor or cannot read the data. Null is a version without a release. */
+export function canReturn(trustState: TrustState, from: string, target: string | null): boolean {
+  if (target !== null && refusals(trustState, fromZ32(target)).floor !== null) return false
+  const formatOf = (id: string | null): DataFormat | null => {
+    const known = id === null ? null : findHeldRelease(trustState, fromZ32(id))
+    return known && dataFormatOf(known.body)
+  }
+  return !preventsReturn(formatOf(from), formatOf(target))
+}
