@@ -11,7 +11,11 @@ import { anyPlatform } from '../../core/records/authority/platforms.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { groupSince } from '../../core/records/frames/group.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
-import { hookCommands } from '../../core/records/ota-json/hook-commands.ts'
+import { commandsWithPlaceholders, envValues } from '../../core/records/ota-json/hook-commands.ts'
+import {
+  listenVariablesIn,
+  listenVariablesSince
+} from '../../core/records/ota-json/listen-variables.ts'
 import { imagesSince, isImageRelease } from '../../core/records/ota-json/image-section.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { isolationSince } from '../../core/records/image/isolation.ts'
@@ -52,6 +56,12 @@ const nodeVariablesBytes = 700
 
 /** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
+  {
+    version: listenVariablesSince,
+    feature: 'a placeholder for a listen address',
+    isUsed: (ota) =>
+      listenVariablesIn([...commandsWithPlaceholders(ota).flat(), ...envValues(ota)]).length > 0
+  },
   { version: oneWaySince, feature: 'state.oneWay', isUsed: ({ state }) => 'oneWay' in state },
   {
     version: metricCommandsSince,
@@ -145,12 +155,6 @@ const newerFields: readonly NewerField[] = [
   { version: '0.5.0', feature: 'persist', isUsed: ({ persist }) => persist !== undefined },
   { version: '0.5.0', feature: 'release', isUsed: ({ release }) => release !== undefined }
 ]
-
-function commandsWithPlaceholders(ota: OtaJson): readonly OtaJson['start'][] {
-  const literal = ['validate', 'migrate', 'migrate down', 'snapshot', 'check', 'responsibility']
-  const hooks = hookCommands(ota).filter(({ name }) => !literal.includes(name))
-  return [ota.start, ...hooks.map(({ run }) => run)]
-}
 
 /** The newest field that the file uses; null if nodes of every version know all its fields. */
 export function newestField(ota: OtaJson): Omit<NewerField, 'isUsed'> | null {

@@ -9,7 +9,7 @@ import { launchedUser } from '../../../daemon/run/launched-user.ts'
 import { Home } from '../../../host/deploy/home/home.ts'
 import { markInUse } from '../../../host/deploy/home/running-commands.ts'
 import { runners } from '../../../host/deploy/runners/registry.ts'
-import { pathExpander, spawnOrder } from '../../../host/deploy/spec/environment.ts'
+import { placeholderExpander, spawnOrder } from '../../../host/deploy/spec/environment.ts'
 import { readInstallation, type Installation } from '../../../host/deploy/spec/installation.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -43,7 +43,7 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   const order = spawnOrder(app.spec, gen, paths)
   const { end, output } = await (
     runners.of(spec).program?.run(app, argv, { ...bounds, isLiteral }) ??
-    home.commands.run(isLiteral ? argv : argv.map(pathExpander(paths)), {
+    home.commands.run(isLiteral ? argv : argv.map(placeholderExpander(spec, paths)), {
       ...bounds,
       cwd: order.cwd,
       env: order.env

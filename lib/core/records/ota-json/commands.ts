@@ -1,5 +1,6 @@
 /** Reads the command lines, paths and environment variables of `ota.json`. */
 import type { Field } from './field.ts'
+import { isListenVariable, variableSuffix } from './listen-variables.ts'
 
 const argumentsMax = 64
 const argumentBytesMax = 1_024
@@ -71,7 +72,7 @@ export function portVariable(listen: string, index: number): string {
 
 /** The first entry has this variable too. */
 export function namedPortVariable(listen: string): string {
-  return `PORT_${listen.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`
+  return `PORT_${variableSuffix(listen)}`
 }
 
 /** What a command may refer to. */
@@ -97,13 +98,14 @@ export function readStart(field: Field, { ports, isImage }: CommandScope): reado
     for (const [placeholder, port, name] of argument.matchAll(
       /\$\{([^}]*)\}|(?<!%)\{([A-Za-z_]+)\}/g
     )) {
-      if (port !== undefined && ports.includes(port)) continue
+      if (port !== undefined && (ports.includes(port) || isListenVariable(port))) continue
       if (name !== undefined && placeholders.includes(name)) continue
       const known = [
         ...placeholders.map((item) => `{${item}}`),
         ...ports.map((item) => `\${${item}}`)
       ]
-      const needs = '${PORT} needs a listen entry and handover.proxy'
+      const needs =
+        '${PORT} needs a listen entry and handover.proxy, and ${OTA_PORT_NAME} is the port of the entry NAME'
       const hint = `${needs}; valid placeholders: ${known.join(' ')}`
       field.fail(`unknown placeholder ${placeholder}`, hint)
     }

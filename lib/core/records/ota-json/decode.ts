@@ -9,7 +9,9 @@ import {
   type CommandScope
 } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
+import { commandsWithPlaceholders } from './hook-commands.ts'
 import { readImage } from './image-section.ts'
+import { listenVariables, listenVariablesIn } from './listen-variables.ts'
 import { blankComments, expandShortForm } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKeys, readMetrics } from './metrics-section.ts'
@@ -239,7 +241,19 @@ function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
   checkLevel(ota, get)
   checkParams(ota, get)
   checkImage(ota, get)
-  if (ota.image === undefined) checkPortVariables(ota, get)
+  if (ota.image !== undefined) return
+  checkPortVariables(ota, get)
+  checkListenPlaceholders(ota, get)
+}
+
+function checkListenPlaceholders(ota: OtaJson, get: GetField): void {
+  const known = Object.keys(listenVariables(ota.listen.map(({ name }) => ({ name, address: '' }))))
+  const used = listenVariablesIn(commandsWithPlaceholders(ota).flat())
+  const unknown = used.find((name) => !known.includes(name))
+  if (unknown === undefined) return
+  const valid = known.map((name) => `\${${name}}`).join(' ')
+  const hint = valid === '' ? 'add an entry with that name' : `its entries give: ${valid}`
+  get('listen').fail(`has no entry for the placeholder \${${unknown}}`, hint)
 }
 
 function checkPortVariables({ env, listen, handover }: OtaJson, get: GetField): void {

@@ -34,6 +34,18 @@ export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
   return hooks.flatMap(([name, run]) => (run === null ? [] : [{ name, run }]))
 }
 
+/** The commands in which a node fills in placeholders. */
+export function commandsWithPlaceholders(ota: OtaJson): readonly Argv[] {
+  const literal = ['validate', 'migrate', 'migrate down', 'snapshot', 'check', 'responsibility']
+  const hooks = hookCommands(ota).filter(({ name }) => !literal.includes(name))
+  return [ota.start, ...hooks.map(({ run }) => run)]
+}
+
+/** The values of all variables that the release sets. */
+export function envValues({ env, processes = [] }: OtaJson): readonly string[] {
+  return [env, ...processes.map((one) => one.env)].flatMap((one) => [...one.values()])
+}
+
 function commandOf(probe: Probe | undefined): Argv | null {
   return probe !== undefined && 'run' in probe ? probe.run : null
 }

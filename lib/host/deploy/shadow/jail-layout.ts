@@ -2,7 +2,7 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { persistFolder } from '../../../core/artifact/symlink-rules.ts'
-import { environment, pathExpander } from '../spec/environment.ts'
+import { environment, placeholderExpander } from '../spec/environment.ts'
 import type { Overlay, Mount, SessionJob } from '../../sandbox/jail/job.ts'
 import { nodeMounts } from '../../sandbox/jail/node-mounts.ts'
 import { packageMountPoint, packageMounts, pathInJail } from '../../sandbox/jail/package-mounts.ts'
@@ -12,6 +12,7 @@ import { listeningSockets, socketsMax } from '../../sandbox/egress/unix-sockets.
 import type { Decoy, EgressMonitorOptions } from '../../sandbox/egress/monitor.ts'
 import { readProc } from '../../system/proc.ts'
 import type { Installation } from '../spec/installation.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 import type { ShadowJob } from './messages.ts'
 import type { Owner } from '../home/walk.ts'
 import { expandEnv } from '../../launcher/ports.ts'
@@ -107,8 +108,8 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
 }
 
 function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): ShadowJob {
-  const { spec } = staging.app
-  const fill = pathExpander(jailPaths)
+  const spec = withLoopbackAddresses(staging.app.spec)
+  const fill = placeholderExpander(spec, jailPaths)
   const env = environment(jailPaths, spec)
   const readOnly: Readonly<Record<string, string>> =
     staging.state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
@@ -164,6 +165,12 @@ export function observerJob(
 function onLoopback(address: string): string {
   const port = address.slice(address.lastIndexOf(':') + 1)
   return address.startsWith('[::1]') ? `::1:${port}` : `127.0.0.1:${port}`
+}
+
+/** A shadow run has none of the host's addresses, so the app must not be told to bind one. */
+export function withLoopbackAddresses(spec: RunSpec): RunSpec {
+  const listen = spec.listen.map((entry) => ({ ...entry, address: onLoopback(entry.address) }))
+  return { ...spec, listen }
 }
 
 /** Name service files that reveal nothing of the host and point to the recording resolver. */

@@ -1,5 +1,9 @@
 /** Builds the command line and environment of an app process. */
 import { dirname } from 'node:path'
+import {
+  listenPlaceholders,
+  listenVariables
+} from '../../../core/records/ota-json/listen-variables.ts'
 import { defaultStopTarget } from '../../../core/records/ota-json/stop-target.ts'
 import { portExpander, portVariables, expandEnv } from '../../launcher/ports.ts'
 import type { SpawnOrder } from '../../launcher/types.ts'
@@ -9,7 +13,7 @@ import type { AppPaths } from '../home/home.ts'
 
 /** The spawn request for the launcher. */
 export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOrder {
-  const fill = pathExpander(paths)
+  const fill = placeholderExpander(spec, paths)
   const versions = spec.listen.flatMap(({ name, proxyProtocol }) =>
     proxyProtocol === undefined ? [] : [[name, proxyProtocol] as const]
   )
@@ -31,7 +35,7 @@ export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOr
 /** Only `LANG` and `TZ` are inherited from the daemon's environment. */
 export function environment(
   paths: AppPaths,
-  { release, params }: Pick<RunSpec, 'release' | 'params'>
+  { release, params, listen = [] }: Pick<RunSpec, 'release' | 'params'> & Partial<RunSpec>
 ): Readonly<Record<string, string>> {
   const { LANG, TZ } = process.env
   return {
@@ -47,6 +51,7 @@ export function environment(
     OTA_RELEASE: release,
     OTA_STATE_DIR: paths.state,
     OTA_ERAS: `${dirname(paths.config)}/eras`,
+    ...listenVariables(listen),
     ...(params ? { OTA_PARAMS_FILE: paths.params } : {}),
     ...(LANG === undefined ? {} : { LANG }),
     ...(TZ === undefined ? {} : { TZ })
@@ -62,6 +67,18 @@ export function probeEnvironment(
 ): SpawnOrder['env'] {
   const names = listen.map(({ name }) => name).filter((name) => Object.hasOwn(ports, name))
   return { ...expandEnv(env, portExpander(names, ports), literal), ...portVariables(names, ports) }
+}
+
+/** Fills in paths and `listen` addresses. The proxy's private ports are known only at each start. */
+export function placeholderExpander(spec: RunSpec, paths: AppPaths): (text: string) => string {
+  const [fillPaths, fillAddresses] = [pathExpander(paths), addressExpander(spec)]
+  return (text) => fillPaths(fillAddresses(text))
+}
+
+/** A worker has no `listen` entries, and finds the app's addresses in its `env`. */
+export function addressExpander({ listen, env }: RunSpec): (text: string) => string {
+  const values = { ...env, ...listenVariables(listen) }
+  return (text) => text.replace(listenPlaceholders, (all, name: string) => values[name] ?? all)
 }
 
 export function pathExpander(paths: AppPaths): (text: string) => string {

@@ -1,5 +1,6 @@
 /** The part of a run spec that concerns a release's workers and scheduled jobs. */
 import { isDeepStrictEqual } from 'node:util'
+import { listenVariables } from '../../../core/records/ota-json/listen-variables.ts'
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { stopSignals } from '../../launcher/types.ts'
@@ -107,7 +108,7 @@ export function specOfProcess(spec: RunSpec, own: ProcessSpec): RunSpec {
     ...spec,
     argv,
     runnerSettings,
-    env: { ...spec.env, ...env, OTA_PROCESS: name },
+    env: { ...spec.env, ...env, ...listenVariables(spec.listen), OTA_PROCESS: name },
     literalEnv,
     signal,
     stopTarget: own.stopTarget ?? 'process',

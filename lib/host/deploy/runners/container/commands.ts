@@ -9,6 +9,9 @@ import { readChildren, readStat } from '../../../system/proc.ts'
 import { type CommandResult, hasTerminal } from '../../../system/run-bounded.ts'
 import type { Argv } from '../../../../core/records/ota-json/types.ts'
 import type { CommandBounds, RunningApp } from '../../runner/runner.ts'
+import { addressExpander } from '../../spec/environment.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+import { listenVariables } from '../../../../core/records/ota-json/listen-variables.ts'
 import type { Installation } from '../../spec/installation.ts'
 import { expandPaths, settingsOf } from './container-spec.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
@@ -20,7 +23,7 @@ export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder
   return {
     ...order,
     env: containerEnvironment(app),
-    container,
+    container: { ...container, argv: container.argv.map(addressExpander(app.spec)) },
     ...(ports && { containerPorts: ports })
   }
 }
@@ -47,7 +50,7 @@ export function containerEnvironment({ spec, paths }: Installation): SpawnOrder[
   const translate = (value: string): string =>
     isWithin(value, paths.config)
       ? containerPaths.config + value.slice(paths.config.length)
-      : expandPaths(value)
+      : containerExpander(spec)(value)
   return {
     PYTHONUNBUFFERED: '1',
     ...settingsOf(spec).env,
@@ -57,8 +60,15 @@ export function containerEnvironment({ spec, paths }: Installation): SpawnOrder[
     OTA_RELEASE: spec.release,
     OTA_STATE_DIR: containerPaths.state,
     OTA_ERAS: containerPaths.eras,
+    ...listenVariables(spec.listen),
     ...(spec.params && { OTA_PARAMS_FILE: containerPaths.params })
   }
+}
+
+/** Fills in the container's paths and the `listen` addresses. */
+export function containerExpander(spec: RunSpec): (text: string) => string {
+  const fillAddresses = addressExpander(spec)
+  return (text) => expandPaths(fillAddresses(text))
 }
 
 export async function execInApp(
@@ -67,7 +77,9 @@ export async function execInApp(
   { isLiteral = false, ...bounds }: CommandBounds
 ): Promise<CommandResult> {
   const names = spec.proxy ? spec.listen.map(({ name }) => name) : []
-  const command = isLiteral ? argv : argv.map(expandPaths).map(portExpander(names, ports))
+  const command = isLiteral
+    ? argv
+    : argv.map(containerExpander(spec)).map(portExpander(names, ports))
   return await execInContainer({ home: home.path, name: container }, command, bounds)
 }
 
@@ -86,7 +98,7 @@ export async function runOnItsOwn(
 ): Promise<CommandResult> {
   const attached = bounds.isAttached === true && attachedJob(app)
   const job = { ...(attached || containerJob(app, 'release-command')), limits: noLimits }
-  const command = isLiteral ? argv : argv.map(expandPaths)
+  const command = isLiteral ? argv : argv.map(containerExpander(app.spec))
   const options = { ...bounds, env: containerEnvironment(app) }
   if (job.image.isolation === undefined) return await runInContainer(job, command, options)
   const network = await NetworkNamespace.create(job.image.isolation)

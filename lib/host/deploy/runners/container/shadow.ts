@@ -5,12 +5,18 @@ import { assert } from '../../../../core/base/assert.ts'
 import { type ContainerJob, containerHostname } from '../../../container/job.ts'
 import type { Jail } from '../../../sandbox/jail/jail.ts'
 import { spawnSession } from '../../../sandbox/jail/session.ts'
-import { observerJob, systemFiles, type Staging } from '../../shadow/jail-layout.ts'
+import { addressExpander } from '../../spec/environment.ts'
+import {
+  observerJob,
+  systemFiles,
+  withLoopbackAddresses,
+  type Staging
+} from '../../shadow/jail-layout.ts'
 import { observeShadow, type JailRunResult, type Observer } from '../../shadow/jail-run.ts'
 import type { ShadowRunOptions } from '../../shadow/jail-run.ts'
 import type { ShadowJob } from '../../shadow/messages.ts'
-import { containerEnvironment, containerJob } from './commands.ts'
-import { expandPaths, settingsOf } from './container-spec.ts'
+import { containerEnvironment, containerExpander, containerJob } from './commands.ts'
+import { settingsOf } from './container-spec.ts'
 import { isolated, removeIsolated } from './isolated.ts'
 
 export interface ContainerShadowJob extends ShadowJob {
@@ -55,7 +61,14 @@ async function shadowJob(staging: Staging): Promise<ContainerShadowJob> {
   assert(state.tag === 'folder', 'the state of a container is copied')
   await mkdir(scratch, { recursive: true, mode: 0o700 })
   const { argv, ports } = settingsOf(app.spec)
-  const command = { argv, env: containerEnvironment(app), cwd: '/', fill: expandPaths }
+  const spec = withLoopbackAddresses(app.spec)
+  const env = containerEnvironment({ ...app, spec })
+  const command = {
+    argv: argv.map(addressExpander(spec)),
+    env,
+    cwd: '/',
+    fill: containerExpander(spec)
+  }
   const job = observerJob(staging, command, [])
   const container = readingHostFolders(containerJob(app, 'shadow'))
   const files = await systemFiles(scratch, containerHostname(container))

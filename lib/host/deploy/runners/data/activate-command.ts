@@ -13,7 +13,7 @@ import { runBounded, describeExit } from '../../../system/run-bounded.ts'
 import { signalGroup } from '../../../system/signal-group.ts'
 import type { FailureInput } from '../../diagnostics/failure-store.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
-import { environment, pathExpander, spawnOrder } from '../../spec/environment.ts'
+import { environment, placeholderExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
 import type { Home } from '../../home/home.ts'
 import type { HostFault } from '../../requirements/requirement.ts'
@@ -58,7 +58,7 @@ export async function runActivate(
   if (earlier !== null) signalGroup(earlier, 'SIGKILL')
   const command = activateText(activate.run)
   const { env, allowActivate = [] } = local()
-  const argv = activate.run.map(pathExpander(paths))
+  const argv = activate.run.map(placeholderExpander(spec, paths))
   const bounds = {
     cwd: paths.tree,
     timeMs: activate.timeoutMs,

@@ -2,7 +2,7 @@ import type { SlotName } from '../../../../core/cutover/state.ts'
 import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
 import { HealthMonitor, type HealthChange } from '../../health/health-monitor.ts'
 import type { RunCommand, RunnerContext } from '../../runner/runner.ts'
-import { pathExpander, spawnOrder } from '../../spec/environment.ts'
+import { placeholderExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
 import type { Activation } from './activation.ts'
 import type { DataKeeper } from './data-keeper.ts'
@@ -93,8 +93,9 @@ export class ManagedService {
     const { addresses } = this.#settings
     const { signal } = this.#stopping
     const { cwd, env } = spawnOrder(spec, gen, paths)
+    const fill = placeholderExpander(spec, paths)
     const run: RunCommand = async (argv, bounds) =>
-      await home.commands.run(argv.map(pathExpander(paths)), { cwd, env, signal, ...bounds })
+      await home.commands.run(argv.map(fill), { cwd, env, signal, ...bounds })
     const probe = async (argv: readonly string[], timeMs: number) => await run(argv, { timeMs })
     const target = { addresses, startedMs: clock.steadyMs(), run: probe }
     const monitor: HealthMonitor = new HealthMonitor(clock, spec, target, (change) =>

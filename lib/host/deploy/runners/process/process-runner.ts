@@ -13,7 +13,13 @@ import { everyPeerWarning, trustsEveryPeer } from '../../spec/default-proxies.ts
 import { selectedProcesses } from '../../spec/processes.ts'
 import { mergeRunSpec, readOtaJson } from '../../spec/runspec.ts'
 import { runHook } from '../../state/jailed-hook.ts'
-import { environment, pathExpander, probeEnvironment, spawnOrder } from '../../spec/environment.ts'
+import {
+  environment,
+  pathExpander,
+  placeholderExpander,
+  probeEnvironment,
+  spawnOrder
+} from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
 import { type Requirement } from '../../requirements/requirement.ts'
 import {
@@ -96,7 +102,7 @@ async function execBesideApp(
   const env = probeEnvironment(order.env, spec.listen, ports, spec.literalEnv)
   const command = isLiteral
     ? argv
-    : argv.map(pathExpander(paths)).map(portExpander(order.ports, ports))
+    : argv.map(placeholderExpander(spec, paths)).map(portExpander(order.ports, ports))
   return await home.commands.run(command, {
     ...bounds,
     cwd: order.cwd,
@@ -110,7 +116,7 @@ async function runOnItsOwn(
   { isLiteral = false, ...bounds }: CommandBounds
 ): Promise<CommandResult> {
   const { cwd, env } = spawnOrder(spec, gen, paths)
-  const command = isLiteral ? argv : argv.map(pathExpander(paths))
+  const command = isLiteral ? argv : argv.map(placeholderExpander(spec, paths))
   return await home.commands.run(command, { ...bounds, cwd, env, umask: spec.umask })
 }
 
