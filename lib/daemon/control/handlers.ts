@@ -318,10 +318,13 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   rollback: async (node, args) => {
     const force = args['force'] === 'yes'
     const acceptLoss = args['accept-loss'] === 'yes'
-    const { from, to, leaves } = await node.rollback({ to: args['to'] ?? null, acceptLoss, force })
-    const suffix = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
-    const message = `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}`
-    return { from, to, leaves, message }
+    const result = await node.rollback({ to: args['to'] ?? null, acceptLoss, force })
+    const { from, to, leaves, needsRestore } = result
+    const kept = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
+    const suffix = needsRestore
+      ? `; that version cannot read the data, so stop the node and restore the data from a backup now`
+      : kept
+    return { ...result, message: `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}` }
   },
   keep: async (node) => {
     const release = await node.keep()

@@ -23,12 +23,26 @@ interface RollbackWatch {
   readonly limitMs: number
 }
 
-/** `from` is the id of the rejected release. */
-export async function awaitRollback(context: CommandContext, from: string): Promise<void> {
+interface Rollback {
+  /** The id of the rejected release. */
+  readonly from: string
+  /** `--accept-loss` announces a restore of the data, without which the previous version may not start. */
+  readonly acceptsLoss?: boolean
+  /** The node knows that it will not start. */
+  readonly needsRestore?: boolean
+}
+
+const warnings = {
+  ongoing: 'the rollback is still going on; see: ota-node status',
+  'awaits-restore':
+    'the previous version does not start; stop the node and restore the data from a backup now'
+}
+
+export async function awaitRollback(context: CommandContext, rollback: Rollback): Promise<void> {
   // A hook must not wait for the node that waits for it. An older daemon does not report its hooks.
   if (context.terminal.env['OTA_OP'] !== undefined) return
   const startMs = performance.now()
-  const hasEnded = await watchRollback(from, {
+  const result = await watchRollback(rollback, {
     read: () => orNull(() => askDaemon<Progress>(context, '/status')),
     nowMs: () => performance.now(),
     async pause() {
@@ -38,26 +52,35 @@ export async function awaitRollback(context: CommandContext, from: string): Prom
     },
     limitMs: context.timeoutMs ?? defaultLimitMs
   })
-  if (!hasEnded) context.out.warnOnStderr('the rollback is still going on; see: ota-node status')
+  if (result !== 'done') context.out.warnOnStderr(warnings[result])
 }
 
-/** False if the rollback still goes on at the time limit. Throws `TAKE_BACK_FAILED` if it fails. */
-export async function watchRollback(from: string, watch: RollbackWatch): Promise<boolean> {
+/** `ongoing` is the result at the time limit. Throws `TAKE_BACK_FAILED` if the rollback fails. */
+export async function watchRollback(
+  { from, acceptsLoss = false, needsRestore = false }: Rollback,
+  watch: RollbackWatch
+): Promise<'done' | keyof typeof warnings> {
   const endMs = watch.nowMs() + watch.limitMs
   let failedMs = Infinity
   for (;;) {
     const status = await watch.read()
     // The rollback of a self-update replaces the daemon that was asked.
-    if (status === null || (status.state !== 'back' && status.state !== 'stuck')) return true
+    if (status === null || (status.state !== 'back' && status.state !== 'stuck')) return 'done'
+    const isSwitched = status.running?.release !== from
+    const isRejectedGone = status.state === 'stuck' || (status.app?.pid ?? null) === null
+    // On converted data, the previous version may hang for all of its start timeout.
+    if (needsRestore && isSwitched && isRejectedGone) return 'done'
     const nowMs = watch.nowMs()
     if (status.state === 'stuck') failedMs = Math.min(failedMs, nowMs)
     const isStarting = status.app?.health === 'starting' && status.app.restarts === 0
     if (
       status.state === 'stuck' &&
       (nowMs >= endMs || (nowMs >= failedMs + retryMs && !isStarting))
-    )
+    ) {
+      if (acceptsLoss && isSwitched) return 'awaits-restore'
       throw rollbackFailure(from, status)
-    if (nowMs >= endMs) return false
+    }
+    if (nowMs >= endMs) return 'ongoing'
     await watch.pause()
   }
 }

@@ -74,6 +74,7 @@ type CommandResponse = {
   readonly message: string
   readonly from?: string
   readonly isHookRunning?: true
+  readonly needsRestore?: true
 }
 
 /** Sends an operator command to the daemon and prints the response's message. */
@@ -91,8 +92,11 @@ export async function sendCommand(
     ...limit
   } as const
   const response = await askDaemon<CommandResponse>(context, request)
-  if (name === 'rollback' && response.from !== undefined && response.isHookRunning !== true)
-    await (await import('./await-rollback.ts')).awaitRollback(context, response.from)
+  const { from, isHookRunning, needsRestore = false } = response
+  if (name === 'rollback' && from !== undefined && isHookRunning !== true) {
+    const { awaitRollback } = await import('./await-rollback.ts')
+    await awaitRollback(context, { from, needsRestore, acceptsLoss: 'accept-loss' in args })
+  }
   return context.out.conclude(
     name,
     response,

@@ -161,7 +161,8 @@ the tally.`,
       'accept-loss':
         toggle(`if the previous version cannot read the app's current data, return to the data from
         before the migration; the newer data stays on disk, unused. If the app has converted its own
-        data, only the program goes back, and you must restore a backup`),
+        data, only the program goes back, and you must restore a backup; the command then exits with 0 even
+        though that program does not start yet`),
       force: overrideGuard
     },
     args: ({ flags }) => ({

@@ -35,6 +35,8 @@ export interface RollbackResult {
   readonly from: string
   readonly to: string
   readonly leaves: string | null
+  /** The data stays converted, and the operator must restore a backup. */
+  readonly needsRestore?: true
 }
 
 interface RollbackFacts {
@@ -90,7 +92,8 @@ export async function rollBack(
     throw new OtaError('ROLLBACK_REFUSED', text, { hint: 'see: ota-node status' })
   }
   const leaves = prev.gen === pointer.gen ? null : pointer.gen
-  return { from: pointer.release, to: prev.release, leaves }
+  const result = { from: pointer.release, to: prev.release, leaves }
+  return isConverted && leaves === null ? { ...result, needsRestore: true } : result
 }
 
 /** Resolves a stuck upgrade by keeping the installed release. Returns its id. */

@@ -16,7 +16,10 @@ function status(
 }
 
 /** The command's error and hint, and the second at which it ends. */
-async function resultOf(statusAt: (second: number) => Status): Promise<readonly [string, number]> {
+async function resultOf(
+  statusAt: (second: number) => Status,
+  flags = {}
+): Promise<readonly [string, number]> {
   let second = 0
   const watch = {
     read: async () => statusAt(second),
@@ -24,8 +27,8 @@ async function resultOf(statusAt: (second: number) => Status): Promise<readonly 
     pause: async () => second++,
     limitMs: 100 * SECOND
   }
-  const result = await watchRollback('rejected', watch).then(
-    (hasEnded) => (hasEnded ? 'ok' : 'goes on'),
+  const result = await watchRollback({ from: 'rejected', ...flags }, watch).then(
+    String,
     (error: unknown) => (isOtaError(error) ? `${error.code} ${error.hint}` : String(error))
   )
   return [result, second]
@@ -34,9 +37,9 @@ async function resultOf(statusAt: (second: number) => Status): Promise<readonly 
 test('a rollback succeeds once the previous version serves, also at a further start', async (t) => {
   const after = (end: number, before: Status) => (second: number) =>
     second < end ? before : status('idle', 'well')
-  t.alike(await resultOf(after(40, status('back', 'starting'))), ['ok', 40])
-  t.alike(await resultOf(after(5, status('stuck', 'down'))), ['ok', 5])
-  t.alike(await resultOf(() => null), ['ok', 0], 'a self-update has replaced the daemon')
+  t.alike(await resultOf(after(40, status('back', 'starting'))), ['done', 40])
+  t.alike(await resultOf(after(5, status('stuck', 'down'))), ['done', 5])
+  t.alike(await resultOf(() => null), ['done', 0], 'a self-update has replaced the daemon')
 })
 
 test('a rollback that leaves no app fails, and names the command that starts one', async (t) => {
@@ -50,12 +53,25 @@ test('a rollback that leaves the rejected version serving fails', async (t) => {
   t.ok(/^TAKE_BACK_FAILED .*ota-node why$/.test(result), result)
 })
 
+test('with --accept-loss, a previous version that does not start awaits its data', async (t) => {
+  const accepted = { acceptsLoss: true }
+  t.alike(await resultOf(() => status('stuck', 'failing'), accepted), ['awaits-restore', 10])
+  const [unchanged] = await resultOf(() => status('stuck', 'well', 'rejected'), accepted)
+  t.ok(unchanged.startsWith('TAKE_BACK_FAILED'), 'a restore would harm the rejected version')
+})
+
+test('after a conversion, the command returns once the rejected version has exited', async (t) => {
+  const stopping = status('back', 'down')
+  const statusAt = (second: number) => (second < 7 ? stopping : { ...stopping!, app: null })
+  t.alike(await resultOf(statusAt, { acceptsLoss: true, needsRestore: true }), ['done', 7])
+})
+
 test('at the time limit, a rollback that goes on is no failure', async (t) => {
   for (const health of ['well', 'down'] as const)
-    t.alike(await resultOf(() => status('back', health)), ['goes on', 100])
+    t.alike(await resultOf(() => status('back', health)), ['ongoing', 100])
 })
 
 test('a hook does not wait for the rollback, since the node waits for the hook', async (t) => {
   const inHook = { terminal: { env: { OTA_OP: '7' } } } as never
-  await t.execution(awaitRollback(inHook, 'rejected'), 'the daemon is not asked')
+  await t.execution(awaitRollback(inHook, { from: 'rejected' }), 'the daemon is not asked')
 })
