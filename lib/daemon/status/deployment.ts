@@ -24,6 +24,7 @@ import type { ProcessRow } from '../processes/process-status.ts'
 import { isSelected } from '../../host/deploy/spec/processes.ts'
 import { mainProcess } from '../../core/records/ota-json/process-names.ts'
 import { ignoresArguments } from '../../host/deploy/spec/local-arguments.ts'
+import type { UnfollowedHook } from '../../host/deploy/state/final-hook.ts'
 import type { Kill } from '../../host/launcher/kill-log.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { ReportedFailure } from '../../core/records/failure-report.ts'
@@ -68,6 +69,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly isMainOff?: true
   /** The last processes that had to be killed, oldest first. Absent if none. */
   readonly kills?: readonly Kill[]
+  /** Present if `hooks.before` has run, an app serves again, and no hook has followed. */
+  readonly unfollowedHook?: UnfollowedHook
   /** About the running app, such as a private port that other machines can reach. Absent if none. */
   readonly warnings?: readonly string[]
 }
@@ -106,8 +109,10 @@ export async function readDeploymentView(
   if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
     warnings.push(ignoredArgumentsText)
   const failedChecks = checkFailures(deployer, running)
+  const { unfollowed } = deployer.hooks.final
   return {
     ...added,
+    ...(unfollowed && { unfollowedHook: unfollowed }),
     ...(spec?.args && hasProgram(spec) && { ownArguments: spec.args.length }),
     ...(isIsolated && { isolation }),
     ...(warnings.length > 0 && { warnings }),

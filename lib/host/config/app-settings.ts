@@ -13,6 +13,7 @@ export function localApp(
   const { app, limits, policy, hooks } = config
   const { memory, pids, nofile, disk } = limits
   const { dialect, idle, idleWhileFailing, before, beforeWhen, after, timeout: timeoutMs } = hooks
+  const final = hooks.finally && { finally: hooks.finally }
   const listen = app.listen.map((text) => {
     const separator = text.indexOf('=')
     return [text.slice(0, separator), text.slice(separator + 1).replace(/^tcp:/, '')] as const
@@ -39,6 +40,6 @@ export function localApp(
     phoneHome: origins.has('policy.phoneHome') ? policy.phoneHome : null,
     strike: policy.strike,
     migrations: policy.migrations,
-    hooks: { dialect, idle, idleWhileFailing, before, beforeWhen, after, timeoutMs }
+    hooks: { dialect, idle, idleWhileFailing, before, beforeWhen, after, timeoutMs, ...final }
   }
 }

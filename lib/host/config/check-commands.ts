@@ -33,7 +33,8 @@ export function commandProblems({ app, hooks }: NodeConfig): readonly Problem[] 
     ['hooks.available', hooks.available],
     ['hooks.idle', hooks.idle],
     ['hooks.before', hooks.before],
-    ['hooks.after', hooks.after]
+    ['hooks.after', hooks.after],
+    ['hooks.finally', hooks.finally]
   ] as const
   return [
     ...variableProblems(app).map((text) => ({ key: 'app.env', text })),

@@ -3,6 +3,8 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { needsUpswell, VERSION } from '../../core/base/package-version.ts'
+import { isAtLeast } from '../../core/base/parse.ts'
 import { readToml } from './toml.ts'
 import { readBounded } from '../system/read-bounded.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
@@ -49,7 +51,7 @@ export async function readConfigFiles(
   const exists = await addFile(file)
   if (!exists && required) throw new OtaError('CONFIG_INVALID', `there is no file ${file}`)
   for (const name of await listDropIns(file)) {
-    if (dropInName.test(name)) await addFile(join(`${file}.d`, name))
+    if (isRead(name)) await addFile(join(`${file}.d`, name))
   }
   return { sources, broken }
 }
@@ -57,11 +59,26 @@ export async function readConfigFiles(
 const dropInName = /^\d\d-.*\.toml$/
 const hiddenOrBackup = /^[.#]|~$|\.(?:bak|old|orig|disabled|dpkg-\w+|rpm\w+)$/
 
+/** `0.32` for `since-0.32.toml`, which earlier versions skip. Null for any other name. */
+export function dropInVersion(name: string): string | null {
+  return /^since-(\d+\.\d+)\.toml$/.exec(name)?.[1] ?? null
+}
+
+function isRead(name: string): boolean {
+  const since = dropInVersion(name)
+  return since === null ? dropInName.test(name) : isAtLeast(VERSION, since)
+}
+
 /** One warning for each file in `FILE.d` that is not read because of its name. */
 export async function dropInWarnings(file: string): Promise<readonly string[]> {
   return (await listDropIns(file))
-    .filter((name) => !dropInName.test(name) && !hiddenOrBackup.test(name))
-    .map((name) => `${join(`${file}.d`, name)} is ignored: drop-ins must be named NN-NAME.toml`)
+    .filter((name) => !isRead(name) && !hiddenOrBackup.test(name))
+    .map((name) => {
+      const since = dropInVersion(name)
+      const reason =
+        since === null ? 'drop-ins must be named NN-NAME.toml' : needsUpswell('it', since)
+      return `${join(`${file}.d`, name)} is ignored: ${reason}`
+    })
 }
 
 async function listDropIns(file: string): Promise<string[]> {
@@ -150,6 +167,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['policy', 'build', asBoolean],
   ['policy', 'urgent', asText],
   ['policy', 'consent', asText],
+  ['policy', 'approve', asText],
   ['policy', 'minAge', asText],
   ['policy', 'jitter', asText],
   ['policy', 'shadow', asText],

@@ -126,6 +126,9 @@ const policy = v.strictObject({
   urgent: v.optional(v.picklist(['yes', 'no']), 'yes'),
   // `ask` makes each release wait for `apply`.
   consent: v.optional(v.picklist(['none', 'notify', 'ask']), 'none'),
+  // With `major`, a release of another major version waits for `apply`, as at the level `stage`. From
+  // 0.18 to 0.19 is major too, and so is any label that is no version number.
+  approve: v.optional(v.picklist(['none', 'major']), 'none'),
   // How long a release waits after this node first saw it, whatever its date and urgency. It does
   // not apply to a first install, or to `apply --now`.
   minAge: orNull(duration),
@@ -216,6 +219,9 @@ const hooks = v.strictObject({
   // `stopped`. By default, at the moment at which it has run on this node so far.
   beforeWhen: orNull(v.picklist(['running', 'stopped'])),
   after: orNull(argv), // Runs after an upgrade's successful trial.
+  // Undoes `before`. Runs once an app serves again, also after a rollback or a reboot, with
+  // `OTA_OUTCOME`.
+  finally: orNull(argv),
   timeout: v.optional(duration, '10m') // Time limit for each hook.
 })
 
@@ -235,7 +241,8 @@ const self = v.strictObject({
  * A node's settings come from flags, `OTA_NODE_<SECTION>_<KEY>` variables, drop-ins named
  * `FILE.d/NN-NAME.toml`, and `ota-node.toml` or the file of `--config`, from highest to lowest
  * precedence. Every key is optional, and an unknown one is `CONFIG_INVALID`. `ota-node config show`
- * prints each value and its source. A drop-in with another name is ignored with a warning.
+ * prints each value and its source. A drop-in named `since-0.32.toml` comes after the numbered ones,
+ * and versions before 0.32 skip it. A drop-in with any other name is ignored with a warning.
  */
 export const schema = v.strictObject({
   // Shown by `ota-publish nodes`. An enrolled node defaults to its host name.

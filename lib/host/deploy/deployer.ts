@@ -206,6 +206,7 @@ export class Deployer extends Resource {
     this.#state = state
     this.#crash.passed(lines)
     this.settings.onStep(lines, state)
+    this.hooks.final.check()
     this.furtherProcesses.watch()
     await this.repair.journal.save(state, journal.notes)
     if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
@@ -317,6 +318,7 @@ export class Deployer extends Resource {
     await keepDefaultProxies({ disk: this.#disk, home: this.home })
     await this.own(this.repair).open()
     await this.hooks.load()
+    this.own(this.hooks.final)
     const mayHoldSecrets = await hasHadVariables(this.#parts())
     await this.mask.load({ mayHoldSecrets, failures: this.failures.all })
     await this.mask.update(await valuesInUse(this.#parts()))

@@ -42,6 +42,7 @@ export function deploymentRows(view: DeploymentView): Row[] {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
   for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
+  if (view.unfollowedHook) rows.push(['hooks', unfollowedText(view.unfollowedHook)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
   if (view.ownArguments !== undefined)
     rows.push(['arguments', `${view.ownArguments} added by the operator`])
@@ -56,6 +57,19 @@ export function deploymentRows(view: DeploymentView): Row[] {
     ...namedRows('parameters', params),
     ...namedRows('shadow', shadow.map(escapeText))
   ]
+}
+
+const upgradeNames = {
+  upgraded: 'the upgrade',
+  'rolled-back': 'the rolled-back upgrade',
+  cancelled: 'the cancelled upgrade'
+} as const
+
+function unfollowedText(hook: NonNullable<DeploymentView['unfollowedHook']>): string {
+  const { release, atMs, outcome, failure } = hook
+  const ran = `hooks.before ran at ${formatTime(atMs)} for ${upgradeNames[outcome]} to ${release.slice(0, 8)}`
+  if (failure !== null) return `${ran}, and hooks.finally ${escapeText(failure)}; it runs again`
+  return `${ran}, and no hook followed; if its work must be undone, set hooks.finally`
 }
 
 /**

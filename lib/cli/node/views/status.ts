@@ -69,6 +69,8 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   rows.push(...namedRows('judged by', checkTexts(view)))
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
+  const level = levelText(view)
+  if (level !== null) rows.push(['level', level])
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
   if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
   const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
@@ -97,6 +99,14 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
   return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
+}
+
+/** Null while every release is installed automatically. */
+function levelText({ level, approve }: StatusView): string | null {
+  const remedy = 'to upgrade automatically, pass --level auto to run or setup'
+  if (level === 'stage') return `stage: each release waits for ota-node apply; ${remedy}`
+  if (level === 'notify') return `notify: no release is installed; ${remedy}`
+  return approve === 'major' ? 'auto, but a major version waits for ota-node apply' : null
 }
 
 /** A start that was late is no longer a failure once that release is healthy. */

@@ -19,6 +19,8 @@ export interface StatusView {
   readonly state: string
   readonly channel: string
   readonly level: string
+  /** Present if `policy.approve` is set. */
+  readonly approve?: 'major'
   readonly held: boolean
   /** The hold's expiry (null: indefinite) and reason; null without a hold. */
   readonly hold: { readonly untilMs: number | null; readonly reason: string } | null

@@ -75,8 +75,8 @@ export interface FileExecutorOptions {
   readonly facts: HostFacts
   /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
-  /** Replaces the plain run of `hooks.before`, which may have agreed already. */
-  readonly hooks?: () => Pick<OperatorHooks, 'beforeFlip'>
+  /** Replaces the plain runs of the hooks, since `hooks.before` may have agreed already. */
+  readonly hooks?: () => Pick<OperatorHooks, 'beforeFlip' | 'afterTrial'>
   /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
   /** Whether the launcher lacks `anyEnvironment`; false by default. */
@@ -398,8 +398,9 @@ export class FileExecutor {
     const { op, release, gen, prev } = pointer
     const state = this.#home.gens.path(prev?.gen ?? gen)
     const change = { op, release, from: prev?.release ?? '', state }
-    const own = when === 'before' ? this.#options.hooks?.() : undefined
-    return await (own?.beforeFlip(change) ?? runLocalHook(this.#options, when, change))
+    const hooks = this.#options.hooks?.()
+    if (hooks === undefined) return await runLocalHook(this.#options, when, change)
+    return await (when === 'before' ? hooks.beforeFlip(change) : hooks.afterTrial(change))
   }
 
   #expected(release: string): ReleaseFacts {

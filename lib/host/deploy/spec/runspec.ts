@@ -28,6 +28,8 @@ export interface LocalHooks {
   /** When `before` runs in a handover that stops the app; null for the home's own moment. */
   readonly beforeWhen: 'running' | 'stopped' | null
   readonly after: Argv | null
+  /** Absent unless set, so that the stored hash of these settings stays as it was. */
+  readonly finally?: Argv
   readonly timeoutMs: number
 }
 

@@ -4,6 +4,7 @@ import { runBounded } from '../../system/run-bounded.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
 import type { StopRequest } from '../../../core/cutover/guard/stop-request.ts'
+import type { UpgradeOutcome } from '../../../core/cutover/upgrade-outcome.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import type { Log } from '../../../core/base/ports.ts'
 
@@ -26,6 +27,8 @@ export interface VersionChange {
   readonly reason?: StopRequest['reason']
   /** The hook will run again for this change. */
   readonly isCheckOnly?: boolean
+  /** For `hooks.finally`. */
+  readonly outcome?: UpgradeOutcome
 }
 
 type HookResult = HookVerdict & {
@@ -35,7 +38,7 @@ type HookResult = HookVerdict & {
 }
 
 export interface HookCall extends Pick<LocalHooks, 'dialect' | 'timeoutMs'> {
-  readonly when: 'available' | 'idle' | 'before' | 'after'
+  readonly when: 'available' | 'idle' | 'before' | 'after' | 'finally'
   readonly argv: Argv
   readonly env: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
@@ -83,12 +86,12 @@ export function logHookFailure(
 /** Runs a hook around a version change. */
 export async function callLocalHook(
   { local, log }: LocalHookDeps,
-  when: 'idle' | 'before' | 'after',
-  { op, release, from, state, tree, reason = 'upgrade', isCheckOnly = false }: VersionChange,
+  when: Exclude<HookCall['when'], 'available'>,
+  { op, release, from, state, tree, reason = 'upgrade', isCheckOnly, outcome }: VersionChange,
   signal?: AbortSignal
 ): Promise<HookResult> {
   const { hooks } = local()
-  const argv = hooks[when]
+  const argv = hooks[when] ?? null
   if (argv === null) return { tag: 'absent', exitCode: null, output: '', isTimeout: false }
   const env = {
     OTA_OP: String(op),
@@ -97,9 +100,10 @@ export async function callLocalHook(
     OTA_STATE_DIR: state,
     ...(when === 'idle' && { OTA_REASON: reason }),
     ...(tree !== undefined && { OTA_RELEASE_DIR: tree }),
-    ...(isCheckOnly && { OTA_CHECK_ONLY: '1' })
+    ...(isCheckOnly && { OTA_CHECK_ONLY: '1' }),
+    ...(outcome && { OTA_OUTCOME: outcome })
   }
-  const dialect = when === 'idle' ? 'upswell' : hooks.dialect
+  const dialect = when === 'idle' || when === 'finally' ? 'upswell' : hooks.dialect
   return await callHook({ ...hooks, dialect, when, argv, env, ...(signal && { signal }) }, log)
 }
 

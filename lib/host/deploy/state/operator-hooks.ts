@@ -6,22 +6,22 @@
 import { stopsApp } from '../../../core/cutover/guard/app-state.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { HookAnswer, StopRequest } from '../../../core/cutover/guard/stop-request.ts'
-import type { CutoverState } from '../../../core/cutover/state.ts'
 import type { Home } from '../home/home.ts'
 import type { HookMoment } from '../spec/runspec.ts'
+import { FinalHook, type FinalHookDeps } from './final-hook.ts'
 import { loadHookMoment, saveHookMoment, type HookMomentDeps } from './hook-moment.ts'
 import {
   callLocalHook,
   logHookFailure,
   recordHookFailure,
+  runLocalHook,
   type LocalHookDeps,
   type VersionChange
 } from './local-hook.ts'
 
-type OperatorHooksDeps = LocalHookDeps &
+type OperatorHooksDeps = FinalHookDeps &
   HookMomentDeps & {
     readonly home: Pick<Home, 'gens' | 'tree'>
-    readonly state: () => CutoverState
     readonly emit: (event: Event) => void
   }
 
@@ -30,6 +30,7 @@ const abnormalExitMin = 126
 const remedy = 'to choose when it runs, set hooks.beforeWhen to "running" or "stopped"'
 
 export class OperatorHooks {
+  readonly final: FinalHook
   readonly #deps: OperatorHooksDeps
   /** The upgrade that `hooks.before` has agreed to. After a crash, it runs again before the flip. */
   #agreedOp: number | null = null
@@ -39,10 +40,12 @@ export class OperatorHooks {
 
   constructor(deps: OperatorHooksDeps) {
     this.#deps = deps
+    this.final = new FinalHook(deps, () => (this.#agreedOp = null))
   }
 
   async load(): Promise<void> {
     this.#homeMoment = await loadHookMoment(this.#deps)
+    await this.final.load()
   }
 
   /** A hook's time limit, or null if there is none to ask. */
@@ -75,7 +78,7 @@ export class OperatorHooks {
       upgrade !== null && stopsApp(upgrade) ? (local().hooks.beforeWhen ?? this.#homeMoment) : null
     if (moment === 'stopped') return 'agreed'
     this.#agreedOp = null
-    const verdict = await callLocalHook({ local }, 'before', { ...change, isCheckOnly }, signal)
+    const verdict = await this.#before({ ...change, isCheckOnly }, { local }, signal)
     if (verdict.tag === 'retry') this.#deferredRelease = release
     if (verdict.tag === 'retry' || signal.aborted) return 'busy'
     if (verdict.tag !== 'failed') {
@@ -102,7 +105,7 @@ export class OperatorHooks {
   /** Whether an upgrade may go on. A failing app is not asked ahead, and cannot be busy. */
   async beforeFlip(change: VersionChange): Promise<boolean> {
     if (this.#agreedOp === change.op) return true
-    const verdict = await callLocalHook(this.#deps, 'before', change)
+    const verdict = await this.#before(change, this.#deps)
     const wasFailing = this.#deps.state().op?.reason === 'baseline-bad'
     if (verdict.tag === 'retry' && wasFailing) return true
     return !recordHookFailure(this.#deps, 'before', change, verdict)
@@ -110,9 +113,21 @@ export class OperatorHooks {
 
   /** Whether a migration may go on. The state has no writer. */
   async beforeMigration(change: VersionChange): Promise<boolean> {
-    const verdict = await callLocalHook(this.#deps, 'before', change)
+    const verdict = await this.#before(change, this.#deps)
     if (verdict.tag === 'retry') this.#deferredRelease = change.release
     return !recordHookFailure(this.#deps, 'before', change, verdict)
+  }
+
+  async afterTrial(change: VersionChange): Promise<boolean> {
+    const hasWorked = await runLocalHook(this.#deps, 'after', change)
+    if (this.#deps.local().hooks.after !== null) await this.final.onAfter()
+    return hasWorked
+  }
+
+  async #before(change: VersionChange, deps: LocalHookDeps, signal?: AbortSignal) {
+    return await this.final.aroundBefore(change, () =>
+      callLocalHook(deps, 'before', change, signal)
+    )
   }
 
   /** A later failure of such a hook is no reason to stop the app. */

@@ -7,6 +7,7 @@ import type { StopRequest } from '../../../../lib/core/cutover/guard/stop-reques
 import { noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { loadHookMoment } from '../../../../lib/host/deploy/state/hook-moment.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { writeTree } from '../../../support/core/artifact/trees.ts'
 import { OperatorHooks } from '../../../../lib/host/deploy/state/operator-hooks.ts'
 
@@ -47,6 +48,7 @@ async function setup(
   const events: Event[] = []
   const logged: string[] = []
   const hooks = new OperatorHooks({
+    clock: new DrivenClock(),
     disk: realDisk(),
     log: (event) => logged.push(event),
     local: () => ({ ...noLocalApp, hooks: local }),
