@@ -5,7 +5,7 @@ import { decodeEvidence } from '../records/evidence/envelope.ts'
 import { EVIDENCE, type Evidence } from '../records/evidence/types.ts'
 import { compareOrder } from '../trust/state/release-order.ts'
 import type { RolloutEvidence } from './reports/rollout-evidence.ts'
-import type { FinalVerdicts } from './reports/verdict-set.ts'
+import { recordsOf, type FinalVerdict } from './reports/verdict-set.ts'
 import type { PersistedRecord } from './roles/types.ts'
 import type { TrialReport } from './change-trials.ts'
 import type { StageReport } from './reports/reporter.ts'
@@ -43,7 +43,7 @@ export class DurableRecords {
   }
 }
 
-function recentOutcomes(rollouts: readonly RolloutEvidence[]): FinalVerdicts['halted'] {
+function recentOutcomes(rollouts: readonly RolloutEvidence[]): readonly FinalVerdict[] {
   const counts = new Map<string, { releases: number; completed: number }>()
   return rollouts
     .filter(({ verdicts }) => verdicts.version > 0)
@@ -56,7 +56,7 @@ function recentOutcomes(rollouts: readonly RolloutEvidence[]): FinalVerdicts['ha
       count.releases++
       if (halted.length === 0 && completed.length > 0) count.completed++
       counts.set(channel, count)
-      return [...completed, ...halted]
+      return recordsOf({ completed, halted })
     })
 }
 

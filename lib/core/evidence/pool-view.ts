@@ -29,7 +29,8 @@ export interface PoolView {
   rollout(hex: string): Rollout | null
   aggregate(hex: string): Aggregate
   reporters(hex: string): readonly Reporter[]
-  verdicts(hex: string): MajorityVerdict
+  /** `expired` is the hex key of a voter whose halt no longer counts. */
+  verdicts(hex: string, expired?: string): MajorityVerdict
   finalVerdicts(hex: string): FinalVerdicts
   readonly presence: PresenceView
   members(nowMs: number): readonly CensusMember[]

@@ -256,10 +256,10 @@ export class Pool implements EvidencePool, PoolView {
     return this.#rollouts.get(hex)?.reporters() ?? []
   }
 
-  verdicts(hex: string): MajorityVerdict {
+  verdicts(hex: string, expired?: string): MajorityVerdict {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined || !networkRules(this).hasVerdicts) return { tag: 'none', voters: 0 }
-    return evidence.reading()
+    return evidence.reading(expired)
   }
 
   finalVerdicts(hex: string): FinalVerdicts {

@@ -4,6 +4,8 @@ import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import { splitRecords } from '../../core/evidence/durable-records.ts'
+import { recordsOf } from '../../core/evidence/reports/verdict-set.ts'
+import { finalVerdictsOf } from '../../core/rollout/outcome/verdicts.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 
 /** For each channel. Older outcomes are named by the releases that follow them. */
@@ -21,8 +23,9 @@ export interface MirrorVerdict {
 /** The final verdicts on each channel's releases, back to the newest one that completed. */
 export function selectVerdicts({
   authority: { trustState },
-  pool
-}: Pick<BundleStorage, 'authority' | 'pool'>): readonly MirrorVerdict[] {
+  pool,
+  nowMs
+}: Pick<BundleStorage, 'authority' | 'pool' | 'nowMs'>): readonly MirrorVerdict[] {
   const trust = trustState.trust?.body
   // Anyone may read a mirror, and the labels of a private network are only for its members.
   const hidesLabels = trust === undefined || isPrivate(trust)
@@ -33,9 +36,10 @@ export function selectVerdicts({
       .map(({ wire, certificate }) => [toHex(certificate.node), wire])
   )
   const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  const fleet = { trustState, pool, nowMs: nowMs() }
   return [...channels].flatMap((channel) => {
     const decided = channelReleases(trustState, channel)
-      .map(({ hex }) => ({ release: hex, ...pool.finalVerdicts(hex) }))
+      .map((facts) => ({ release: facts.hex, ...finalVerdictsOf(fleet, facts) }))
       .filter(({ completed, halted }) => completed.length + halted.length > 0)
     const inService = decided.findLastIndex(({ halted }) => halted.length === 0)
     return decided
@@ -44,7 +48,7 @@ export function selectVerdicts({
           index === inService || index > Math.max(inService, decided.length - releasesMax - 1)
       )
       .flatMap(({ release, completed, halted }) => {
-        const verdicts = [...completed, ...halted].flatMap(({ hex, key, wire }) => {
+        const verdicts = recordsOf({ completed, halted }).flatMap(({ hex, key, wire }) => {
           const membership = memberships.get(hex)
           return membership === undefined ? [] : [{ release, wire, signer: key, membership }]
         })

@@ -146,7 +146,7 @@ function sharedView(pool: Pool): SharedView {
       census = null
     },
     aggregate: (hex) => resultOf(hex).aggregate,
-    verdicts: (hex) => resultOf(hex).verdict,
+    verdicts: (hex, expired) => (expired ? pool.verdicts(hex, expired) : resultOf(hex).verdict),
     reporters: (hex) => cached(reporters, hex, () => pool.reporters(hex)),
     members: (nowMs) => (members ??= pool.members(nowMs)),
     census: (nowMs) => (census ??= pool.census(nowMs)),

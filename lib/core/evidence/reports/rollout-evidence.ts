@@ -177,15 +177,16 @@ export class RolloutEvidence {
     this.preflight.retain((node) => this.#memberOf(node) !== null)
   }
 
-  /** The majority verdict of the drawn voters, cached until it changes. */
-  reading(): MajorityVerdict {
-    return this.#verdictCache.get(this.verdicts.version, () => {
-      const { stagePlan, rules, votersBeforeMs } = this.rollout
-      return this.verdicts.read(
+  /** The majority verdict of the drawn voters, without the halt of the voter `expired`. */
+  reading(expired?: string): MajorityVerdict {
+    const { stagePlan, rules, votersBeforeMs } = this.rollout
+    const read = (): MajorityVerdict =>
+      this.verdicts.read(
         { nodes: stagePlan.nodes, haltReplacesCompletion: rules.haltReplacesCompletion },
-        (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
+        (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs,
+        expired
       )
-    })
+    return expired === undefined ? this.#verdictCache.get(this.verdicts.version, read) : read()
   }
 
   views(): readonly SetView[] {

@@ -1,6 +1,7 @@
 /** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { VersionCache } from '../../base/memoize.ts'
+import { SECOND } from '../../base/units.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { setView } from '../set-view-index.ts'
@@ -26,6 +27,7 @@ interface Ballot {
   readonly idHex: string
   readonly wire: Bytes
   readonly stage: number
+  readonly signedMs: number
 }
 
 export interface Voter {
@@ -33,16 +35,33 @@ export interface Voter {
   readonly key: Bytes
 }
 
+export interface FinalVerdict extends Voter {
+  readonly wire: Bytes
+  /** The date that its signer has given it. */
+  readonly signedMs: number
+}
+
+export interface HaltVerdict extends FinalVerdict {
+  /** The verdict `completed` of the same signer. */
+  readonly completion: FinalVerdict | null
+}
+
 /** The nodes whose last verdict is of each final kind, with that verdict, members or not. */
-export type FinalVerdicts = Readonly<
-  Record<'completed' | 'halted', readonly (Voter & { readonly wire: Bytes })[]>
->
+export interface FinalVerdicts {
+  readonly completed: readonly FinalVerdict[]
+  readonly halted: readonly HaltVerdict[]
+}
+
+/** What a machine stores and passes on, so that its readers can tell when a halt has expired. */
+export function recordsOf({ completed, halted }: FinalVerdicts): readonly FinalVerdict[] {
+  return [...completed, ...halted, ...halted.flatMap(({ completion }) => completion ?? [])]
+}
 
 export const noFinalVerdicts: FinalVerdicts = { completed: [], halted: [] }
 
 interface StoredVoter extends Voter {
   readonly rank: bigint
-  /** By kind. Two ballots of the same kind and stage are both kept as proof of equivocation. */
+  /** By kind. Of the same kind and stage, two ballots are kept, as older nodes do. */
   readonly ballots: Record<VerdictKind, readonly Ballot[]>
 }
 
@@ -88,7 +107,8 @@ export class VerdictSet {
       rank,
       ballots: { 'widen-to': [], halted: [], completed: [] }
     }
-    const added = { id, idHex: toHex(id), wire: evidence.wire, stage: evidence.stage }
+    const { wire, stage, tsS } = evidence
+    const added = { id, idHex: toHex(id), wire, stage, signedMs: tsS * SECOND }
     const retained = strongest([...voter.ballots[kind], added])
     if (!retained.includes(added)) return false
     voter.ballots[kind] = retained
@@ -107,15 +127,20 @@ export class VerdictSet {
   /**
    * Finds the majority among the 64 lowest-ranked voters, using each one's strongest verdict. At
    * least 16 voters are required. A smaller fleet needs a majority of all its nodes instead.
+   * `expired` is the hex key of a voter whose halt no longer counts.
    */
   read(
     {
       nodes,
       haltReplacesCompletion
     }: { readonly nodes: number; readonly haltReplacesCompletion: boolean },
-    counts: (voter: Voter) => boolean
+    counts: (voter: Voter) => boolean,
+    expired?: string
   ): MajorityVerdict {
     const voters = [...this.#voters.values()]
+      .map((one) =>
+        one.hex === expired ? { ...one, ballots: { ...one.ballots, halted: [] } } : one
+      )
       .filter((voter) => effectiveKind(voter) !== null && counts(voter))
       .filter(
         ({ ballots }) =>
@@ -143,13 +168,14 @@ export class VerdictSet {
   }
 
   finals(): FinalVerdicts {
-    const of = (kind: 'completed' | 'halted'): FinalVerdicts['halted'] =>
-      this.#order[kind]
-        .filter((voter) => effectiveKind(voter) === kind)
-        .flatMap(({ hex, key, ballots }) => ballots[kind].map(({ wire }) => ({ hex, key, wire })))
+    const of = (kind: VerdictKind): readonly StoredVoter[] =>
+      this.#order[kind].filter((voter) => effectiveKind(voter) === kind)
     return this.#finals.get(this.version, () => ({
-      completed: of('completed'),
-      halted: of('halted')
+      completed: of('completed').flatMap((voter) => firstVerdict(voter, 'completed') ?? []),
+      halted: of('halted').flatMap((voter) => {
+        const halt = firstVerdict(voter, 'halted')
+        return halt === null ? [] : { ...halt, completion: firstVerdict(voter, 'completed') }
+      })
     }))
   }
 
@@ -170,9 +196,13 @@ export function verdictKindIndex(kind: VerdictKind): number {
   return verdictKinds.indexOf(kind)
 }
 
-/** A voter's strongest verdict. Null if it has none or equivocated. */
+function firstVerdict({ hex, key, ballots }: StoredVoter, kind: VerdictKind): FinalVerdict | null {
+  const [first] = ballots[kind].toSorted((a, b) => a.signedMs - b.signedMs)
+  return first === undefined ? null : { hex, key, wire: first.wire, signedMs: first.signedMs }
+}
+
+/** A voter's strongest verdict. Signing it twice does not withdraw it, which would undo an outcome. */
 function effectiveKind({ ballots }: StoredVoter): VerdictKind | null {
-  if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
   if (ballots.halted.length > 0) return 'halted'
   if (ballots.completed.length > 0) return 'completed'
   return ballots['widen-to'].length > 0 ? 'widen-to' : null
@@ -188,7 +218,7 @@ function reachedStage(voter: StoredVoter): number {
   return kind === null ? 0 : stageOf(voter, kind)
 }
 
-/** Keeps the ballot with the highest stage, or two of them as proof of equivocation. */
+/** Keeps the ballot with the highest stage, or the two of that stage with the lowest ids. */
 function strongest(ballots: readonly Ballot[]): readonly Ballot[] {
   const highest = ballots.reduce((stage, ballot) => Math.max(stage, ballot.stage), 0)
   const unique = new Map(

@@ -24,6 +24,7 @@ import { releaseInService } from '../outcome/in-service.ts'
 import type { DecideInput } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
 import { outcomeOf, rolloutStatus, wasHaltedByFleet, type Outcome } from '../outcome/outcome.ts'
+import { finalVerdictsOf, majorityVerdictOf, mayHaveExpired } from '../outcome/verdicts.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
@@ -82,6 +83,7 @@ export function followFleet(
       networkRules(pool).reportsEndOlderRollouts || facts.rollout.rules.progress !== 'by-reports'
     const place = { isPast: mayEnd && index < begun, isRelevant: index >= oldest }
     const outcome = outcomeToAdopt(context, run, place)
+    if (outcome === 'halted' && !canJudgeHalt(context)) return
     if (outcome !== null) {
       builder.setRun(facts.hex, {
         ...(run ?? newRun(facts.rollout.resume, nowMs)),
@@ -160,6 +162,14 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   return recorded ?? (run !== null && isInstalledEverywhere(context, run) ? 'completed' : null)
 }
 
+/** Only a resume lifts an adopted halt, so the node first gets the verdicts that could expire it. */
+function canJudgeHalt({ input, facts, wakeup }: RolloutContext): boolean {
+  const { network, node } = input
+  // An empty node has asked its peers already.
+  if (network.peers === 0 || node.running === null || !mayHaveExpired(input, facts)) return true
+  return wakeup.synced(network, network.changedMs ?? 0, { anyPeer: true })
+}
+
 /** In an open network, a false verdict can arrive before the records that contradict it. */
 function knownOutcome({ input, facts, wakeup }: RolloutContext): Outcome | null {
   const outcome = outcomeOf('known', input, facts)
@@ -181,7 +191,7 @@ function acceptsVerdict(
   // The node would find the same, but the fleet's next release is about to end its run.
   if (rules.progress === 'by-reports' && intermittentProgress(input, facts).phase === verdict)
     return isPast || run?.phase === 'ended'
-  const voters = input.pool.finalVerdicts(facts.hex)[verdict]
+  const voters = finalVerdictsOf(input, facts)[verdict]
   // A mirror carries neither a census nor reports.
   const isMirrored = isAtMirror(input, run)
   const nodes = Math.min(
@@ -234,7 +244,7 @@ function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
  */
 export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const verdict = input.pool.verdicts(facts.hex)
+  const verdict = majorityVerdictOf(input, facts)
   if (verdict.tag !== 'halted' && verdict.tag !== 'completed') return run
   if (!isUnderWay(run)) return run
   const lacksEvidence = run.isCatchingUp || run.phase === 'waiting' || !isCovered(context, run)

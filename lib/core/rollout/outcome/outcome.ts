@@ -2,12 +2,11 @@
  * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order
  * of precedence, and who believes it. The first source with an answer wins.
  */
-import { equal, toHex } from '../../base/bytes.ts'
+import { equal } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { isVotedDown } from '../approval/vote-result.ts'
 import { expectedDuration } from '../plan/duration.ts'
@@ -20,6 +19,7 @@ import { intermittentProgress } from './intermittent-progress.ts'
 import { networkRules } from '../../evidence/modes.ts'
 import { unacceptedFailures } from '../state/accepted-failures.ts'
 import { isCompletedByMajority, isCompletedUnanimously } from './open-completion.ts'
+import { finalVerdictsOf, isMember, majorityVerdictOf, namedIn } from './verdicts.ts'
 
 export type Outcome = 'completed' | 'halted'
 
@@ -135,15 +135,16 @@ function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | n
   return phase === 'completed' || phase === 'halted' ? phase : null
 }
 
-/** One member of a small paced plan can halt it anyway, even after it has completed. */
-function haltByOneMember({ pool }: Knowledge, { hex, rollout }: ReleaseFacts): Outcome | null {
-  const hasHalted = pool.finalVerdicts(hex).halted.some((voter) => isMember(pool, voter))
-  return hasHalted && rollout.rules.oneVerdictHaltsLate ? 'halted' : null
+/** One member of a small paced plan can halt it anyway, even in the hours after its completion. */
+function haltByOneMember(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  if (!facts.rollout.rules.oneVerdictHaltsLate) return null
+  const { halted } = finalVerdictsOf(input, facts)
+  return halted.some((voter) => isMember(input.pool, voter)) ? 'halted' : null
 }
 
 /** Most of at least 16 voters, or most of a smaller fleet. */
-function majority({ pool }: Knowledge, { hex }: ReleaseFacts): Outcome | null {
-  const { tag } = pool.verdicts(hex)
+function majority(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  const { tag } = majorityVerdictOf(input, facts)
   return tag === 'completed' || tag === 'halted' ? tag : null
 }
 
@@ -160,7 +161,7 @@ function remainingMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null
 
 /** The verdicts of revoked or unknown signers count only if no member has signed one. */
 function formerMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { completed, halted } = input.pool.finalVerdicts(facts.hex)
+  const { completed, halted } = finalVerdictsOf(input, facts)
   if ([...completed, ...halted].some((voter) => isMember(input.pool, voter))) return null
   return countVerdicts(input, facts, (_, hasOlderFollower) => !hasOlderFollower)
 }
@@ -227,7 +228,7 @@ function countVerdicts(
   counts: (voter: Voter, hasOlderFollower: boolean) => boolean
 ): Outcome | null {
   if (!networkRules(input.pool).hasVerdicts) return null
-  const finals = input.pool.finalVerdicts(facts.hex)
+  const finals = finalVerdictsOf(input, facts)
   if (finals.completed.length + finals.halted.length === 0) return null
   const voted = new Set([...finals.completed, ...finals.halted].map(({ hex }) => hex))
   const followers = followersOf(input, facts).filter(({ hex }) => !voted.has(hex))
@@ -241,32 +242,17 @@ function countVerdicts(
   return Math.max(completed, halted) >= needed ? outcome : null
 }
 
-function isMember(pool: PoolView, { key }: Voter): boolean {
-  return pool.memberOf(key) !== null
-}
-
 function isOlderMember(pool: PoolView, { rollout }: ReleaseFacts, { key }: Voter): boolean {
   return (pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.votersBeforeMs
 }
 
-type Statements = readonly { readonly body: Parameters<typeof inServiceOf>[0] }[]
-
 /** The outcome that these statements name. A halt can follow a completion, and a resume a halt. */
 function namedOutcome(
   { hex, rollout }: ReleaseFacts,
-  lists: readonly Statements[]
+  lists: readonly Parameters<typeof namedIn>[0][]
 ): Outcome | null {
   const isNamed = (outcome: Outcome): boolean =>
     lists.some((statements) => namedIn(statements)[outcome].has(hex))
   if (rollout.resume === 0 && isNamed('halted')) return 'halted'
   return isNamed('completed') ? 'completed' : null
 }
-
-/** The hex ids of the releases that these statements name. */
-function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
-  const of = (outcome: Outcome): ReadonlySet<string> =>
-    new Set(statements.flatMap(({ body }) => inServiceOf(body)[outcome].map(toHex)))
-  return cached(named, statements, () => ({ completed: of('completed'), halted: of('halted') }))
-}
-
-const named = new WeakMap<Statements, ReturnType<typeof namedIn>>()

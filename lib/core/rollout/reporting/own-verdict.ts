@@ -16,7 +16,9 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   const { running } = input.node
   // Later generations of servers confirm the release that they run, so its outcome stays known.
   const confirms = due.word === 'completed' && running !== null && equal(running, facts.id)
-  if (run.isCatchingUp && !confirms) return unchanged
+  // A halt expires unless the members that signed the completion follow it.
+  const retracts = due.word === 'halted' && run.verdictKind === 'completed'
+  if (run.isCatchingUp && !confirms && !retracts) return unchanged
   const { nodeKey, member } = input.self
   const { rollout } = facts
   const membership = input.pool.memberOf(nodeKey)

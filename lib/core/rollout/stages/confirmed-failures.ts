@@ -2,10 +2,9 @@
  * The halt rules of paced and immediate rollouts, which widen before all evidence is in. They need
  * no baseline nodes, so they also apply after the rollout has completed.
  */
-import { analysisSettings } from '../plan/analysis-settings.ts'
+import { finalVerdictsOf, majorityVerdictOf, watchPeriodMs } from '../outcome/verdicts.ts'
 import type { Run } from '../state/memory.ts'
-import { checkpointMs, type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
-import { checkpoint } from '../../evidence/reports/checkpoints.ts'
+import { type RolloutContext, isHaltConfirmed } from '../progress/context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 
 /**
@@ -30,10 +29,7 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
   return failed >= (upgraded <= 24 ? 3 : Math.max(4, Math.ceil(upgraded / 10)))
 }
 
-/**
- * Halts a completed rollout whose nodes have failed since. Nodes watch a release for an hour, and
- * then need time to confirm a regression, so this check continues for four hours.
- */
+/** Halts a completed rollout whose nodes have failed in the hours since. */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
@@ -45,10 +41,10 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
     haltStage: stagePlan.list.length,
     learnedMs: nowMs
   }
-  if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
+  if (majorityVerdictOf(input, facts).tag === 'halted') return halted
   // A node that learned of the completion from verdicts cannot date the failures, unless one that
   // saw it has halted.
-  const canDate = !run.isCatchingUp || input.pool.finalVerdicts(facts.hex).halted.length > 0
+  const canDate = !run.isCatchingUp || finalVerdictsOf(input, facts).halted.length > 0
   const { x, n } = input.pool.aggregate(facts.hex)
   const hasFailed =
     canDate && isWatched(context, run) && (hasConfirmedFailures(context) || isBeyondChance(x, n))
@@ -60,9 +56,5 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
 
 /** Whether a completed rollout can still halt. */
 export function isWatched(context: RolloutContext, { learnedMs }: Run): boolean {
-  const { watchMs } = analysisSettings(context.facts.rollout.policy)
-  return (
-    context.input.nowMs <
-    (learnedMs ?? 0) + Math.max(checkpointMs(context, checkpoint.watch), 4 * watchMs)
-  )
+  return context.input.nowMs < (learnedMs ?? 0) + watchPeriodMs(context.facts)
 }

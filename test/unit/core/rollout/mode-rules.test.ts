@@ -78,7 +78,9 @@ function phaseAfter(fleet: MeasuringFleet, evidence: Partial<PoolView>): string 
 
 /** Final verdicts on the rollout, from the last nodes of the fleet. */
 function verdicts(fleet: MeasuringFleet, halted: number, completed = 0): Partial<PoolView> {
-  const voters = fleet.nodes.toReversed().map(({ hex, key }) => ({ hex, key, wire: key }))
+  const voters = fleet.nodes
+    .toReversed()
+    .map(({ hex, key }) => ({ hex, key, wire: key, signedMs: fleet.nowMs, completion: null }))
   const finals = {
     halted: voters.slice(0, halted),
     completed: voters.slice(halted, halted + completed)
