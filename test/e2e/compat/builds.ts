@@ -80,6 +80,13 @@ const releaseBe7a161: Release = {
   fixtures: 'be7a161/'
 }
 
+const release4ee948f: Release = {
+  ...releaseB684761,
+  name: '4ee948f',
+  commit: '4ee948f74f8ebb61f273c98c43945a0d03e25950',
+  fixtures: '4ee948f/'
+}
+
 export const releases: readonly Release[] = [
   release253e776,
   releaseB684761,
@@ -88,7 +95,8 @@ export const releases: readonly Release[] = [
   release2bd17c2,
   release9c5d646,
   releaseE329ef2,
-  releaseBe7a161
+  releaseBe7a161,
+  release4ee948f
 ]
 
 /** The releases that have everything in `features.ts`. */
