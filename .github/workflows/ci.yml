@@ -53,9 +53,42 @@ jobs:
           name: test-logs-${{ matrix.node }}-${{ matrix.shard }}
           path: build/test-logs
 
+  release-check:
+    if: github.ref_type == 'tag'
+    runs-on: ubuntu-24.04
+    container:
+      image: buildpack-deps:bookworm
+      options: --privileged --init
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ env.NODE_MAJOR }}
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: git config --system --add safe.directory '*'
+      - run: .ci/run --suite release --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: release-check-logs-${{ matrix.shard }}
+          path: build/test-logs
+
   packages:
-    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
-    needs: test
+    # A run by hand on a branch skips the release check, and drafts no release.
+    if: >-
+      !cancelled() && needs.test.result == 'success' &&
+      (needs.release-check.result == 'success' ||
+      (github.event_name == 'workflow_dispatch' && github.ref_type != 'tag'))
+    needs: [test, release-check]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

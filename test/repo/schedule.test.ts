@@ -21,7 +21,7 @@ const isScheduled = (file: string): boolean =>
   weekly.some((command) => command.includes(compiled(file)))
 
 test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
-  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
+  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in', 'test:release']
   const names = Object.keys(scripts).filter(
     (name) => name.startsWith('test:') || name in optInSuites
   )

@@ -16,10 +16,12 @@ import {
   selectFiles,
   shardOf,
   suites,
+  type Batch,
   type Suite
 } from './run/files.ts'
 import { heavyFileWarnings } from './run/heavy.ts'
 import { readDurations, saveDurations, saveLog } from './run/history.ts'
+import { PassRecord, releaseSteps } from './run/release-check.ts'
 import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
 import { summarize, type TestResult } from './run/tap.ts'
@@ -31,16 +33,19 @@ import { sourceFiles } from './sources.ts'
  *
  *   node dist/test/support/run.js [--suite NAME] [--shard I/N] [--seed N] [PATH_PART ...]
  *   node dist/test/support/run.js --changed [--since REVISION] [--suite all]
+ *   node dist/test/support/run.js --suite release [--list] [--shard I/N] [PART ...]
  *
  * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
  * `all` includes lint and short runs of the opt-in suites, and `rest` is `all` without `default`
- * and `slow`. With `opt-in`, parts select scripts.
+ * and `slow`. With `opt-in`, parts select scripts. `release` runs the steps of the check before a
+ * release that have not yet passed on this code, and `--list` only names them.
  */
 const options = {
   suite: { type: 'string', default: 'default' },
   shard: { type: 'string', default: '1/1' },
   seed: { type: 'string', default: '1' },
   changed: { type: 'boolean', default: false },
+  list: { type: 'boolean', default: false },
   since: { type: 'string' }
 } as const
 /** These only catch hangs. */
@@ -52,11 +57,13 @@ const tailLines = 60
 const slowestShown = 10
 
 const outcomes = new Map<string, Outcome>()
+let passRecord: PassRecord | null = null
 
 interface Selection {
   readonly suite: Suite
   readonly parts: readonly string[]
   readonly seed: number
+  readonly onlyLists: boolean
   readonly shard: <T extends { readonly lane: Lane }>(items: readonly T[]) => T[]
 }
 
@@ -68,6 +75,7 @@ function readSelection(): Selection {
   if (suite === undefined) usageError(`--suite must be one of ${suites.join(', ')}`)
   const [index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.slice(1).map(Number) ?? []
   if (index < 1 || index > count) usageError(`--shard must be like 2/3, got ${values.shard}`)
+  if (values.list && suite !== 'release') usageError('--list needs --suite release')
   const isByChange = values.changed || values.since !== undefined
   if (isByChange && suite !== 'default' && suite !== 'all')
     usageError(`--changed cannot be used with --suite ${suite}`)
@@ -76,7 +84,13 @@ function readSelection(): Selection {
     print('No test was run.')
     process.exit(0)
   }
-  return { suite, parts, seed, shard: (items) => shardOf(items, index, count) }
+  return {
+    suite,
+    parts,
+    seed,
+    onlyLists: values.list,
+    shard: (items) => shardOf(items, index, count)
+  }
 }
 
 function testFiles(): string[] {
@@ -113,6 +127,7 @@ function readChanges(since: string): string[] {
 
 function record(name: string, outcome: Outcome): void {
   outcomes.set(name, outcome)
+  passRecord?.add(name, outcome.results)
   printFile(name, outcome)
 }
 
@@ -130,14 +145,25 @@ async function runTests({ suite, parts, seed, shard }: Selection): Promise<void>
   const unmatched = parts.find((part) => !selected.some((file) => file.includes(part)))
   if (unmatched !== undefined) usageError(`no test file matches "${unmatched}"`)
 
-  const batches = longestFirst(shard(batchesOf(selected)), readDurations())
+  const commands: readonly Command[] =
+    (suite === 'all' || suite === 'rest') && parts.length === 0
+      ? shard([{ line: 'lint', lane: 'compute' }, ...optInCommands('short')])
+      : []
+  await runTogether(shard(batchesOf(selected)), commands, seed)
+}
+
+async function runTogether(
+  batches: readonly Batch[],
+  commands: readonly Command[],
+  seed: number
+): Promise<void> {
   const hasDeadlines = batches.some(({ lane }) => lane !== 'compute')
   const settingsOf = (lane: Lane): Settings => ({
     limitMs,
     seed,
     isBackground: hasDeadlines && lane === 'compute'
   })
-  const fileJobs = batches.map(({ files, lane }) => ({
+  const fileJobs = longestFirst(batches, readDurations()).map(({ files, lane }) => ({
     lane,
     run: async () => {
       const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
@@ -147,14 +173,39 @@ async function runTests({ suite, parts, seed, shard }: Selection): Promise<void>
       for (const [index, outcome] of results.entries()) record(files[index] ?? '', outcome)
     }
   }))
-  const commands: readonly Command[] =
-    (suite === 'all' || suite === 'rest') && parts.length === 0
-      ? shard([{ line: 'lint', lane: 'compute' }, ...optInCommands('short')])
-      : []
   await runAll([
     ...commands.map((command) => commandJob(command, settingsOf(command.lane))),
     ...fileJobs
   ])
+}
+
+/** Returns the steps of this shard that are still open, including those that `parts` leave out. */
+async function checkRelease({ parts, seed, shard, onlyLists }: Selection): Promise<string[]> {
+  const passed = (passRecord = new PassRecord(repoRoot))
+  const all = releaseSteps(testFiles())
+  const files = shard(batchesOf(all.files)).flatMap((batch) => batch.files)
+  const commands = shard(all.commands)
+  const steps = [...files, ...commands.map(({ line }) => line)]
+  const unmatched = parts.find((part) => !steps.some((step) => step.includes(part)))
+  if (unmatched !== undefined) usageError(`no step matches "${unmatched}"`)
+  const isDue = (step: string): boolean =>
+    !onlyLists &&
+    !passed.hasPassed(step) &&
+    (parts.length === 0 || parts.some((part) => step.includes(part)))
+
+  // As in `test:long`.
+  process.env['TEST_DEATHS'] ??= '12'
+  await runTogether(batchesOf(files.filter(isDue)), [], seed)
+  const due = commands.filter(({ line }) => isDue(line))
+  const jobOf = (command: Command): Job => commandJob(command, { limitMs: optInLimitMs })
+  await runAll(due.filter(({ isSimulation: isPure }) => isPure === true).map(jobOf))
+  // Each of the others fills the machine, and some measure time.
+  for (const command of due) if (command.isSimulation !== true) await jobOf(command).run()
+
+  const open = steps.filter((step) => !passed.hasPassed(step))
+  for (const step of open) print(`not yet passed: ${step}`)
+  print(`${steps.length - open.length} of ${steps.length} steps have passed on this code.`)
+  return open
 }
 
 /** One at a time, because each fills the machine, and some measure time. */
@@ -176,6 +227,11 @@ async function main(): Promise<void> {
     usageError('the tests need Linux, because many of them run real nodes')
   if (!hasCurrentBundle('ota-node') || !hasCurrentBundle('ota-publish'))
     await import('../../scripts/bundle.ts')
+  if (selection.suite === 'release') {
+    process.exitCode = (await checkRelease(selection)).length === 0 ? 0 : 1
+    if (outcomes.size > 0) printSummary(selection)
+    return
+  }
   await (selection.suite === 'opt-in' ? runOptIn(selection) : runTests(selection))
   if (outcomes.size === 0) usageError('this shard has no tests')
 

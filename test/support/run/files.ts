@@ -5,7 +5,7 @@ import { heavyFiles } from './heavy.ts'
 import type { Lane } from './scheduler.ts'
 import { slowFiles } from './slow.ts'
 
-export const suites = ['default', 'rest', 'slow', 'e2e', 'all', 'opt-in'] as const
+export const suites = ['default', 'rest', 'slow', 'e2e', 'all', 'opt-in', 'release'] as const
 export type Suite = (typeof suites)[number]
 
 /** Wall seconds of earlier runs, by test file. */
@@ -65,7 +65,7 @@ export function selectFiles(
 ): string[] {
   return files.filter((file) => {
     if (parts.length > 0) return parts.some((part) => file.includes(part))
-    if (isOptIn(file) || suite === 'opt-in') return false
+    if (isOptIn(file) || suite === 'opt-in' || suite === 'release') return false
     const isDefault = isQuick(file) || endToEndSample.includes(file)
     if (suite === 'default') return isDefault
     if (suite === 'rest') return !isDefault && !slowFiles.includes(file)

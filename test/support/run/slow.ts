@@ -1,8 +1,8 @@
-/** Keeps `.ci/run` under 30 minutes on two slow cores. */
+/** Keeps `.ci/run` under 35 minutes on two slow cores. */
 
 /**
- * Files that need about 10 CPU seconds or more, and run weekly instead of in CI. Each group names the tests
- * of its features that stay in CI.
+ * Files that need about 10 CPU seconds or more, and run before a release instead of in CI. Each group
+ * names the tests of its features that stay in CI.
  */
 export const slowFiles: readonly string[] = [
   // compat/mixed and compat/servers run old nodes, and every test of stored homes stays.
@@ -18,7 +18,6 @@ export const slowFiles: readonly string[] = [
   'test/e2e/fleet/analysis-split.test.ts',
   // publish/private, publish/access and security/access-histories.
   'test/e2e/fleet/private.test.ts',
-  'test/e2e/fleet/replace-invite.test.ts',
   // deploy/full-disk, deploy/params, rollout/votes and gossip/failure-exchange.
   'test/e2e/fleet/full-disk.test.ts',
   'test/e2e/fleet/params-rollback.test.ts',
@@ -33,8 +32,7 @@ export const slowFiles: readonly string[] = [
   'test/e2e/daemon/bundle-limits.test.ts',
   'test/e2e/daemon/host-limits.test.ts',
   'test/e2e/daemon/input-limits.test.ts',
-  // deploy/daemon-selector, run/shutdown, and the short run of `test:crash`.
-  'test/e2e/daemon/self-update.test.ts',
+  // daemon/self-update, run/shutdown, and the short run of `test:crash`.
   'test/e2e/daemon/shutdown.test.ts',
   'test/e2e/host/launcher/daemon-kill.test.ts',
   // containers/one-node, and test/integration/host/container.
