@@ -5,6 +5,7 @@
 import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
+import { bundleForBare } from './bundle-bare.ts'
 
 const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
@@ -106,10 +107,10 @@ const updater = await build({
   write: false
 })
 
-/** The licence of a package whose code is in the updater's bundle. */
+/** The licence of a package whose code is in a bundle of the library. */
 function licenceOf(name: string): string {
   const folder = join(dist, '../node_modules', name)
-  const file = readdirSync(folder).find((entry) => entry.startsWith('LICENSE')) ?? ''
+  const file = readdirSync(folder).find((entry) => /^license/i.test(entry)) ?? ''
   return `Includes ${name}:\n${readFileSync(join(folder, file), 'utf8')}`
 }
 
@@ -125,7 +126,8 @@ function toAscii(code: string): string {
 }
 
 const programs = outputFiles.map(({ path, text }) => ({ path, contents: toAscii(text) }))
-for (const { path, contents } of [...programs, ...updater.outputFiles]) {
+const libraries = [...updater.outputFiles, ...(await bundleForBare(licenceOf))]
+for (const { path, contents } of [...programs, ...libraries]) {
   // Programs may be starting from this folder.
   writeFileSync(`${path}.${process.pid}`, contents)
   renameSync(`${path}.${process.pid}`, path)

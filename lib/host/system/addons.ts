@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import { errorMessage, OtaError } from '../../core/base/errors.ts'
 
 /** The native half of `fs-native-extensions`, whose version is pinned. */
-interface LockAddon {
+export interface LockAddon {
   /** Throws `EAGAIN` if the lock is taken. A length of 0 covers the whole file. */
   tryLock(fd: number, offset: number, length: number, exclusive: boolean): void
 }

@@ -4,7 +4,7 @@ import { delimiter, isAbsolute, join } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { MIB } from '../../core/base/units.ts'
 import { isAccessible } from '../../host/system/files.ts'
-import { isElectron, isSingleExecutable } from '../../host/system/packaged-host.ts'
+import { isBare, isElectron, isPlainNode } from '../../host/system/packaged-host.ts'
 
 /** In Electron's binary, the version and number of the fuses follow this text, and then the fuses. */
 const fuseSentinel = 'dL7pKGdnNz796PbbjQWNKmHXBZaB9tsX'
@@ -12,13 +12,14 @@ const firstFuseOffset = fuseSentinel.length + 2
 
 /** Throws `HOST_UNSUPPORTED` if this executable would start the app again, and there is no other. */
 export async function nodeProgram(): Promise<string> {
-  if (!isElectron() && !isSingleExecutable()) return process.execPath
+  if (isPlainNode()) return process.execPath
   const runsAsNode = isElectron() ? await readRunAsNodeFuse() : false
   if (runsAsNode === true) return process.execPath
   const found = await findNode()
   if (found !== null) return found
   if (runsAsNode === null) return process.execPath
-  const why = isElectron() ? "Electron's runAsNode fuse is off" : 'this is a single executable'
+  const host = isBare() ? 'this is Bare' : 'this is a single executable'
+  const why = isElectron() ? "Electron's runAsNode fuse is off" : host
   throw new OtaError('HOST_UNSUPPORTED', `the validate command needs Node, but ${why}`, {
     hint: 'install Node, or pass runValidation: false and check the release in this program'
   })

@@ -1,5 +1,5 @@
 import { OtaError } from '../../core/base/errors.ts'
-import { isElectron, isSingleExecutable } from '../../host/system/packaged-host.ts'
+import { isBare, isPlainNode } from '../../host/system/packaged-host.ts'
 import { subscribeOptionNames, warnOfUnknownOptions } from '../subscribe/option-names.ts'
 import type { UpdateOptions, UpdaterOptions } from './types.ts'
 
@@ -70,9 +70,9 @@ function checkDetached(values: Readonly<Record<string, unknown>>): void {
     const message = `the option "${local}" cannot be passed to a detached process`
     throw new OtaError('USAGE', message, { hint })
   }
-  // Their executable would start the app again instead of a script.
-  if (isElectron() || isSingleExecutable()) {
-    const message = 'background "detached" needs a plain Node.js, not a packaged program'
+  // Another executable might start the app again instead of a script.
+  if (!isPlainNode()) {
+    const message = `background "detached" needs a plain Node.js, not ${isBare() ? 'Bare' : 'a packaged program'}`
     throw new OtaError('HOST_UNSUPPORTED', message, { hint })
   }
 }

@@ -28,6 +28,7 @@ import {
   type TestNetwork
 } from '../core/statements.ts'
 import { testPolicy } from '../core/policy.ts'
+import type { Release as PackedRelease } from '../net/feed/releases.ts'
 import { inviteText } from './invite-text.ts'
 
 const clock = realClock()
@@ -82,7 +83,8 @@ export class LoopbackPublisher {
   static async create(
     t: TestContext,
     bootstrap: GossipOptions['bootstrap'] = 'none',
-    membership: 'enrolled' | 'open' = 'enrolled'
+    membership: 'enrolled' | 'open' = 'enrolled',
+    tcp: number | null = null
   ): Promise<LoopbackPublisher> {
     const root = await t.tmp()
     const nowMs = clock.wallMs() - DAY
@@ -102,7 +104,7 @@ export class LoopbackPublisher {
       folder: join(folder, 'store')
     })
     await store.ready()
-    const gossip = openGossip(authority, pool, bootstrap)
+    const gossip = openGossip(authority, pool, { bootstrap, tcp })
     await gossip.ready()
     gossip.onStream((stream, peer) => store.replicate(stream, peer))
     authority.onChange((trustState) => pool.setContext({ trustState }))
@@ -120,6 +122,10 @@ export class LoopbackPublisher {
     return this.#gossip.address() ?? ''
   }
 
+  get tcpAddress(): string {
+    return this.#gossip.tcpAddress() ?? ''
+  }
+
   /** A path inside the test's temporary folder. */
   folder(name: string): string {
     return join(this.#root, name)
@@ -131,6 +137,17 @@ export class LoopbackPublisher {
     const { pack, artifact } = await packFolder(folder)
     await this.#store.buildTreeCore(pack)
     return await this.publish(seq, [artifact], fields)
+  }
+
+  /** Seeds a release that was packed with patches, and publishes it. */
+  async releaseWithPatches(
+    seq: number,
+    built: PackedRelease,
+    fields: Partial<Release> = {}
+  ): Promise<Published> {
+    await this.#store.buildTreeCore(built.pack)
+    if (built.patches !== null) await this.#store.buildPatchCore(built.patches)
+    return await this.publish(seq, [built.artifact], fields)
   }
 
   async publish(
@@ -199,7 +216,7 @@ interface Deps {
 function openGossip(
   authority: Authority,
   pool: Pool,
-  bootstrap: GossipOptions['bootstrap']
+  { bootstrap, tcp }: Pick<GossipOptions, 'bootstrap'> & { readonly tcp: number | null }
 ): GossipNetwork {
   return new GossipNetwork(clock, realRandom(), silent, {
     authority,
@@ -208,6 +225,7 @@ function openGossip(
       network: authority.trustState.network,
       keyPair: null,
       port: null,
+      tcp,
       host: '127.0.0.1',
       peers: [],
       bootstrap,
