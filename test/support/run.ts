@@ -179,6 +179,8 @@ async function runTogether(
   ])
 }
 
+const jobOf = (command: Command): Job => commandJob(command, { limitMs: optInLimitMs })
+
 /** Returns the steps of this shard that are still open, including those that `parts` leave out. */
 async function checkRelease({ parts, seed, shard, onlyLists }: Selection): Promise<string[]> {
   const passed = (passRecord = new PassRecord(repoRoot))
@@ -197,7 +199,6 @@ async function checkRelease({ parts, seed, shard, onlyLists }: Selection): Promi
   process.env['TEST_DEATHS'] ??= '12'
   await runTogether(batchesOf(files.filter(isDue)), [], seed)
   const due = commands.filter(({ line }) => isDue(line))
-  const jobOf = (command: Command): Job => commandJob(command, { limitMs: optInLimitMs })
   await runAll(due.filter(({ isSimulation: isPure }) => isPure === true).map(jobOf))
   // Each of the others fills the machine, and some measure time.
   for (const command of due) if (command.isSimulation !== true) await jobOf(command).run()

@@ -12,4 +12,5 @@ async function open(path: string, flags: string | number, mode?: number): Promis
   return Object.assign(file, { writeFile })
 }
 
+// oxlint-disable-next-line import/no-default-export -- as in Node's module
 export default { ...promises, open }

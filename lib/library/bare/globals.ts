@@ -1,3 +1,4 @@
+/* oxlint-disable no-console -- Bare's hosts show the console, and may have no stderr */
 /** Node's globals, as variables of the bundle, so that the app's own global object stays as it is. */
 import bareProcess from 'node:process'
 import aborting from 'bare-abort-controller'

@@ -15,6 +15,7 @@ export function createRequire(): never {
   throw needsNode("loading one of Node's modules")
 }
 
+// oxlint-disable-next-line import/no-default-export -- as in Node's module
 export default {
   rootCertificates: [],
   createSecureContext: (): object => ({}),

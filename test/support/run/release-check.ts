@@ -4,7 +4,6 @@ import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, lstatSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { optInCommands, type Command } from './commands.ts'
-import { isOptIn } from './files.ts'
 import { slowFiles } from './slow.ts'
 import type { TestResult } from './tap.ts'
 
@@ -22,9 +21,8 @@ export interface Steps {
 
 /** `test:slow` and `test:long` count file by file, so that a stopped run loses little. */
 export function releaseSteps(testFiles: readonly string[]): Steps {
-  const isLong = (file: string): boolean => isOptIn(file) && file.includes('/long/')
   return {
-    files: testFiles.filter((file) => slowFiles.includes(file) || isLong(file)),
+    files: testFiles.filter((file) => slowFiles.includes(file) || file.includes('/long/')),
     commands: optInCommands('full').filter(({ line }) => scripts.has(line.split(' ')[0] ?? ''))
   }
 }

@@ -57,10 +57,6 @@ test('the updater installs a release, patches it and reports', socketTimeout, as
     console.log(version)
     await updater.confirm(); await updater.update(); await updater.close()`
   )
-  const files = (v: number) => ({
-    ...spec(v, 2_000_000),
-    'main.mjs': `export const version = 'v${v}'`
-  })
   const first = await release(project, { ...files(1), 'ota.json': dataJson() })
   const one = await publisher.releaseWithPatches(1, first, { policy: longBakePolicy })
   const installed = await runScript(project, source)
@@ -78,6 +74,10 @@ test('the updater installs a release, patches it and reports', socketTimeout, as
   await verifyTree(disk, join(options.folder, 'versions', two.name), second.artifact)
   t.is(publisher.reports(two.id).length, 1, 'the publisher has its report')
 })
+
+function files(version: number) {
+  return { ...spec(version, 2_000_000), 'main.mjs': `export const version = 'v${version}'` }
+}
 
 function dataJson(fields: object = {}): string {
   return JSON.stringify({ ota: 1, name: 'app', ...fields })
