@@ -8,7 +8,8 @@ import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import {
   blankComments,
   expandShortForm,
-  withoutEditorForms
+  withoutEditorForms,
+  withPublishedProgress
 } from '../records/ota-json/editor-forms.ts'
 import { parseJson } from '../records/ota-json/strict-json.ts'
 
@@ -21,9 +22,10 @@ export function expandedOtaJson(bytes: Bytes): string | null {
 export function plainOtaJson(bytes: Bytes): Bytes {
   const text = new TextDecoder(detectEncoding(bytes)).decode(bytes)
   const plain = expandedOtaJson(bytes) ?? withoutEditorForms(text)
-  if (plain === text) return bytes
   // Whoever decodes the file reports the error, with a position in the user's text.
-  return orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null ? bytes : fromText(plain)
+  if (orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null) return bytes
+  const published = withPublishedProgress(plain)
+  return published === text ? bytes : fromText(published)
 }
 
 /** A disk on which the `ota.json` of `folder` has its published content. */

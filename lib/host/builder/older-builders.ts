@@ -4,6 +4,7 @@ import { expandedOtaJson, plainOtaJson } from '../../core/artifact/plain-ota-jso
 import { otaJsonBytesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import { blankScheduleTabs } from '../../core/records/ota-json/editor-forms.ts'
 
 export async function hasShortOtaJson(disk: Disk, folder: string): Promise<boolean> {
@@ -15,6 +16,12 @@ export async function hasScheduleTabs(disk: Disk, folder: string): Promise<boole
   const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
   const text = bytes === null ? '' : decodeLossy(bytes)
   return blankScheduleTabs(text) !== text
+}
+
+export async function declaresProgress(disk: Disk, folder: string): Promise<boolean> {
+  const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
+  if (bytes === null || plainOtaJson(bytes) === bytes) return false
+  return decodeOtaJson(bytes).metrics?.read.some(({ progress }) => progress !== undefined) === true
 }
 
 /** Returns a path that nodes before 0.4.0 would not normalise as `manifest` does, or null. */

@@ -87,8 +87,21 @@ function readingResult({ metric, value, failure }: Reading): TriedCheck {
   }
   const unit = 'counter' in metric && metric.per === null ? ' per second' : ''
   const shown = value === null ? 'found, but idle' : `${Number(value.toPrecision(12))}${unit}`
-  const use = metric.bad === undefined ? 'without "bad", compared only if a plan names it' : null
-  return { ...checkResult(check, true, `${shown} (${use ?? `bad: ${metric.bad}`})`), value }
+  return {
+    ...checkResult(check, true, `${shown} (${describeUse(metric)})${progressHint(metric)}`),
+    value
+  }
+}
+
+function describeUse({ bad, progress }: Reading['metric']): string {
+  if (bad === undefined) return 'without "bad", compared only if a plan names it'
+  return `bad: ${bad}${progress === undefined ? '' : `, progress: ${progress}`}`
+}
+
+function progressHint(metric: Reading['metric']): string {
+  const mayRise = metric.bad === 'down' && ('gauge' in metric || metric.per === null)
+  if (!mayRise || metric.progress !== undefined) return ''
+  return '; set "progress": true if it must keep rising, or else false, so that nodes need not guess'
 }
 
 async function tryVerify(

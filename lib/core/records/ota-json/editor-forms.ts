@@ -1,6 +1,6 @@
 /**
  * The forms of `ota.json` that people write and nodes never see: comments, trailing commas,
- * `$schema`, tabs in a schedule, and the short form of a web app.
+ * `$schema`, tabs in a schedule, the key `progress`, and the short form of a web app.
  */
 import { Field } from './field.ts'
 import type { Json } from './strict-json.ts'
@@ -38,6 +38,29 @@ export function withoutEditorForms(text: string): string {
   if (withoutSchema === text) return text
   const lines = blankTrailingCommas(withoutSchema).split(/[\r\n]/)
   return lines.map((line) => (line.trim() === '' ? '' : `${line.trimEnd()}\n`)).join('')
+}
+
+/** Older nodes refuse an unknown key, but ignore one that starts with `x-`. */
+export const publishedProgressKey = 'x-upswell-progress'
+/** The first version that can pack `progress`. */
+export const progressSince = '0.32.0'
+
+const keysAndBrackets = new RegExp(String.raw`(${string})(\s*:)?|[[\]{}]`, 'g')
+
+/** Renames each `metrics.read.NAME.progress` in a valid file without comments, and changes nothing else. */
+export function withPublishedProgress(text: string): string {
+  /** The latest key at each depth. */
+  const path: unknown[] = []
+  return text.replaceAll(keysAndBrackets, (token, key?: string, colon?: string) => {
+    if (token === '{' || token === '[') path.push(null)
+    if (token === '}' || token === ']') path.pop()
+    if (key === undefined || colon === undefined) return token
+    path.splice(-1, 1, JSON.parse(key))
+    const [section, list, name, field, deeper] = path
+    const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
+    const isProgress = isReading && field === 'progress' && deeper === undefined
+    return isProgress ? `"${publishedProgressKey}"${colon}` : token
+  })
 }
 
 /** The first version that can pack the short form. */

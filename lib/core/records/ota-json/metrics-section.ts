@@ -2,6 +2,7 @@
 import { showHidden } from '../../base/user-text.ts'
 import { parseSeries } from '../prometheus-text.ts'
 import { readStart, type CommandScope } from './commands.ts'
+import { publishedProgressKey } from './editor-forms.ts'
 import type { Field } from './field.ts'
 import { readHeaders } from './probe-headers.ts'
 import type {
@@ -86,7 +87,16 @@ function readMetric(name: string, field: Field, scope: CommandScope): ScrapedMet
   if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name)) {
     field.fail('a metric name has 1 to 64 letters, digits, ".", "_" or "-"')
   }
-  const get = field.object('gauge', 'counter', 'per', 'histogram', 'scale', 'bad')
+  const get = field.object(
+    'gauge',
+    'counter',
+    'per',
+    'histogram',
+    'scale',
+    'bad',
+    'progress',
+    publishedProgressKey
+  )
   const [kind, second] = (['gauge', 'counter', 'histogram'] as const).filter((key) =>
     get(key).or(false, () => true)
   )
@@ -95,7 +105,9 @@ function readMetric(name: string, field: Field, scope: CommandScope): ScrapedMet
   }
   const scale = get('scale').or(1, (value) => value.number(1e-9, 1e9))
   const bad = get('bad').or({}, (value) => ({ bad: value.oneOf('down', 'up') }))
-  const common = { name, scale, ...bad }
+  const canRise =
+    'bad' in bad && bad.bad === 'down' && kind !== 'histogram' && get('per').or(true, () => false)
+  const common = { name, scale, ...bad, ...readProgress(get, canRise) }
   const readSource = (value: Field): MetricSource =>
     value.isList ? { run: readStart(value, scope) } : readSelector(value)
   if (kind === 'counter')
@@ -105,6 +117,23 @@ function readMetric(name: string, field: Field, scope: CommandScope): ScrapedMet
   const selector = readSelector(get(kind))
   const part = (suffix: string): Selector => ({ ...selector, name: selector.name + suffix })
   return { ...common, counter: part('_sum'), per: part('_count') }
+}
+
+function readProgress(
+  get: (key: 'progress' | typeof publishedProgressKey) => Field,
+  canRise: boolean
+): Pick<ScrapedMetric, 'progress'> {
+  const [field, second] = [get('progress'), get(publishedProgressKey)].filter((one) =>
+    one.or(false, () => true)
+  )
+  second?.fail('cannot be combined with "progress"', 'remove this key')
+  if (field === undefined) return {}
+  if (field.bool() && !canRise)
+    field.fail(
+      'needs "bad": "down", and a gauge or a counter without "per"',
+      'only a reading that must keep rising is progress'
+    )
+  return { progress: field.bool() }
 }
 
 function readSelector(field: Field): Selector {

@@ -78,6 +78,8 @@ export type ScrapedMetric = {
   readonly scale: number
   /** The direction of a regression. Without it, the reading is compared only if a plan names it. */
   readonly bad?: 'down' | 'up'
+  /** Whether it must keep rising, as a block height must. Without it, nodes guess. */
+  readonly progress?: boolean
 } & (
   | { readonly gauge: MetricSource }
   | { readonly counter: MetricSource; readonly per: MetricSource | null }
