@@ -3,6 +3,7 @@ import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame
 import type { Decision, Fault } from '../lib/core/blame/blame.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
+import { standstillRows, standstillTestRows } from '../lib/core/blame/standstill-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
 type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
@@ -65,6 +66,11 @@ export function blamePage(describe: Describe): Row {
     '## Measurements',
     `The analysis measures ${measuredSignals.map(code).join(', ')}. It only guesses from ${guessedSignals.map(code).join(', ')}, which an intended change can also cause.`,
     ...section(analysisRows, 'AnalysisFacts', describe),
+    '### A standstill of all nodes',
+    'These rows apply while the new version serves. Only `continue` lets the rollout go on.',
+    ...section(standstillRows, 'StandstillFacts', describe),
+    'These apply while the node runs the old version because of the standstill.',
+    ...section(standstillTestRows, 'StandstillTestFacts', describe),
     '## Other questions',
     ...questions
   ]

@@ -1,21 +1,23 @@
 /** Rolls good and stalling releases out to ten members, at each pace of blocks and of downloads. */
 import { parseArgs } from 'node:util'
-import sodium from 'sodium-native'
-import { noop } from '../../../lib/core/base/noop.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import { PeerFleet } from '../../support/daemon/peer-fleet.ts'
+import { PeerFleet, withProgress } from '../../support/daemon/peer-fleet.ts'
+import { skipEncryption } from '../../support/daemon/skip-encryption.ts'
+import { playValidators, validatorCases } from '../../support/daemon/validator-runs.ts'
 import {
   chain,
   downloads,
   lying,
+  products,
   type Model,
   type Quality
 } from '../../support/daemon/reading-worlds.ts'
 
-const usage = `npm run test:readings -- [--runs N] [--from SEED] [--only CELLS] [--open] [--trace]
+const usage = `npm run test:readings -- [--runs N] [--from SEED] [--only CELLS] [--key] [--open] [--trace]
   --runs   releases of each quality in each cell; 100 by default
-  --only   cells whose name contains one of these, such as gauge-2s or 60/h
+  --only   cells whose name contains one of these, such as gauge-2s, 60/h or validators-3:
+  --key    with "progress" in ota.json: false for a level, and else true
   --open   in an open network, where the targets for stalling releases do not apply
   --trace  prints each rollout that misses a target`
 
@@ -26,6 +28,11 @@ const targets = { rolledBack: 0.02, notHalted: 0.05 }
 
 const gapsS = [2, 12, 150, 600]
 const standstillCell = 'standstill'
+const levelCells = new Map([
+  ['level-1', 1],
+  ['level-3', 3]
+])
+const validatorCounts = [3, 4, 10, 30]
 
 type Cell = (quality: Quality, seed: number) => Model
 
@@ -40,35 +47,43 @@ const cells = new Map<string, Cell>([
     `downloads-${perHour}/h`,
     (quality, seed) => downloads(perHour, quality, seed)
   ]),
-  [standstillCell, (_, seed) => stoppingChain(seed)]
+  [standstillCell, (_, seed) => stoppingChain(seed)],
+  ...[...levelCells.keys()].map((name): [string, Cell] => [name, (_, seed) => products(seed)])
 ])
 
-/** A good release of a chain that stops on all nodes, during the rollout or the hour after it. */
+/** A good release of a chain that stops on all nodes, during the rollout or the hour after it, for two hours. */
 function stoppingChain(seed: number): Model {
   const random = new SeededRandom(seed)
   const meanGapMs = gapsS[Math.floor(random.next() * gapsS.length)]! * SECOND
   const as = random.next() < 0.5 ? 'gauge' : 'counter'
   const stopMs = random.next() * HOUR - 5 * MINUTE
-  return chain({ meanGapMs, as, quality: 'good', isHalted: (ms) => ms > stopMs }, seed)
+  return chain(
+    { meanGapMs, as, quality: 'good', isHalted: (ms) => ms > stopMs && ms < stopMs + 2 * HOUR },
+    seed
+  )
 }
 
 interface Outcome {
   readonly isHalted: boolean
   readonly isStuck: boolean
+  /** Other than to test the old version in a standstill of the rollout. */
   readonly isRolledBack: boolean
+  readonly hasTestedOld: boolean
   readonly isMeasured: boolean
   readonly reached: number
   readonly minutes: number
   readonly text: string
 }
 
-/** Two of three rollouts have a lying member. Two followers upgrade once the members have. */
-async function play(cell: Cell, quality: Quality, seed: number, isOpen: boolean): Promise<Outcome> {
+/** Among ten members, two of three rollouts have a liar. Two followers upgrade once the members have. */
+async function play(name: string, quality: Quality, seed: number): Promise<Outcome> {
+  const [model, isOpen, few] = [cells.get(name)!(quality, seed), flags.open, levelCells.get(name)]
   const claim = ([null, 'ahead', 'still'] as const)[seed % 3]
-  const liar = claim && { claims: lying(1 + (seed % (members - 1)), claim) }
-  const lateFollowers = isOpen ? 0 : 2
-  const world = { members, isOpen, lateFollowers, hasDaemonWindows: true, ...liar }
-  const fleet = new PeerFleet({ ...cell(quality, seed), ...world }, seed)
+  const liar = claim && few === undefined && { claims: lying(1 + (seed % (members - 1)), claim) }
+  const lateFollowers = isOpen || few === 1 ? 0 : 2
+  const keys = withProgress(model.keys, flags.key ? few === undefined : undefined)
+  const world = { members: few ?? members, isOpen, lateFollowers, hasDaemonWindows: true, ...liar }
+  const fleet = new PeerFleet({ ...model, ...world, keys }, seed)
   fleet.ms = -HOUR
   await fleet.run(46 * MINUTE)
   const result = await fleet.rollOut()
@@ -77,10 +92,15 @@ async function play(cell: Cell, quality: Quality, seed: number, isOpen: boolean)
   const texts = fleet.members.flatMap(({ index, rollbacks, findings, text }) =>
     index === 0 || rollbacks > 0 ? `\n  node ${index}: ${[...findings, text].join(' | ')}` : []
   )
+  const findings = fleet.members.flatMap((member) => member.findings)
+  const tests = findings.filter(
+    (text) => name === standstillCell && text.includes('on most other nodes')
+  )
   return {
     isHalted: fleet.members.some(({ analysis }) => analysis?.state === 'failed'),
     isStuck: result === 'stuck',
-    isRolledBack: fleet.rollbacks > 0,
+    isRolledBack: findings.length > tests.length,
+    hasTestedOld: tests.length > 0,
     isMeasured: fleet.members.some(({ hasPassed }) => hasPassed),
     reached: fleet.upgraded,
     minutes,
@@ -94,34 +114,61 @@ function spread(values: readonly number[]): string {
 }
 
 function summarize(
+  name: string,
   quality: Quality,
-  outcomes: readonly Outcome[],
-  isOpen: boolean
+  outcomes: readonly Outcome[]
 ): { readonly text: string; readonly isMet: boolean } {
   const count = (key: keyof Outcome): number => outcomes.filter((one) => one[key] === true).length
   const [halted, measured, runs] = [count('isHalted'), count('isMeasured'), outcomes.length]
   const minutes = spread(outcomes.map((one) => one.minutes))
   const common = `halted ${halted}, measured pass ${measured}, minutes ${minutes}`
   if (quality === 'good') {
-    const isMet =
-      halted + count('isStuck') === 0 && count('isRolledBack') <= targets.rolledBack * runs
-    return { text: `${common}, rolled back ${count('isRolledBack')}`, isMet }
+    const rolledBackMax = levelCells.has(name) ? 0 : targets.rolledBack * runs
+    const isMet = halted + count('isStuck') === 0 && count('isRolledBack') <= rolledBackMax
+    const tested =
+      name === standstillCell ? `, tested the old version ${count('hasTestedOld')}` : ''
+    return { text: `${common}, rolled back ${count('isRolledBack')}${tested}`, isMet }
   }
-  const isMet = measured === 0 && (isOpen || runs - halted <= targets.notHalted * runs)
+  const isMet = measured === 0 && (flags.open || runs - halted <= targets.notHalted * runs)
   return { text: `${common}, nodes reached ${spread(outcomes.map((one) => one.reached))}`, isMet }
 }
 
-/** Encryption takes most of the time, and no result depends on it. */
-function skipEncryption(): void {
-  Object.assign(sodium, {
-    crypto_box_seal: (out: Uint8Array, message: Uint8Array): void => out.set(message),
-    crypto_box_seal_open(out: Uint8Array, sealed: Uint8Array): boolean {
-      out.set(sealed.subarray(0, out.length))
-      return true
-    },
-    crypto_sign_ed25519_pk_to_curve25519: noop,
-    crypto_sign_detached: noop
-  })
+async function runCell(name: string): Promise<void> {
+  const isGoodOnly = name === standstillCell || levelCells.has(name)
+  for (const quality of isGoodOnly ? qualities.slice(0, 1) : qualities) {
+    const outcomes: Outcome[] = []
+    for (let seed = first; seed < first + runs; seed++) {
+      const outcome = await play(name, quality, seed)
+      if (flags.trace && !summarize(name, quality, [outcome]).isMet) print(outcome.text)
+      outcomes.push(outcome)
+    }
+    const { text, isMet } = summarize(name, quality, outcomes)
+    report(isMet, `${name} ${quality}, of ${runs}: ${text}`)
+  }
+}
+
+async function runValidators(count: number): Promise<void> {
+  for (const kind of validatorCases) {
+    const outcomes = []
+    for (let seed = first; seed < first + runs; seed++) {
+      const outcome = await playValidators(kind, count, { seed, progress: flags.key || undefined })
+      if (flags.trace && !outcome.isRight) print(`seed ${seed}: ${outcome.text}`)
+      outcomes.push(outcome)
+    }
+    const right = outcomes.filter(({ isRight }) => isRight).length
+    const isBad = kind === 'casts-no-vote'
+    const result = `${isBad ? 'halted, with the chain moving again' : 'completed'} ${right}`
+    const figures = `minutes ${spread(outcomes.map((one) => one.minutes))}, nodes reached ${spread(outcomes.map((one) => one.reached))}`
+    report(
+      runs - right <= (isBad ? targets.notHalted * runs : 0),
+      `validators-${count}: ${kind}, of ${runs}: ${result}, ${figures}`
+    )
+  }
+}
+
+function report(isMet: boolean, text: string): void {
+  print(`${isMet ? 'ok    ' : 'MISSED'} ${text}`)
+  if (!isMet) process.exitCode = 1
 }
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
@@ -130,6 +177,7 @@ const { values: flags } = parseArgs({
     runs: { type: 'string', default: '100' },
     from: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
+    key: { type: 'boolean', default: false },
     open: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false }
@@ -137,22 +185,16 @@ const { values: flags } = parseArgs({
 })
 const [first, runs] = [Number(flags.from), Number(flags.runs)]
 const parts = flags.only.split(',')
-const chosen = [...cells].filter(([name]) => parts.some((part) => name.includes(part)))
+const isChosen = (name: string): boolean => parts.some((part) => name.includes(part))
+const chosen = [
+  ...[...cells.keys()].filter(isChosen).map((name) => () => runCell(name)),
+  ...validatorCounts
+    .filter((count) => isChosen(`validators-${count}:`))
+    .map((count) => () => runValidators(count))
+]
 if (flags.help || !(runs >= 1) || !Number.isInteger(first) || chosen.length === 0) {
   print(usage)
   process.exit(flags.help ? 0 : 2)
 }
 skipEncryption()
-for (const [name, cell] of chosen) {
-  for (const quality of name === standstillCell ? qualities.slice(0, 1) : qualities) {
-    const outcomes: Outcome[] = []
-    for (let seed = first; seed < first + runs; seed++) {
-      const outcome = await play(cell, quality, seed, flags.open)
-      if (flags.trace && !summarize(quality, [outcome], flags.open).isMet) print(outcome.text)
-      outcomes.push(outcome)
-    }
-    const { text, isMet } = summarize(quality, outcomes, flags.open)
-    print(`${isMet ? 'ok    ' : 'MISSED'} ${name} ${quality}, of ${runs}: ${text}`)
-    if (!isMet) process.exitCode = 1
-  }
-}
+for (const run of chosen) await run()

@@ -4,9 +4,18 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import * as json from '../../../lib/core/records/json-format.ts'
 import { declaredProblem } from '../../../lib/core/rollout/analysis/declared/text.ts'
 import { daemonFormat } from '../../support/core/analysis.ts'
-import { counter, metric, PeerFleet, type Member } from '../../support/daemon/peer-fleet.ts'
-import { chain, downloads, lying } from '../../support/daemon/reading-worlds.ts'
+import {
+  counter,
+  metric,
+  PeerFleet,
+  withProgress,
+  type Member
+} from '../../support/daemon/peer-fleet.ts'
+import { skipEncryption } from '../../support/daemon/skip-encryption.ts'
+import { chain, downloads, lying, products } from '../../support/daemon/reading-worlds.ts'
 import type { World } from '../../support/daemon/peer-fleet.ts'
+
+skipEncryption()
 
 type Chain = Partial<Parameters<typeof chain>[0]>
 
@@ -144,6 +153,114 @@ for (const [name, [world, minutes, state]] of Object.entries(noHeights)) {
   })
 }
 
+const declared = (world: World, progress: boolean): World => ({
+  ...world,
+  keys: withProgress(world.keys, progress)
+})
+
+async function afterAnHour(world: World): Promise<PeerFleet> {
+  const fleet = fleetOf(world)
+  fleet.ms = -HOUR
+  await fleet.run(46 * MINUTE)
+  return fleet
+}
+
+test('a level that rises now and then causes no rollback and no problem', async (t) => {
+  for (const members of [1, 3])
+    for (let seed = 1; seed <= 6; seed++) {
+      const fleet = await afterAnHour({ ...products(seed), members })
+      const result = await fleet.rollOut()
+      await fleet.run(HOUR)
+      t.alike(
+        [result, fleet.rollbacks, problemOf(fleet.canary)],
+        ['completed', 0, ''],
+        fleet.canary.text
+      )
+    }
+})
+
+/** It rose four times, 40 seconds apart, until ten minutes before the release. */
+const shop: World = {
+  keys: metric(),
+  members: 1,
+  reading: (_, ms) =>
+    50_000 + Math.min(4, Math.max(0, Math.floor((ms + 13 * MINUTE) / (40 * SECOND))))
+}
+
+test('a node that has to guess says so, and names the key', async (t) => {
+  const fleet = await afterAnHour(shop)
+  t.alike([await fleet.rollOut(), fleet.rollbacks, fleet.ms <= 16 * MINUTE], ['completed', 0, true])
+  t.ok(
+    /^not measured: .*not measured by this reading \(set "progress"/.test(fleet.canary.text),
+    fleet.canary.text
+  )
+  for (const [world, isSuggested] of [
+    [blocks(2), true],
+    [declared(blocks(2), true), false]
+  ] as const) {
+    const { canary } = await rolledOut(world)
+    t.is(canary.text.includes('"progress"'), isSuggested, canary.text)
+  }
+})
+
+async function rolledOut(world: World): Promise<PeerFleet> {
+  const fleet = await afterAnHour(world)
+  await fleet.rollOut(1)
+  return fleet
+}
+
+test('a reading that is no progress passes on its level, and still fails on it', async (t) => {
+  const level = await rolledOut(declared(shop, false))
+  t.alike([level.canary.analysis?.state, level.ms <= 3 * MINUTE], ['passed', true])
+  const lost = await rolledOut(
+    declared({ ...shop, reading: ({ isNew }) => (isNew ? 0 : 50_000) }, false)
+  )
+  t.is(lost.canary.analysis?.state, 'failed')
+  t.is(
+    (await rolledOut(declared(downloads(60, 'good', 1), false))).rollbacks,
+    0,
+    'a rare counter has no level'
+  )
+})
+
+test('a node that has nobody to ask needs the key to halt a stall of a slow chain', async (t) => {
+  for (const [progress, state] of [
+    [undefined, 'not-measured'],
+    [true, 'failed']
+  ] as const) {
+    const world = { ...blocks(150, stalls), members: 1 }
+    const fleet = await rolledOut({ ...world, keys: withProgress(world.keys, progress) })
+    await fleet.run(2 * HOUR)
+    t.alike([fleet.canary.analysis?.state, fleet.canary.hasPassed], [state, false])
+  }
+})
+
+test('one advancing node is proof enough for a pause that is far too long', async (t) => {
+  const fleet = await rolledOut({ ...blocks(150, stalls), members: 2 })
+  t.is(fleet.canary.analysis?.state, 'failed', fleet.canary.text)
+})
+
+test('a declared height is checked however low it is', async (t) => {
+  const low: World = {
+    keys: metric(),
+    reading: ({ isNew }, ms) => 20 + Math.floor((isNew ? 0 : ms) / (20 * MINUTE))
+  }
+  t.is((await rolledOut(low)).canary.hasPassed, true, 'without the key, it is a level')
+  t.is((await rolledOut(declared(low, true))).canary.hasPassed, false)
+})
+
+test('last digits show a lag across a multiple of their modulus, at any pace', async (t) => {
+  for (const perSecond of [0.2, 3, 40_000]) {
+    const at = (ms: number): number => Math.floor(1e12 + (perSecond * (ms - MINUTE)) / SECOND)
+    const world = (share: number): World => ({
+      keys: metric(),
+      reading: ({ isNew }, ms) => at(isNew ? ms * share : ms) - 1e12 + 1e9
+    })
+    t.is((await rolledOut(world(0.1))).canary.analysis?.state, 'failed', `${perSecond} a second`)
+    t.is((await rolledOut(world(1))).canary.analysis?.state, 'passed')
+  }
+})
+
 test('a node says what it waits for, and how long that usually takes', async (t) => {
   const fleet = fleetOf({ keys: metric(), reading: (_, ms) => 2e6 + Math.floor(ms / (4 * MINUTE)) })
   await fleet.rollOut(0)
@@ -226,43 +343,6 @@ test('a stall in the watch is a regression while other nodes advance', async (t)
   t.alike([fleet.canary.hasPassed, fleet.canary.analysis?.state], [true, 'failed'])
   const { canary } = fleet.canary.store
   t.alike(json.parse(daemonFormat, json.stringify(daemonFormat, canary), 'it'), canary)
-})
-
-test('a standstill of all nodes is a problem until it ends, and switches no version', async (t) => {
-  const worlds: readonly (readonly [Chain, Partial<World>, number])[] = [
-    [{}, {}, -10 * MINUTE],
-    [{ as: 'counter' }, {}, 0],
-    [{}, {}, 21 * MINUTE],
-    [{ as: 'counter' }, {}, 30 * MINUTE],
-    [{}, { isOpen: true }, 15 * MINUTE],
-    [{}, { members: 4, claims: lying(3, 'ahead') }, 0]
-  ]
-  for (const [changes, world, fromMs] of worlds) {
-    const isHalted = (ms: number): boolean => ms >= fromMs && ms < 90 * MINUTE
-    const fleet = fleetOf({ ...blocks(2, { ...changes, isHalted }), ...world })
-    t.is(await fleet.rollOut(), 'completed')
-    await fleet.run(89 * MINUTE - fleet.ms)
-    t.ok(
-      /not risen for .*, here or on most other nodes/.test(problemOf(fleet.canary)),
-      fleet.canary.text
-    )
-    t.is(fleet.canary.hasPassed, fromMs > 0)
-    await fleet.run(4 * MINUTE)
-    t.alike([problemOf(fleet.canary), fleet.rollbacks], ['', 0])
-  }
-})
-
-test('a standstill switches no version under a short plan either', async (t) => {
-  const plan = { policy: 1, gate: { checkpoints: ['5s', '45s', '60s', '120s', '240s'] } }
-  for (const stopMs of [0, 20 * SECOND, 2 * MINUTE]) {
-    const reading = (_: Member, ms: number): number => 2e6 + Math.min(ms, stopMs) / SECOND
-    const fleet = fleetOf({ keys: metric('down', SECOND), plan, reading })
-    fleet.ms = -40 * MINUTE
-    await fleet.run(26 * MINUTE)
-    await fleet.rollOut()
-    await fleet.run(20 * MINUTE)
-    t.alike([fleet.rollbacks, problemOf(fleet.canary) !== ''], [0, true], fleet.canary.text)
-  }
 })
 
 test('a node that had stopped on the old version does not blame the release', async (t) => {

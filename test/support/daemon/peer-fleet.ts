@@ -14,18 +14,20 @@ import {
   isUndecided,
   type Analysis
 } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { awaitsOldVersion, retryAtOnce } from '../../../lib/core/rollout/analysis/attribution.ts'
 import {
   noMovements,
   type Movements
 } from '../../../lib/core/rollout/analysis/declared/movement.ts'
 import type { UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
+import { standstillHold } from '../../../lib/core/rollout/analysis/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { defaultContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { smallSteps } from '../../../lib/core/rollout/plan/small-steps.ts'
+import { smallSteps, smallWidth } from '../../../lib/core/rollout/plan/small-steps.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { KeyPair } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
@@ -60,6 +62,15 @@ export function counter(): Keys {
   return { metrics: { listen: 'api', path: '/', intervalMs: windowMs, read } }
 }
 
+/** Declares whether the readings are progress. */
+export function withProgress(keys: Keys, progress: boolean | undefined): Keys {
+  if (keys.metrics === undefined || progress === undefined) return keys
+  return {
+    ...keys,
+    metrics: { ...keys.metrics, read: keys.metrics.read.map((one) => ({ ...one, progress })) }
+  }
+}
+
 export interface World {
   readonly keys: Keys
   readonly newKeys?: Keys
@@ -67,6 +78,8 @@ export interface World {
   readonly plan?: object
   readonly isOpen?: boolean
   readonly canRollBack?: boolean
+  /** Each node takes the release as a planned switch. */
+  readonly isOutageFix?: boolean
   /** `ms` is the time since the rollout began. Null: the app does not offer the reading. */
   readonly reading?: (node: Member, ms: number) => number | null
   readonly passes?: (tester: Member, canary: Member, ms: number) => boolean
@@ -98,6 +111,7 @@ export class Member {
   /** The time since its app started. */
   uptimeMs = HOUR
   upgrades = 0
+  enrolledMs: number | null = null
   testsRun = 0
   /** Whether any attempt had a measured pass, and what the node said at each rollback. */
   hasPassed = false
@@ -133,6 +147,12 @@ export class Member {
 
   get rollbacks(): number {
     return this.findings.length
+  }
+
+  /** Whether it has a result, and does not block the rollout. */
+  get hasSucceeded(): boolean {
+    const { analysis } = this
+    return analysis !== undefined && hasPassed(analysis) && standstillHold(analysis) === null
   }
 
   get text(): string {
@@ -209,14 +229,21 @@ export class Member {
   }
 
   #takeWindow(): void {
-    const { world, shared, policy, isCompleted } = this.#fleet
+    const { world, shared, policy, isCompleted, ms, widenedMs } = this.#fleet
+    const { canRollBack = true, isOutageFix = false } = world
     const { durationMs, ...work } = this.#window
     this.#window = noReadings
     const metrics = new Map(work.count === 0 ? [] : [['work', work]])
     const window = {
       durationMs,
       samples: new Map([[this.#running, { ...emptySample, metrics }]]),
-      context: { ...defaultContext, canRollBack: world.canRollBack ?? true, isCompleted },
+      context: {
+        ...defaultContext,
+        canRollBack,
+        isCompleted,
+        isOutageFix,
+        widenAgeMs: ms - widenedMs
+      },
       ...this.#checks.takeWindow()
     }
     const { attempt } = (this.store.canary = driver.recordWindow(
@@ -228,10 +255,23 @@ export class Member {
       this.#update(driver.observeTraffic(attempt, window, analysisSettings(policy)))
   }
 
+  overrule(): void {
+    const { attempt } = this.store.canary
+    if (attempt && awaitsOldVersion(attempt.analysis))
+      this.#update({ ...attempt, analysis: retryAtOnce(attempt.analysis) })
+  }
+
+  leaveHaltedRelease(): void {
+    if (this.isNew) this.uptimeMs = 0
+    this.isNew = false
+    this.#update(null)
+  }
+
   /** Upgrades, rolls back or retries, once its turn has come. */
   async act(): Promise<void> {
     const { world, policy, members } = this.#fleet
     const state = this.analysis?.state ?? 'retrying'
+    this.enrolledMs ??= this.#fleet.shared.clock.wallMs()
     if (state === 'regressed' && world.canRollBack !== false) this.findings.push(this.text)
     else if (
       state !== 'retrying' ||
@@ -271,6 +311,7 @@ export class PeerFleet {
   /** The time since the rollout began. */
   ms = -historyMs
   isCompleted = false
+  widenedMs = -Infinity
   readonly #clock = new DrivenClock()
   #admitted = 0
 
@@ -290,7 +331,11 @@ export class PeerFleet {
       memberOf: (key: Uint8Array) =>
         followers.some((index) => equal(this.members[index]!.pair.key, key)) ? null : openMember,
       census: () => ({ nodes }),
-      aggregate: () => ({ measured: 0 })
+      aggregate: () => ({ measured: 0 }),
+      reporters: () =>
+        this.members.flatMap(({ pair: { key }, enrolledMs: receivedMs }) =>
+          receivedMs === null ? [] : { key, receivedMs, arm: 'canary', live: { seq: 0 } }
+        )
     }
     const known = { pool, authority: { trustState: { releases } } } as unknown as Deps
     this.shared = { ...known, clock: this.#clock, log: noop, onChange: noop }
@@ -331,12 +376,44 @@ export class PeerFleet {
     }
   }
 
+  widen(): void {
+    this.widenedMs = this.ms
+    for (const member of this.members) member.overrule()
+  }
+
+  /** Every node returns to the old version. */
+  halt(): void {
+    this.#admitted = 0
+    for (const member of this.members) member.leaveHaltedRelease()
+  }
+
+  /**
+   * Admits a node whenever a place is free, as the queue of a small plan does, and none while a node
+   * blocks the rollout. It can be called again after `untilMs`.
+   */
+  async rollOutInQueue(untilMs = 6 * HOUR): Promise<'completed' | 'halted' | 'stuck'> {
+    const { members, policy } = this
+    await this.run(-this.ms)
+    for (; this.ms < untilMs; await this.run(windowMs)) {
+      if (members.some(({ analysis }) => analysis?.state === 'failed')) return 'halted'
+      const good = members.filter(({ hasSucceeded }) => hasSucceeded)
+      this.isCompleted = good.length === members.length
+      if (this.isCompleted) return 'completed'
+      if (members.some((one) => !one.hasSucceeded && one.analysis?.declared?.standstill)) continue
+      const measured = good.filter(({ analysis }) => analysis?.state === 'passed').length
+      const width = smallWidth(policy, { good: good.length, measured })
+      // Nodes take their turns one after another.
+      if (this.#admitted < Math.min(members.length, good.length + width)) this.#admitted++
+    }
+    return 'stuck'
+  }
+
   /** Stops early after `steps` steps of the plan. */
   async rollOut(steps = Infinity): Promise<'completed' | 'halted' | 'stuck'> {
     await this.run(historyMs)
     for (const width of smallSteps(this.policy, { isMeasured: true }).slice(0, steps)) {
       const admitted = this.members.slice(0, (this.#admitted += width))
-      while (!admitted.every(({ analysis }) => analysis && hasPassed(analysis))) {
+      while (!admitted.every(({ hasSucceeded }) => hasSucceeded)) {
         if (admitted.some(({ analysis }) => analysis?.state === 'failed')) return 'halted'
         if (this.ms > 6 * HOUR) return 'stuck'
         await this.run(windowMs)

@@ -85,6 +85,63 @@ export function downloads(perHour: number, quality: Quality, seed: number): Mode
   return { keys: counter(), reading }
 }
 
+interface Validators extends Pick<Chain, 'meanGapMs' | 'as'> {
+  readonly members: number
+  /** Whether the new version votes. It follows the chain in either case. */
+  readonly votes: (node: Member) => boolean
+  /** How long a validator casts no vote after any start. By default it is up to two minutes. */
+  readonly restartMs?: (node: Member) => number
+  /** Whether the chain pauses for a reason of its own. */
+  readonly isHalted?: (ms: number) => boolean
+}
+
+/** A chain that makes blocks only while more than two thirds of its validators vote. */
+export function validators(
+  options: Validators,
+  seed: number
+): Model & { readonly members: number } {
+  const { members, votes, isHalted } = options
+  const random = new SeededRandom(seed + 2e6)
+  const starts = new Map<number, { uptimeMs: number; neededMs: number }>()
+  const voters = new Set(Array.from({ length: members }, (_, index) => index))
+  const lacksQuorum = (ms: number): boolean =>
+    3 * voters.size <= 2 * members || isHalted?.(ms) === true
+  const blocks = chain({ ...options, quality: 'good', isHalted: lacksQuorum }, seed)
+  const reading = (node: Member, ms: number): number | null => {
+    const { index, uptimeMs, isNew } = node
+    const last = starts.get(index) ?? { uptimeMs, neededMs: 0 }
+    const hasRestarted = uptimeMs < last.uptimeMs
+    const neededMs = hasRestarted
+      ? (options.restartMs?.(node) ?? 2 * MINUTE * random.next())
+      : last.neededMs
+    starts.set(index, { uptimeMs, neededMs })
+    if (uptimeMs > neededMs && (!isNew || votes(node))) voters.add(index)
+    else voters.delete(index)
+    return blocks.reading(node, ms)
+  }
+  return { keys: blocks.keys, reading, members }
+}
+
+/**
+ * A count of products, which all nodes read from one database. Somebody adds a few in a row now and
+ * then, and always does so in the hour before the rollout.
+ */
+export function products(seed: number): Model {
+  const random = new SeededRandom(seed)
+  const first = [40, 800, 50_000, 3e6][Math.floor(4 * random.next())]!
+  const meanGapMs = 20 * MINUTE * 30 ** random.next()
+  const addedMs: number[] = []
+  for (
+    let atMs = -HOUR * (0.1 + 0.8 * random.next());
+    atMs < 8 * HOUR;
+    atMs += meanGapMs * exponential(random)
+  ) {
+    for (let left = 3 + Math.floor(5 * random.next()); left > 0; left--)
+      addedMs.push((atMs += 90 * SECOND * random.next()))
+  }
+  return { keys: metric(), reading: (_, ms) => first + addedMs.filter((atMs) => atMs <= ms).length }
+}
+
 /** The member `liar` claims to be far ahead of the others, or never to have risen. */
 export function lying(liar: number, claim: 'ahead' | 'still'): NonNullable<World['claims']> {
   return ({ index }, record): Movements => {

@@ -72,7 +72,7 @@ const progress = struct({
     readingsMax,
     struct({
       name: text(64),
-      /** A gauge's value, as a decimal number. */
+      /** A gauge's last digits, as `BILLIONTHS/EXPONENT`. Version 0.31.0 sends its value as a decimal number, and ignores this form. */
       value: opt(text(24)),
       /** The seconds since each of its latest rises. */
       agesS: inOrder(progressLimits.rises, uint)

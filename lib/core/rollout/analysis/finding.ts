@@ -23,6 +23,10 @@ export interface AnalysisContext extends Pick<
   readonly canRollBack: boolean
   /** Whether the members have completed the release's rollout. */
   readonly isCompleted: boolean
+  /** Whether the node took the release because its app had failed with its group, or at a block height. */
+  readonly isOutageFix: boolean
+  /** The time since the signers last widened the rollout; infinite if they have not. */
+  readonly widenAgeMs: number
   /** Whether most other nodes that run the old version fail more requests than usual. */
   readonly failsOnOldNodes: boolean
   /** The findings that the release's author or its signers have accepted. */
@@ -32,6 +36,8 @@ export interface AnalysisContext extends Pick<
 export const defaultContext: AnalysisContext = {
   canRollBack: true,
   isCompleted: false,
+  isOutageFix: false,
+  widenAgeMs: Infinity,
   failsOnOldNodes: false,
   accepted: [],
   isHotfix: false,

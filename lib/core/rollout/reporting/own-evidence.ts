@@ -220,7 +220,10 @@ function canaryOutcome(
   const { upgrade } = context.input.node
   const { facts } = context
   const isCounted = upgrade?.state === 'failed' && toHex(upgrade.release) === facts.hex
-  const hold = !isCounted && blocksForFailure(context, run, enrolled) ? holdReport(enrolled) : null
+  const isStill =
+    context.input.node.analysis?.hasStandstill === true && isHolding(context, enrolled)
+  const isBlocking = isStill || blocksForFailure(context, run, enrolled)
+  const hold = !isCounted && isBlocking ? holdReport(enrolled) : null
   const delay = hold ?? dueDelayReport(context, enrolled)
   if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (upgrade === null || toHex(upgrade.release) !== facts.hex) {

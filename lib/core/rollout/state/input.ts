@@ -166,6 +166,8 @@ export interface NodeFacts {
     readonly state: AnalysisState
     /** Describes a gross rise in the app's resource use, while it lasts. */
     readonly hold?: string | null
+    /** The `hold` is a standstill of all nodes, which blocks the rollout before the analysis has a result. */
+    readonly hasStandstill?: boolean
     /** Resource use or error output is high, but not yet for long enough to count. */
     readonly isRising?: boolean
     /** Jobs may be failing or waiting, and the next comparisons will tell. */

@@ -7,7 +7,11 @@ import {
   acceptedFindingsOf,
   type FindingKind
 } from '../../../core/records/authority/accepted-findings.ts'
-import { acceptsErrorOutput, acceptsGuesses } from '../../../core/records/authority/control.ts'
+import {
+  acceptsErrorOutput,
+  acceptsGuesses,
+  type Control
+} from '../../../core/records/authority/control.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
@@ -22,6 +26,7 @@ interface Sources {
   readonly nowMs: number
   readonly canRollBack: boolean
   readonly isCompleted?: boolean
+  readonly isOutageFix?: boolean
   /** The last status of each member of the network. */
   readonly members: () => readonly { readonly ageMs: number; readonly report: StatusReport }[]
 }
@@ -44,9 +49,12 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
   const policy = known?.body.policy
   const rules = policy && planRules(policy)
   const kinds = [...acceptedFindingsOf(policy?.ext ?? []), ...acceptedByWiden(attempt, sources)]
+  const widens = controlsOf(attempt, sources).filter(({ action }) => action === 'widen')
   return {
     canRollBack: sources.canRollBack,
     isCompleted: sources.isCompleted === true,
+    isOutageFix: sources.isOutageFix === true,
+    widenAgeMs: sources.nowMs - Math.max(...widens.map(({ head }) => head.issuedMs)),
     failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
     accepted: kinds.flatMap((kind) => signalsOfKind[kind]),
     isHotfix: rules?.provesFirstNode === true,
@@ -55,19 +63,19 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
   }
 }
 
-/** A `widen` from before any question only speeds the rollout up. */
-function acceptedByWiden(
-  { release, analysis: { question } }: Attempt,
-  { trustState, nowMs }: Sources
-): readonly FindingKind[] {
+function controlsOf({ release }: Attempt, { trustState }: Sources): readonly Control[] {
   const id = fromZ32(release)
-  const controls = trustState.controls
-    .map(({ body }) => body)
-    .filter((body) => equal(body.release, id))
+  return trustState.controls.map(({ body }) => body).filter((body) => equal(body.release, id))
+}
+
+/** A `widen` from before any question only speeds the rollout up. */
+function acceptedByWiden(attempt: Attempt, sources: Sources): readonly FindingKind[] {
+  const { question } = attempt.analysis
+  const controls = controlsOf(attempt, sources)
   if (controls.some(acceptsErrorOutput))
     return ['idle-worker', 'error-output', 'dropped-connections']
   // A publisher that is older, or has not heard the question, does not mark its answer.
-  const askedMs = question === null ? Infinity : nowMs - question.ageMs
+  const askedMs = question === null ? Infinity : sources.nowMs - question.ageMs
   const isAnswered = controls.some(
     (body) =>
       body.action === 'widen' &&

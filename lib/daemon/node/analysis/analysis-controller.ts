@@ -352,6 +352,7 @@ export class AnalysisController {
       nowMs: ports.clock.wallMs(),
       canRollBack: await this.#canRollBack(),
       isCompleted: this.#deps.isCompleted(attempt.release),
+      isOutageFix: this.#deps.executor.persisted.fixes.includes(attempt.release),
       members: () =>
         (services.gossip.status?.table.list() ?? []).filter(
           ({ key }) => services.pool.memberOf(key) !== null
@@ -587,6 +588,7 @@ function milestoneOf(attempt: Attempt | null): string {
     attempt.analysis.declared?.peers?.state,
     delaysHotfix(attempt.analysis),
     declaredProblem(attempt.analysis)?.state,
+    attempt.analysis.declared?.standstill,
     holdOf(attempt.analysis) !== null,
     attempt.analysis.question !== null
   ].join()

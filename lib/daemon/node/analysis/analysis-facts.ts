@@ -3,6 +3,7 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
 import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
+import { standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
@@ -36,10 +37,12 @@ export function analysisFacts(attempt: Attempt, trustState: TrustState): Analysi
   const { analysis } = attempt
   const release = fromZ32(attempt.release)
   const policy = findHeldRelease(trustState, release)?.body.policy
+  const standstill = standstillHold(analysis)
   const facts = {
     release,
     state: analysis.state,
-    hold: holdOf(analysis),
+    hold: holdOf(analysis) ?? standstill,
+    hasStandstill: standstill !== null,
     isCheckingWorkers:
       policy !== undefined && isCheckingWorkers(analysis, analysisSettings(policy)),
     isFirstNode: analysis.isFirstNode,

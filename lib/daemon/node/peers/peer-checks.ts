@@ -1,8 +1,10 @@
 /** Connects a node's canary analysis to the other members, as a canary and as a tester. */
+import { equal, toHex } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { sleep } from '../../../core/base/sleep.ts'
-import { MINUTE } from '../../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { networkRules, planRules } from '../../../core/evidence/modes.ts'
+import { isWithdrawn } from '../../../core/evidence/reports/reporter.ts'
 import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
@@ -19,6 +21,7 @@ import { noMovements } from '../../../core/rollout/analysis/declared/movement.ts
 import { questionsOf, type Questions } from '../../../core/rollout/analysis/declared/observe.ts'
 import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
 import { emptyRound, type PeerRound } from '../../../core/rollout/analysis/declared/peer-test.ts'
+import type { Enrolments } from '../../../core/rollout/analysis/declared/progress-facts.ts'
 import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
 import { trendsOf, type Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
 import {
@@ -30,7 +33,7 @@ import {
 import { sampleBetween } from '../../../core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import { compareOrder } from '../../../core/trust/state/release-order.ts'
-import { toZ32 } from '../../../core/trust/z32.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { evictOldest } from '../../../core/base/collections.ts'
 import type { AnalysisStore } from '../analysis/analysis-store.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
@@ -46,7 +49,10 @@ const cachedReleasesMax = 4
 
 interface PeerChecksDeps extends Pick<NodePorts, 'clock' | 'log'> {
   readonly port: PeerPort
-  readonly pool: Pick<NodeDeps['pool'], 'memberOf' | 'isOpen' | 'census' | 'aggregate'>
+  readonly pool: Pick<
+    NodeDeps['pool'],
+    'memberOf' | 'isOpen' | 'census' | 'aggregate' | 'reporters'
+  >
   readonly authority: Pick<NodeDeps['authority'], 'trustState'>
   readonly options: Pick<NodeOptions, 'network' | 'pair'>
   readonly traffic: Pick<TrafficPort, 'read'>
@@ -109,7 +115,13 @@ export class PeerChecks {
     const { testers } = this.#deps.store.canary
     const keys = testers?.release === release ? testers.keys : []
     const declaration = ota && declarationOf(ota, old, keys)
-    return declaration && { ...declaration, faults: this.#faultsOf(previous) }
+    return (
+      declaration && {
+        ...declaration,
+        ...this.#enrolments(release),
+        faults: this.#faultsOf(previous)
+      }
+    )
   }
 
   /** Whether an upgrade must wait, because members are still testing the running version. */
@@ -217,6 +229,17 @@ export class PeerChecks {
     })
   }
 
+  #enrolments(release: string): Enrolments {
+    const { pool, options } = this.#deps
+    const canaries = pool
+      .reporters(toHex(fromZ32(release)))
+      .filter((node) => node.arm === 'canary' && !isWithdrawn(node))
+      .toSorted((a, b) => a.receivedMs - b.receivedMs)
+    const own = canaries.find(({ key }) => equal(key, options.pair.key))
+    const [first] = canaries
+    return { ownMs: own?.receivedMs, firstOtherMs: first === own ? undefined : first?.receivedMs }
+  }
+
   /** Why checks could not run on the old version. */
   #faultsOf(previous: string): readonly CheckFault[] {
     const { unread, commands } = this.#deps.port
@@ -283,9 +306,10 @@ export class PeerChecks {
     if (running === undefined || own === undefined || own.channel !== tried?.channel) return null
     const declared = declaredReadings(await this.#declaredBy(running))
     const isJudged = attempt?.release === release && hasPassed(attempt.analysis)
-    return progressReply(declared, movements, {
+    return progressReply(declared, store.canary, {
       isControl: running !== release,
-      startMs: isJudged ? slowestStartMs(attempt.analysis.declared) : 0,
+      // A node that has accepted the release always names a time, so that it outweighs a single long one.
+      startMs: isJudged ? Math.max(SECOND, slowestStartMs(attempt.analysis.declared)) : 0,
       nowMs: clock.wallMs()
     })
   }

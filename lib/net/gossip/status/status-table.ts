@@ -166,6 +166,7 @@ export class StatusTable {
   holdOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}
     if (reason?.code === analysisCodes.hold) return reason.text
+    if (faults?.finding?.state === 'standstill') return faults.finding.text
     if (faults?.canary === undefined)
       return this.reportOf(key) ? 'a check has yet to pass, or an outage to be ruled out,' : null
     return faults.canary.members.length > 0

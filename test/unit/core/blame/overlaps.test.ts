@@ -6,6 +6,7 @@ import test from 'brittle'
 import { analysisRows } from '../../../../lib/core/blame/analysis-rows.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../../lib/core/blame/process-rows.ts'
+import { standstillRows, standstillTestRows } from '../../../../lib/core/blame/standstill-rows.ts'
 
 interface Row {
   readonly name: string
@@ -13,7 +14,13 @@ interface Row {
   readonly explanation: string
 }
 
-const tables: readonly (readonly Row[])[] = [processRows, analysisRows, ...Object.values(otherRows)]
+const tables: readonly (readonly Row[])[] = [
+  processRows,
+  analysisRows,
+  standstillRows,
+  standstillTestRows,
+  ...Object.values(otherRows)
+]
 
 /** Each row, and the later rows over which it takes precedence. A table's last row is left out. */
 const permitted: Readonly<Record<string, string>> = {

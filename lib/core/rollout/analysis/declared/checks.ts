@@ -5,7 +5,14 @@ import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import type { Sample } from '../sample.ts'
 import type { Movements } from './movement.ts'
 import { beginPeerCheck, type PeerCheck } from './peer-test.ts'
-import { beginProgress, unobserved, wholePauseMs, type ProgressCheck } from './progress-check.ts'
+import {
+  beginFacts,
+  mayBeStoppedByUpgrades,
+  unobserved,
+  wholePauseMs,
+  type Enrolments
+} from './progress-facts.ts'
+import type { ProgressCheck } from './progress-verdict.ts'
 import {
   beginReading,
   boundedGraceMs,
@@ -16,6 +23,8 @@ import {
 import type { Direction } from './usual-readings.ts'
 
 export const peerSignal = 'peer test'
+
+export const signalOf = ({ name }: { readonly name: string }): string => `metric ${name}`
 
 /** Why a check cannot run. */
 export interface CheckFault {
@@ -33,7 +42,7 @@ export interface UnreadMetric {
 }
 
 /** What an attempt is to check. */
-export interface Declaration {
+export interface Declaration extends Enrolments {
   readonly readings: readonly DeclaredReading[]
   /** The readings with `bad` that only the old release has. */
   readonly removed: readonly string[]
@@ -56,6 +65,8 @@ export interface DeclaredChecks {
   readonly finding: string | null
   /** A regression in words, while the table of blame leaves the version running despite it. */
   readonly unconfirmed: string | null
+  /** The reading whose standstill blocks the rollout. With a `finding`, the node tests the old version for it. */
+  readonly standstill: string | null
   /** How long the failed check has been repeated on the old version; null before the rollback. */
   readonly oldVersionMs: number | null
   /** False while a regression in traffic is being confirmed, which only traffic can do. */
@@ -66,9 +77,9 @@ type Keys = Pick<OtaJson, 'metrics' | 'peerTest'>
 
 export function declaredReadings(ota: Keys | null): readonly DeclaredReading[] {
   const { read = [], intervalMs = 0 } = ota?.metrics ?? {}
-  return read.flatMap(({ name, bad, ...metric }) => {
+  return read.flatMap(({ name, bad, progress, ...metric }) => {
     const source = 'gauge' in metric ? 'gauge' : metric.per === null ? 'counter' : 'ratio'
-    return bad === undefined ? [] : { name, bad, source, intervalMs }
+    return bad === undefined ? [] : { name, bad, source, intervalMs, progress }
   })
 }
 
@@ -106,7 +117,7 @@ export interface OldVersion {
 
 /** `retried` are the checks of an attempt that this one repeats. */
 export function beginDeclared(
-  { readings: wanted, removed, testers, faults = [] }: Declaration,
+  { readings: wanted, removed, testers, faults = [], ...enrolments }: Declaration,
   old: OldVersion,
   retried: DeclaredChecks | null,
   settings: AnalysisSettings
@@ -115,22 +126,39 @@ export function beginDeclared(
   const graceFor = (slowStartMs: number): number =>
     Math.max((retried === null ? 1 : 2) * minWarmUpMs, boundedGraceMs(slowStartMs, settings))
   const graceMs = graceFor(startSlack * (retried?.oldVersionMs ?? 0))
-  const progress = wanted.flatMap((one) => {
+  const rising = wanted.flatMap((one): ProgressCheck | [] => {
     const before = retried?.progress.find(({ name }) => name === one.name)
-    const movement = old.movements.get(one.name)
-    const check = beginProgress(one, { movement, blocks: old.blocks }, settings)
+    const earlier = old.checks?.progress.find(({ name }) => name === one.name)
+    const record = {
+      ...enrolments,
+      movement: old.movements.get(one.name),
+      blocks: old.blocks,
+      earlier
+    }
+    const facts = beginFacts(one, record, settings)
     if (before === undefined) {
-      const earlier = old.checks?.progress.find(({ name }) => name === one.name)
       const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
-      return check ? { ...check, graceMs: Math.max(check.graceMs, earlierMs) } : []
+      return facts
+        ? { ...facts, state: 'pending', graceMs: Math.max(facts.graceMs, earlierMs) }
+        : []
     }
     const slowMs = graceFor(startSlack * before.slowestMs)
-    return repeatedProgress(before, { graceMs: slowMs, isTotal: check?.isTotal === true })
+    const wasStandstill = retried?.standstill === one.name
+    return repeatedProgress(before, {
+      graceMs: slowMs,
+      isTotal: facts?.isTotal === true,
+      wasStandstill
+    })
   })
+  const isProgress = ({ name }: ProgressCheck): boolean =>
+    wanted.some((one) => one.name === name && one.progress !== false)
+  const progress = rising.filter(isProgress)
+  // A counter that rises seldom has no steady level, whatever `ota.json` calls it.
+  const levelless = rising.filter((one) => isProgress(one) || !one.isGauge)
   // The old version's history now includes a restart, and perhaps an outage.
   const levels =
     retried?.readings ?? wanted.flatMap((one) => beginReading(one, old.blocks, settings) ?? [])
-  const readings = withoutMeaninglessLevels(levels, progress).map((check) => {
+  const readings = withoutMeaninglessLevels(levels, levelless).map((check) => {
     const earlier = old.checks?.readings.find(({ name }) => name === check.name)
     const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
     return { ...check, ...unmeasured, graceMs: Math.max(check.graceMs, graceMs, earlierMs) }
@@ -145,6 +173,7 @@ export function beginDeclared(
     peers: testers && beginPeerCheck(testers, graceMs),
     finding: null,
     unconfirmed: null,
+    standstill: null,
     oldVersionMs: null,
     replacesTraffic: retried === null || retried.finding !== null
   }
@@ -153,11 +182,23 @@ export function beginDeclared(
 /** `before` has last observed the old version, after its restart. */
 function repeatedProgress(
   before: ProgressCheck,
-  { graceMs, isTotal }: Pick<ProgressCheck, 'graceMs' | 'isTotal'>
+  {
+    graceMs,
+    isTotal,
+    wasStandstill
+  }: Pick<ProgressCheck, 'graceMs' | 'isTotal'> & { readonly wasStandstill: boolean }
 ): ProgressCheck {
+  const { earlierPauseMs, longestPauseMs: oldVersionMs, state } = before
+  const stop = {
+    pauseMs: earlierPauseMs + oldVersionMs,
+    oldVersionMs,
+    hasEnded: state === 'passed'
+  }
   return {
     ...before,
     ...unobserved,
+    state: 'pending',
+    lastStop: wasStandstill || state === 'shared' ? stop : before.lastStop,
     graceMs: Math.max(before.graceMs, graceMs),
     earlierPauseMs: wholePauseMs(before),
     hadStopped: before.state === 'failed' || before.state === 'shared',
@@ -221,6 +262,7 @@ export function awaitsReadings(
   { periodMs }: AnalysisSettings
 ): boolean {
   if (state !== 'measuring' || declared === null || declared.unconfirmed !== null) return false
+  if (declared.standstill !== null) return true
   const isOpen = (check: ReadingCheck | ProgressCheck): boolean => {
     if (check.state !== 'shared') return check.state !== 'passed' && check.state !== 'unknown'
     const sharedMs = 'pauseMs' in check ? check.pauseMs : check.unpassedMs
@@ -229,19 +271,21 @@ export function awaitsReadings(
   return declared.readings.some(isOpen) || declared.progress.some(isOpen)
 }
 
-function awaitsRise({ ageMs, graceMs, lag, hadStopped }: ProgressCheck): boolean {
-  return !hadStopped && (ageMs < graceMs || lag !== null)
+function awaitsRise(check: ProgressCheck): boolean {
+  const { ageMs, graceMs, lag, hadStopped } = check
+  return !hadStopped && (ageMs < graceMs || lag !== null || mayBeStoppedByUpgrades(check))
 }
 
 /**
  * A hotfix still waits for peer tests. Its first node also waits while a reading is worse only on that
- * node, and for a rise until the grace time is over.
+ * node, for a rise until the grace time is over, and during a standstill that it may have caused.
  */
 export function delaysHotfix(analysis: Subject & { readonly isFirstNode: boolean }): boolean {
   const { state, declared, isFirstNode } = analysis
   if (awaitsPeers(analysis)) return true
   if (state !== 'measuring' || !isFirstNode || declared?.unconfirmed !== null) return false
   return (
+    declared.standstill !== null ||
     declared.readings.some((one) => one.state !== 'passed' && one.state !== 'shared') ||
     declared.progress.some((one) => one.state === 'pending' && awaitsRise(one))
   )

@@ -3,7 +3,8 @@ import * as json from '../../../records/json-format.ts'
 import type { DeclaredChecks } from './checks.ts'
 import type { Movement, Rises } from './movement.ts'
 import { peerStates, type PeerCheck } from './peer-test.ts'
-import { progressStates, type ProgressCheck } from './progress-check.ts'
+import { progressBases } from './progress-facts.ts'
+import { progressStates, type ProgressCheck } from './progress-verdict.ts'
 import { readingStates, type ReadingCheck } from './readings.ts'
 
 const strings = json.array(json.string)
@@ -36,6 +37,7 @@ const reading = json.converted(
 const progress: json.Format<ProgressCheck> = json.struct({
   name: json.string,
   isGauge: json.boolean,
+  basis: json.withDefault(json.oneOf(...progressBases), 'guessed'),
   usual: json.struct({
     kind: json.oneOf('rising', 'unproven', 'constant'),
     gapMs: json.number,
@@ -47,12 +49,20 @@ const progress: json.Format<ProgressCheck> = json.struct({
   oldValue: json.number,
   earlierPauseMs: json.number,
   hadStopped: json.boolean,
+  stoodBeforeUpgrades: json.withDefault(json.boolean, false),
+  lastStop: json.withDefault(
+    json.nullable(
+      json.struct({ pauseMs: json.number, oldVersionMs: json.number, hasEnded: json.boolean })
+    ),
+    null
+  ),
   isTotal: json.boolean,
   state: json.oneOf(...progressStates),
   value: json.nullable(json.number),
   othersValue: json.nullable(json.number),
   ageMs: json.number,
   pauseMs: json.number,
+  longestPauseMs: json.withDefault(json.number, 0),
   catchUpMs: json.nullable(json.number),
   hasRisen: json.boolean,
   falls: json.count,
@@ -107,6 +117,7 @@ export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   peers: json.nullable(peers),
   finding: json.nullable(json.string),
   unconfirmed: json.withDefault(json.nullable(json.string), null),
+  standstill: json.withDefault(json.nullable(json.string), null),
   oldVersionMs: json.nullable(json.number),
   replacesTraffic: json.boolean
 })

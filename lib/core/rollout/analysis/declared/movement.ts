@@ -159,11 +159,11 @@ export function withRecalledMovements<
 /** A height can fall now and then, for example in a reorganization of its chain. */
 const risesPerFall = 6
 
-/** The rises of a reading; null for a gauge that also falls. */
-export function risesOf(movement: Movement, isGauge: boolean): Rises | null {
+/** The rises of a reading; null for a gauge that also falls, unless it is declared as progress. */
+export function risesOf(movement: Movement, isGauge: boolean, isDeclared: boolean): Rises | null {
   if (!isGauge) return movement.asCounter
   const { list } = movement.asGauge
   const sinceMs = list.length < risesMax ? -Infinity : (list[0]?.atMs ?? 0)
   const falls = movement.fallsMs.filter((atMs) => atMs > sinceMs).length
-  return falls * risesPerFall <= list.length ? movement.asGauge : null
+  return isDeclared || falls * risesPerFall <= list.length ? movement.asGauge : null
 }

@@ -12,19 +12,15 @@ import {
 import {
   hasOpenPause,
   peerSignal,
+  signalOf,
   startSlack,
   withoutMeaninglessLevels,
   type DeclaredChecks,
   type UnreadMetric
 } from './checks.ts'
 import { beginPeerCheck, isRoundDue, observeRound, type PeerRound } from './peer-test.ts'
-import {
-  needsAnswers,
-  observeProgress,
-  unobserved,
-  type ProgressCheck,
-  type ProgressWindow
-} from './progress-check.ts'
+import { collectFacts, unobserved, wholePauseMs, type FactsWindow } from './progress-facts.ts'
+import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
 import {
   boundedGraceMs,
   needsTrends,
@@ -34,12 +30,13 @@ import {
   type ReadingCheck,
   type ReadingWindow
 } from './readings.ts'
+import { attributeStandstill, followStandstill } from './standstill.ts'
 import { describePeerFailure, describeProgress, describeReading } from './text.ts'
 import { sharedTrend } from './usual-readings.ts'
 
 /** What other nodes have answered. */
 export interface PeerAnswers
-  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<ProgressWindow, 'progress'> {
+  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<FactsWindow, 'progress'> {
   /** A round of `verify.peer` that has ended since the last window. */
   readonly round: PeerRound | null
   /** The readings that the new version does not give at present. */
@@ -63,8 +60,6 @@ interface Regression {
   readonly signal: string
   readonly finding: string
 }
-
-const signalOf = ({ name }: { readonly name: string }): string => `metric ${name}`
 
 export interface Questions {
   readonly testers: readonly string[]
@@ -103,28 +98,51 @@ function watchedEveryMs(analysis: Analysis, progress: readonly ProgressCheck[]):
   return isWatched ? (progress.find(needsAnswers)?.graceMs ?? null) : null
 }
 
+/**
+ * The grace time after a start, going by the nodes that have accepted the release. One of them may be
+ * faulty or lying, so the longest time counts only while no other node names one.
+ */
+function startGraceOf(
+  { isFirstNode }: Pick<Analysis, 'isFirstNode'>,
+  { progress, areTrusted }: PeerAnswers,
+  settings: AnalysisSettings
+): number {
+  // Among members, the reports show that no node has accepted it.
+  if (isFirstNode && areTrusted) return 0
+  const claims = (progress ?? []).filter(({ isControl, startMs }) => !isControl && startMs > 0)
+  const [longestMs = 0, secondMs = longestMs] = claims
+    .map(({ startMs }) => startMs)
+    .toSorted((a, b) => b - a)
+  return boundedGraceMs(startSlack * secondMs, settings)
+}
+
+/** Nodes without a result give no trends, but they do say that their counter stands still. */
+function isCounterStill(progress: readonly ProgressCheck[], level: ReadingCheck): boolean {
+  return progress.some(
+    ({ name, isGauge, isPauseShared, pauseMs, spanMs }) =>
+      name === level.name && !isGauge && isPauseShared && pauseMs >= spanMs
+  )
+}
+
 function observe(
   { declared, isFirstNode }: { readonly declared: DeclaredChecks; readonly isFirstNode: boolean },
   window: DeclaredWindow,
   settings: AnalysisSettings
 ): DeclaredChecks {
-  const othersMs = Math.max(0, ...(window.progress ?? []).map(({ startMs }) => startMs))
-  const seen = {
-    ...window,
-    isFirstNode,
-    startGraceMs: boundedGraceMs(startSlack * othersMs, settings)
-  }
-  const progress = declared.progress.flatMap(
-    (check) => observeProgress(check, seen, settings) ?? []
-  )
+  const startGraceMs = startGraceOf({ isFirstNode }, window, settings)
+  const seen = { ...window, isFirstNode, startGraceMs }
+  const progress = declared.progress.flatMap((before) => {
+    const { facts, others } = collectFacts(before, window)
+    const check = { ...facts, state: before.state }
+    return isLevel(facts) ? [] : { ...check, state: judgeProgress(check, others, seen, settings) }
+  })
   const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
-    const next = observeReading(check, seen)
-    // Nodes without a result give no trends, but they do say that their counter stands still.
-    const isShared = progress.some(
-      ({ name, isGauge, isPauseShared, pauseMs, spanMs }) =>
-        name === check.name && !isGauge && isPauseShared && pauseMs >= spanMs
-    )
-    return isShared && window.areTrusted ? { ...next, state: 'shared' as const } : next
+    if (!window.areTrusted) return observeReading(check, seen)
+    if (isCounterStill(progress, check))
+      return { ...observeReading(check, seen), state: 'shared' as const }
+    // The mean needs time to recover from a standstill.
+    const hasResumed = isCounterStill(declared.progress, check)
+    return observeReading(hasResumed ? { ...check, unpassedMs: 0 } : check, seen)
   })
   const peers = declared.peers && observeRound(declared.peers, window, settings)
   return { ...declared, readings, progress, peers }
@@ -148,11 +166,14 @@ export function checkDeclared(
   }
   const analysis = { ...before, declared }
   const fail = ({ signal, finding }: Regression): Analysis =>
-    regress({ ...analysis, declared: { ...declared, finding } }, signal)
+    regress({ ...analysis, declared: { ...declared, finding, standstill: null } }, signal)
   if (declared.peers?.state === 'failed')
     return fail({ signal: peerSignal, finding: describePeerFailure(declared.peers) })
   const found = findRegression(analysis, window, settings)
-  if (found === null) return { ...analysis, declared: { ...declared, unconfirmed: null } }
+  if (found === null) {
+    const confirmed = { ...analysis, declared: { ...declared, unconfirmed: null } }
+    return followStandstill(confirmed, startGraceOf(before, window, settings), settings, context)
+  }
   const row = window.isFollower ? blameFor('metric', { of: 'follower' }, context) : null
   if (row?.action !== 'continue') return fail(found)
   const unconfirmed = `${found.signal} looks worse on this follower (${found.finding})`
@@ -228,7 +249,8 @@ export function attributeDeclared(
       settings,
       { ...context, failsOnOldNodes: result === 'shared' }
     )
-    return next.signal === null ? { ...next, declared: { ...declared, finding: null } } : next
+    if (next.signal !== null) return next
+    return { ...next, declared: { ...declared, finding: null, standstill: null } }
   }
   const { oldVersionMs } = before.declared
   const checks = oldVersionMs === null ? forOldVersion(before.declared) : before.declared
@@ -237,6 +259,8 @@ export function attributeDeclared(
     oldVersionMs: (oldVersionMs ?? 0) + window.durationMs
   }
   const analysis = { ...before, declared, elapsedMs }
+  const afterStandstill = attributeStandstill(analysis, settings, context)
+  if (afterStandstill !== null) return afterStandstill
   const result = resultOf(declared, before.signal)
   const kind = before.signal === peerSignal ? 'peer-test' : 'metric'
   if (result === 'untested' || result === 'unknown' || isIgnored(kind, context))
@@ -292,7 +316,8 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
   const progress = declared.progress.map((check) => ({
     ...check,
     ...unobserved,
-    earlierPauseMs: 0
+    state: 'pending' as const,
+    earlierPauseMs: check.name === declared.standstill ? wholePauseMs(check) : 0
   }))
   if (peers?.state !== 'failed') return { ...declared, readings, progress }
   const testers = peers.last.addressFailure === null ? peers.last.failed : peers.testers

@@ -1,11 +1,11 @@
 /** What other nodes say about a reading that only rises. Each result needs a majority of them. */
 import { SECOND } from '../../../base/units.ts'
-import { risesOf, type Movement } from './movement.ts'
+import { commonModulus, valueAt, type Position } from './position.ts'
 
 /** One node's account of one reading. */
 export interface Progress {
-  /** The value of a gauge; null for a counter. */
-  readonly value: number | null
+  /** The last digits of a gauge; null for a counter. */
+  readonly position: Position | null
   /** How long ago it rose, latest first. */
   readonly agesMs: readonly number[]
 }
@@ -20,7 +20,14 @@ export interface ProgressAnswer {
   readonly readings: ReadonlyMap<string, Progress>
 }
 
+/** An account whose value has its leading digits again. */
+interface Account extends Pick<Progress, 'agesMs'> {
+  readonly value: number | null
+}
+
 export interface OtherNodes {
+  /** How many have given an account of the reading. */
+  readonly answers: number
   /** Whether they follow one source, such as a chain, and not a demand of their own. */
   readonly areInStep: boolean
   /** Whether they rise at different times. With few rises, neither this nor `areInStep` may be known. */
@@ -35,6 +42,8 @@ export interface OtherNodes {
   readonly haveRisen: boolean
   /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
   readonly haveAdvanced: boolean
+  /** Whether at least half of them did. That is enough to confirm a pause that is far too long. */
+  readonly haveHalfAdvanced: boolean
   /** Whether most of them had not risen for most of this node's pause when they answered. */
   readonly standStill: boolean
   /** Whether this node's pause was still too short for their answers to show a standstill. */
@@ -57,11 +66,10 @@ const coincidenceMax = 1e-3
 /** The nodes that the others are compared with in turn, in case one is faulty. */
 const referencesMax = 3
 
-/** This node's account; null for a gauge that also falls. */
-export function progressOf(movement: Movement, isGauge: boolean, nowMs: number): Progress | null {
-  const agesMs = risesOf(movement, isGauge)?.list.map(({ atMs }) => Math.max(0, nowMs - atMs))
-  return agesMs ? { value: isGauge ? movement.value : null, agesMs: agesMs.toReversed() } : null
-}
+/** How far the values of two nodes that are in step can differ, as a share of the value or of the modulus. */
+const marginShare = { ofValue: 1 / 1_000, ofModulus: 1 / 100 }
+/** Nodes of one chain differ by so many blocks at any pace. */
+const marginMin = 2
 
 interface OwnPause {
   readonly isGauge: boolean
@@ -71,21 +79,19 @@ interface OwnPause {
   readonly ageMs: number
   readonly graceMs: number
   readonly spanMs: number
+  /** The highest value of the gauge that this node has seen, here or on other nodes. */
+  readonly knownValue: number
 }
 
 export function compareProgress(
   answers: readonly ProgressAnswer[],
   name: string,
-  { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs }: OwnPause
+  own: OwnPause
 ): OtherNodes {
-  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
-    const { value = null, agesMs } = readings.get(name) ?? {}
-    return agesMs ? { isControl, ageMs, value, agesMs: agesMs.map((ms) => ms + ageMs) } : []
-  })
-  // Nodes with the same release may have the same fault.
-  const controls = all.filter(({ isControl }) => isControl)
-  const nodes = controls.length >= answersNeeded ? controls : all
-  const value = agreedValue(nodes)
+  const { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs } = own
+  const { nodes, haveSameValue } = accountsOf(answers, name, own)
+  const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)
+  const value = isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
   // Rare scrapes make the span longer, and delay each node's notice of a rise.
   const delayMs = Math.max(toleranceMs, spanMs)
   const haveRisenWithin = (ms: number): boolean =>
@@ -107,6 +113,7 @@ export function compareProgress(
   const valued = nodes.filter((node) => node.value !== null)
   const chance = chanceOfSameRises(nodes)
   return {
+    answers: nodes.length,
     areInStep: value !== null || chance <= coincidenceMax,
     areIndependent: chance === Infinity && nodes.length >= answersNeeded,
     value,
@@ -114,36 +121,65 @@ export function compareProgress(
     haveRisenSinceStart: haveRisenWithin(ownAgeMs),
     haveRisen: haveRisenWithin(wholePauseMs - delayMs),
     haveAdvanced: isMajority(advanced, nodes),
+    haveHalfAdvanced: advanced.length > 0 && 2 * advanced.length >= nodes.length,
     standStill: 2 * still.length > nodes.length,
     answeredTooEarly:
       nodes.length > 0 && nodes.every(({ ageMs }) => wholePauseMs - ageMs < neededPauseMs)
   }
 }
 
-function isMajority(some: readonly Progress[], all: readonly Progress[]): boolean {
+/** The accounts that count, and a test of whether most of them agree on the value. */
+function accountsOf(
+  answers: readonly ProgressAnswer[],
+  name: string,
+  { wholePauseMs, knownValue }: OwnPause
+): {
+  readonly nodes: readonly (Account & Pick<ProgressAnswer, 'ageMs'>)[]
+  readonly haveSameValue: (nodes: readonly Account[]) => boolean
+} {
+  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
+    const progress = readings.get(name)
+    return progress ? { ...progress, isControl, ageMs } : []
+  })
+  // Nodes with the same release may have the same fault.
+  const controls = all.filter(({ isControl }) => isControl)
+  const counted = controls.length >= answersNeeded ? controls : all
+  const modulus = commonModulus(counted.map(({ position }) => position))
+  const nodes = counted.map(({ position, ageMs, agesMs }) => {
+    // A node that stopped rising before this one did is more likely behind it than far ahead.
+    const hasStoppedFirst = (agesMs[0] ?? Infinity) > wholePauseMs + toleranceMs
+    const from = knownValue - (modulus * (hasStoppedFirst ? 3 : 1)) / 4
+    return {
+      ageMs,
+      value: valueAt(position, modulus, from),
+      agesMs: agesMs.map((ms) => ms + ageMs)
+    }
+  })
+  const isMoving = counted.some(({ agesMs: [lastMs = Infinity] }) => lastMs < 2 * toleranceMs)
+  const haveSameValue = (some: readonly Account[]): boolean => {
+    const median = majorityValue(some)
+    const ofModulus = isMoving ? modulus * marginShare.ofModulus : 0
+    const margin = Math.max(
+      marginMin,
+      modulus === Infinity ? median * marginShare.ofValue : ofModulus
+    )
+    const near = some.filter(({ value }) => value !== null && Math.abs(value - median) <= margin)
+    return isMajority(near, some)
+  }
+  return { nodes, haveSameValue }
+}
+
+function isMajority(some: readonly Account[], all: readonly Account[]): boolean {
   return some.length >= answersNeeded && 2 * some.length > all.length
 }
 
 /** The highest value that more than half of the nodes have reached. */
-function majorityValue(nodes: readonly Progress[]): number {
+function majorityValue(nodes: readonly Account[]): number {
   return nodes.map(({ value }) => value ?? 0).toSorted((a, b) => b - a)[nodes.length >> 1] ?? 0
 }
 
-/** Nodes of one chain differ by a few blocks, and by more on a fast chain, which is also higher. */
-function haveSameValue(nodes: readonly Progress[]): boolean {
-  const median = majorityValue(nodes)
-  const margin = Math.max(2, median / 1_000)
-  const near = nodes.filter(({ value }) => value !== null && Math.abs(value - median) <= margin)
-  return isMajority(near, nodes)
-}
-
-function agreedValue(nodes: readonly Progress[]): number | null {
-  const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)
-  return isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
-}
-
 /** The chance that independent nodes rise as closely together; `Infinity` unless most nodes do. */
-function chanceOfSameRises(nodes: readonly Progress[]): number {
+function chanceOfSameRises(nodes: readonly Account[]): number {
   const chances = nodes.slice(0, referencesMax).map((reference) => {
     const matching = nodes.filter(({ agesMs }) => haveSameRises(reference.agesMs, agesMs))
     if (!isMajority(matching, nodes)) return Infinity

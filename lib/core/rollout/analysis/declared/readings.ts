@@ -16,6 +16,8 @@ export interface DeclaredReading {
   /** `ratio`: a counter with `per`, or a histogram. */
   readonly source: 'gauge' | 'counter' | 'ratio'
   readonly intervalMs: number
+  /** Whether it must keep rising. Without the key, the node goes by the reading's record. */
+  readonly progress?: boolean | undefined
 }
 
 export interface Slice {

@@ -2,10 +2,12 @@
 import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { MINUTE, SECOND } from '../../../base/units.ts'
+import type { Analysis } from '../analysis.ts'
 import { figure } from '../resources.ts'
 import { peerSignal, type DeclaredChecks } from './checks.ts'
 import type { PeerCheck } from './peer-test.ts'
-import { wholePauseMs, type ProgressCheck } from './progress-check.ts'
+import { wholePauseMs } from './progress-facts.ts'
+import type { ProgressCheck } from './progress-verdict.ts'
 import { recentValue, type ReadingCheck } from './readings.ts'
 
 export function describeReading(check: ReadingCheck): string {
@@ -33,9 +35,25 @@ export function describeProgress(check: ProgressCheck): string {
   return isBehind ? `${pause}, while others advance` : pause
 }
 
-function describeStandstill(check: ProgressCheck): string {
-  const time = describePause(wholePauseMs(check))
-  return `metric ${check.name} has not risen for ${time}, here or on most other nodes`
+/** Completes the reading's name. */
+export function describeStandstill(check: ProgressCheck): string {
+  return `has not risen for ${describePause(wholePauseMs(check))}, here or on most other nodes`
+}
+
+function standstillText(check: ProgressCheck): string {
+  return `metric ${check.name} ${describeStandstill(check)}`
+}
+
+const progressHint = 'set "progress" to true or false for it in ota.json'
+
+/** Why the node blocks the rollout, on either version, until the reading rises again. */
+export function standstillHold({
+  declared,
+  state
+}: Pick<Analysis, 'declared' | 'state'>): string | null {
+  const check = declared?.progress.find(({ name }) => name === declared.standstill)
+  if (check === undefined || state === 'failed' || state === 'inconclusive') return null
+  return `metric ${check.name} has stood still on most nodes since the upgrades began`
 }
 
 /** What the node lists as a problem, although it keeps the version. */
@@ -49,15 +67,17 @@ export function declaredProblem({
   if (declared === null || signal !== null) return null
   if (declared.unconfirmed !== null) return { state: 'unconfirmed', text: declared.unconfirmed }
   const shared = declared.progress.find(({ state }) => state === 'shared')
-  return shared ? { state: 'standstill', text: describeStandstill(shared) } : null
+  return shared ? { state: 'standstill', text: standstillText(shared) } : null
 }
 
 function progressGap(check: ProgressCheck): readonly string[] {
-  const { name, state, lag, hasRisen, hadStopped } = check
-  if (state === 'shared') return [describeStandstill(check)]
+  const { name, basis, state, lag, hasRisen, hadStopped } = check
+  if (state === 'shared') return [standstillText(check)]
   if (state !== 'unknown' || hasRisen) return []
   if (hadStopped) return [`metric ${name} had already stopped on the old version`]
-  return [`metric ${name} ${lag === null ? 'was not seen to rise' : 'is behind other nodes'}`]
+  if (lag !== null) return [`metric ${name} is behind other nodes`]
+  const guess = ` and may be a level, so the release is not measured by this reading (${progressHint})`
+  return [`metric ${name} was not seen to rise${basis === 'guessed' ? guess : ''}`]
 }
 
 export function describePeerFailure({ last, testers }: PeerCheck): string {
@@ -99,17 +119,22 @@ function describeWait({ name, lag, usual, spanMs }: ProgressCheck): string {
   return `waiting for metric ${name} to rise${pace}`
 }
 
-/** The checks that are under way, and a pass of `verify.peer`. */
+/** The checks that are under way or rest on a guess, and a pass of `verify.peer`. */
 export function declaredNotes(declared: DeclaredChecks | null): readonly string[] {
   if (declared === null) return []
-  const { peers, readings, progress, unconfirmed } = declared
+  const { peers, readings, progress, unconfirmed, standstill } = declared
   const worse = readings
     .filter(({ state }) => unconfirmed === null && (state === 'worse' || state === 'failed'))
     .map((check) => `metric ${check.name} looks worse (${describeReading(check)})`)
   const awaited = progress
     .filter(({ state, hasRisen }) => state === 'pending' && !hasRisen)
     .map(describeWait)
-  const notes = [...worse, ...awaited]
+  const guessed = progress
+    .filter(({ basis, usual }) => basis !== 'declared' && usual.kind !== 'constant')
+    .filter((check) => !progressGap(check).length)
+    .map(({ name }) => `metric ${name} is taken for progress (${progressHint})`)
+  const blocked = standstill === null ? [] : ['the rollout waits until progress resumes']
+  const notes = [...worse, ...awaited, ...guessed, ...blocked]
   if (peers?.state === 'pending') return ['waiting for verify.peer', ...notes]
   if (peers?.state !== 'passed') return notes
   return [`verify.peer passed on ${pluralize(peers.last.passed.length, 'tester')}`, ...notes]

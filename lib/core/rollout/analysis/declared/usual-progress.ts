@@ -3,7 +3,7 @@ import { HOUR, MINUTE } from '../../../base/units.ts'
 import { blockMs } from '../baseline.ts'
 import type { Sample } from '../sample.ts'
 import { exp, ln } from '../sequential-test.ts'
-import { risesOf, type Movement, type Rises } from './movement.ts'
+import { changeOf, risesOf, type Movement, type Rises } from './movement.ts'
 import { meansOf } from './usual-readings.ts'
 
 export interface UsualProgress {
@@ -40,22 +40,52 @@ const constantMs = 3 * HOUR
 /** A pause is unusual only beyond this multiple of the longest one. */
 const pauseSlack = 3
 const minRegularBlocks = 8
+/** A reading that has risen in each block of its history is progress, if that has so many blocks. */
+const minRisingBlocks = 6
 
-/** Null if the reading does not only rise. `blocks` are the old version's. */
+/** How rarely a good release may exceed a node's own limit for a pause. */
+export const falseAlarmOneIn = {
+  /** For each wait of the first node for its pass, and for a standstill. */
+  firstRise: 500,
+  /** For the whole watch of one node. */
+  watch: 5_000
+}
+
+interface Subject {
+  readonly name: string
+  readonly isGauge: boolean
+  readonly isDeclared: boolean
+}
+
+/** Null if an undeclared reading does not only rise. `blocks` are the old version's. */
 export function usualProgress(
-  { name, isGauge }: { readonly name: string; readonly isGauge: boolean },
+  { name, isGauge, isDeclared }: Subject,
   movement: Movement,
   blocks: readonly Sample[]
 ): UsualProgress | null {
-  const rises = risesOf(movement, isGauge)
+  const rises = risesOf(movement, isGauge, isDeclared)
   if (rises === null) return null
   const { list, longestPauseMs } = rises
   const meanMs = list.reduce((sum, { gapMs }) => sum + gapMs, 0) / Math.max(1, list.length)
-  const found = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
+  const guessed = isGauge ? gaugeKind(movement, rises) : counterKind(rises)
+  const found = isDeclared ? declaredKind(rises) : guessed
   if (found === null) return null
   const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
   const gapMs = Math.min(meanMs, gapFromRegularity(meansOf(blocks, name), isGauge))
   return { kind, gapMs, gaps: list.length, longestPauseMs }
+}
+
+export function hasAlwaysRisen(blocks: readonly Sample[], name: string, isGauge: boolean): boolean {
+  const means = meansOf(blocks, name)
+  const hasRisen = (mean: number, index: number): boolean => {
+    const before = isGauge ? means[index - 1] : 0
+    return before === undefined || changeOf(before, mean) > 0
+  }
+  return means.length >= minRisingBlocks && means.every(hasRisen)
+}
+
+function declaredKind({ list }: Rises): UsualProgress['kind'] {
+  return list.length > 0 ? 'rising' : 'unproven'
 }
 
 function counterKind({ list }: Rises): UsualProgress['kind'] | null {
@@ -90,6 +120,29 @@ function gapFromRegularity(means: readonly number[], isGauge: boolean): number {
   if (amounts.length < minRegularBlocks || mean <= 0) return Infinity
   const variance = amounts.reduce((sum, amount) => sum + (amount - mean) ** 2, 0) / amounts.length
   return (3 * blockMs * variance) / mean ** 2
+}
+
+/** A pause of this length is far longer than any before. */
+export function standstillMs({
+  usual,
+  graceMs
+}: {
+  readonly usual: UsualProgress
+  readonly graceMs: number
+}): number {
+  if (usual.kind !== 'rising') return Infinity
+  return Math.max(graceMs, pauseLimitMs(usual, falseAlarmOneIn.firstRise))
+}
+
+/** The usual gaps do not explain a pause of this length, although a restart or an earlier outage may. */
+export function unusualPauseMs({
+  usual,
+  spanMs
+}: {
+  readonly usual: UsualProgress
+  readonly spanMs: number
+}): number {
+  return standstillMs({ usual: { ...usual, longestPauseMs: 0 }, graceMs: spanMs })
 }
 
 /**

@@ -1,0 +1,134 @@
+/**
+ * The part of the table of blame for a standstill: a reading that is known to be progress, such as a
+ * block height, has stopped on most nodes. `rollout/analysis/declared/standstill.ts` computes the facts.
+ */
+import type { Fault, Row } from './blame.ts'
+
+export interface StandstillFacts {
+  /** `at-planned-switch`: the old version had failed, or a hook had held the upgrade for a block height. */
+  readonly began: 'before-upgrades' | 'at-planned-switch' | 'since-upgrades'
+  /** `widened`: by the signers, during the standstill. */
+  readonly rollout: 'open' | 'widened' | 'completed'
+  /** The standstill is longer than any usual pause, and than a restart of a node explains. */
+  readonly isLasting: boolean
+  /** `stands-still`: the node has run the old version during this standstill. */
+  readonly oldVersion: 'untested' | 'untestable' | 'stands-still'
+}
+
+/** While the new version serves. Only `continue` lets the rollout go on. */
+export const standstillRows: readonly (Row<
+  StandstillFacts,
+  'continue' | 'test-previous' | 'wait'
+> & { readonly fault: Fault })[] = [
+  {
+    name: 'standstill-before-rollout',
+    when: { began: 'before-upgrades' },
+    action: 'continue',
+    fault: 'outage',
+    explanation:
+      'Progress had stopped before the first upgrade, and the release may be the fix, so the rollout goes on.'
+  },
+  {
+    name: 'standstill-at-planned-switch',
+    when: { began: 'at-planned-switch' },
+    action: 'continue',
+    fault: 'outage',
+    explanation:
+      'Progress resumes only when enough nodes have made a planned switch, so the rollout goes on.'
+  },
+  {
+    name: 'standstill-accepted',
+    when: { began: 'since-upgrades', rollout: 'widened' },
+    action: 'continue',
+    fault: 'unknown',
+    explanation: 'The signers have widened the rollout during the standstill, so it goes on.'
+  },
+  {
+    name: 'standstill-after-completion',
+    when: { began: 'since-upgrades', rollout: 'completed' },
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes after the rollout completed, so the node keeps its version and lists a problem.'
+  },
+  {
+    name: 'standstill-since-upgrades',
+    when: { began: 'since-upgrades', rollout: 'open', isLasting: true, oldVersion: 'untested' },
+    action: 'test-previous',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes since the upgrades began, so the node blocks the rollout and tests the previous version.'
+  },
+  {
+    name: 'standstill-unexplained',
+    when: {},
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'Progress has stopped on all nodes since the upgrades began, so the node keeps its version and blocks the rollout.'
+  }
+]
+
+export interface StandstillTestFacts {
+  /** `not-yet` and `soon` are within the time that a restart can explain, and `never` and `late` beyond it. */
+  readonly resumed: 'not-yet' | 'soon' | 'never' | 'late'
+  /** The attempt before this one also ended in a standstill, which ended on the old version. */
+  readonly isSecondStop: boolean
+  /** The members have completed the release's rollout. */
+  readonly isCompleted: boolean
+}
+
+/** While the node runs the old version because of a standstill. */
+export const standstillTestRows: readonly (Row<
+  StandstillTestFacts,
+  'roll-back' | 'retry' | 'wait'
+> & { readonly fault: Fault })[] = [
+  {
+    name: 'standstill-returned',
+    when: { resumed: 'soon', isSecondStop: true },
+    action: 'roll-back',
+    fault: 'release',
+    explanation:
+      'Progress stopped at two attempts, and resumed each time on the previous version, so the release is blamed.'
+  },
+  {
+    name: 'standstill-ended',
+    when: { resumed: ['soon', 'late'], isSecondStop: false },
+    action: 'retry',
+    fault: 'unknown',
+    explanation:
+      'Progress has resumed on the previous version, perhaps by chance, so the release gets a second attempt.'
+  },
+  {
+    name: 'standstill-ended-late',
+    when: { resumed: 'late', isSecondStop: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'Progress resumed only long after the rollback, so the node assumes an outage and tries the release again.'
+  },
+  {
+    name: 'standstill-outlasted-rollout',
+    when: { resumed: 'never', isCompleted: true },
+    action: 'retry',
+    fault: 'outage',
+    explanation:
+      'The previous version has not ended the standstill, and the rollout has completed, so the node returns to the release.'
+  },
+  {
+    name: 'standstill-on-both',
+    when: { resumed: 'never', isCompleted: false },
+    action: 'wait',
+    fault: 'outage',
+    explanation:
+      'Progress stands still on the previous version too, so the node assumes an outage and blocks the rollout until it ends.'
+  },
+  {
+    name: 'standstill-under-test',
+    when: {},
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'Progress has yet to resume on the previous version, so the node waits and blocks the rollout.'
+  }
+]

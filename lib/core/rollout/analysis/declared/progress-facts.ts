@@ -1,0 +1,262 @@
+/**
+ * Collects the facts about a reading that only rises, such as a block height: what it has done on this
+ * node since the upgrade, and on other nodes meanwhile. `progress-verdict.ts` judges them.
+ */
+import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+import { blockMs } from '../baseline.ts'
+import { readingsOf, type Sample } from '../sample.ts'
+import { changeOf, type Movement } from './movement.ts'
+import { compareProgress, type OtherNodes, type ProgressAnswer } from './peer-progress.ts'
+import { spanOf, type DeclaredReading } from './readings.ts'
+import {
+  hasAlwaysRisen,
+  standstillMs,
+  unusualPauseMs,
+  usualProgress,
+  type UsualProgress
+} from './usual-progress.ts'
+import { meanOf } from './usual-readings.ts'
+
+/**
+ * Why the reading is taken for progress.
+ *
+ * - `declared`: `ota.json` says so.
+ * - `regular`: it rose in every block of the old version's history.
+ * - `guessed`: it has only ever risen, as a level can too.
+ */
+export const progressBases = ['declared', 'regular', 'guessed'] as const
+
+/** This node's value has been below that of the other nodes for `forMs`. The values are from the start of that time. */
+export interface Lag {
+  readonly forMs: number
+  readonly own: number
+  readonly others: number
+}
+
+/** A standstill during which this node ran the old version. */
+export interface Stop {
+  /** Its whole length, and the part of it on the old version. */
+  readonly pauseMs: number
+  readonly oldVersionMs: number
+  /** Whether the reading rose again on the old version. */
+  readonly hasEnded: boolean
+}
+
+export interface ProgressFacts {
+  readonly name: string
+  readonly isGauge: boolean
+  readonly basis: (typeof progressBases)[number]
+  readonly usual: UsualProgress
+  /** The shortest time that counts as catching up. */
+  readonly spanMs: number
+  /** The time that a version gets to follow the other nodes, for example by finding peers. */
+  readonly graceMs: number
+  /** The old version's last value, and how long it had not risen by then. */
+  readonly oldValue: number
+  readonly earlierPauseMs: number
+  /** The old version had already stopped, and other nodes have not been seen to stand still too. */
+  readonly hadStopped: boolean
+  /** The present pause was already unusual when the rollout's first node upgraded. */
+  readonly stoodBeforeUpgrades: boolean
+  /** The standstill that ended the attempt before this one. */
+  readonly lastStop: Stop | null
+  /** The gauge is a total since the app's start, so its level says nothing. */
+  readonly isTotal: boolean
+  /** The last value, and the one that most other nodes have if they agree. */
+  readonly value: number | null
+  readonly othersValue: number | null
+  readonly ageMs: number
+  /** The present pause of this version, and its longest. */
+  readonly pauseMs: number
+  readonly longestPauseMs: number
+  /** Rises up to this age belong to catching up; null until the first. */
+  readonly catchUpMs: number | null
+  readonly hasRisen: boolean
+  readonly falls: number
+  readonly lag: Lag | null
+  /** Whether other nodes have advanced during the pause, and whether they have paused too. */
+  readonly isBehind: boolean
+  readonly isPauseShared: boolean
+  /** The longest time for which the version has kept the node waiting. */
+  readonly slowestMs: number
+  /** The time after the start for which other nodes were ahead, or all nodes stood still. */
+  readonly startMs: number
+}
+
+/** The facts at the start of a version. */
+export const unobserved = {
+  value: null,
+  othersValue: null,
+  ageMs: 0,
+  pauseMs: 0,
+  longestPauseMs: 0,
+  catchUpMs: null,
+  hasRisen: false,
+  falls: 0,
+  lag: null,
+  isBehind: false,
+  isPauseShared: false,
+  slowestMs: 0,
+  startMs: 0
+} as const
+
+/** When this node enrolled as a canary of the rollout, and the first one if that was another node. */
+export interface Enrolments {
+  readonly ownMs?: number | undefined
+  readonly firstOtherMs?: number | undefined
+}
+
+/** What the node knows of one reading before its upgrade. */
+export interface ProgressRecord extends Enrolments {
+  readonly movement: Movement | undefined
+  /** The old version's. */
+  readonly blocks: readonly Sample[]
+  /** The facts from when the old version was new. */
+  readonly earlier: ProgressFacts | undefined
+}
+
+/** Null unless the reading is declared as progress, or has only ever risen. */
+export function beginFacts(
+  reading: DeclaredReading,
+  { movement, blocks, earlier, ownMs = -Infinity, firstOtherMs }: ProgressRecord,
+  settings: AnalysisSettings
+): ProgressFacts | null {
+  const { name, bad, source, progress } = reading
+  const [isGauge, spanMs] = [source === 'gauge', spanOf(reading, settings)]
+  if (bad === 'up' || source === 'ratio' || spanMs > settings.periodMs) return null
+  if (movement === undefined || !blocks.some(({ metrics }) => metrics.has(name))) return null
+  const graceMs = Math.max(settings.maxWarmUpMs, spanMs)
+  const { list, pauseMs: earlierPauseMs } = isGauge ? movement.asGauge : movement.asCounter
+  // An old version that has crashed gave its last reading before the node enrolled.
+  const sinceUpgradesMs = movement.seenMs - (firstOtherMs ?? Math.max(ownMs, movement.seenMs))
+  // The upgrades of other nodes may have stopped the reading here too.
+  const undisturbed = withoutLatest(blocks, sinceUpgradesMs)
+  const isRegular = [blocks, undisturbed].some((some) => hasAlwaysRisen(some, name, isGauge))
+  const basis = progress === true ? 'declared' : isRegular ? 'regular' : 'guessed'
+  // The present pause of known progress says nothing about its usual pace.
+  const paced = basis === 'guessed' ? blocks : withoutLatest(blocks, earlierPauseMs - blockMs / 2)
+  const usual = usualProgress({ name, isGauge, isDeclared: progress === true }, movement, paced)
+  if (usual === null) return null
+  // The record of a pause begins anew with each version, and this may be a second try at a fix.
+  const beganWithRise = (list.at(-1)?.atMs ?? 0) >= movement.seenMs - earlierPauseMs - spanMs
+  const inheritedMs = earlier?.catchUpMs === null && !beganWithRise ? earlier.earlierPauseMs : 0
+  return {
+    name,
+    isGauge,
+    basis,
+    usual,
+    spanMs,
+    graceMs,
+    oldValue: movement.value,
+    earlierPauseMs,
+    hadStopped: earlierPauseMs >= standstillMs({ usual, graceMs }),
+    stoodBeforeUpgrades:
+      inheritedMs + earlierPauseMs - sinceUpgradesMs >= unusualPauseMs({ usual, spanMs }),
+    lastStop: null,
+    isTotal: isGauge && movement.resetFrom !== null,
+    ...unobserved
+  }
+}
+
+function withoutLatest(blocks: readonly Sample[], ms: number): readonly Sample[] {
+  return blocks.slice(0, Math.max(0, blocks.length - Math.ceil(ms / blockMs)))
+}
+
+/** The time since the last rise of either version. */
+export function wholePauseMs({ pauseMs, earlierPauseMs, catchUpMs }: ProgressFacts): number {
+  return pauseMs + (catchUpMs === null ? earlierPauseMs : 0)
+}
+
+/** Whether all nodes have paused for unusually long since the upgrades began. It may become a standstill. */
+export function mayBeStoppedByUpgrades(facts: ProgressFacts): boolean {
+  const { basis, isPauseShared, stoodBeforeUpgrades } = facts
+  const isUnusual = wholePauseMs(facts) >= unusualPauseMs(facts)
+  return basis !== 'guessed' && isPauseShared && isUnusual && !stoodBeforeUpgrades
+}
+
+export interface FactsWindow {
+  readonly durationMs: number
+  readonly sample: Sample
+  /** Those of other nodes; null until they have had time to answer. */
+  readonly progress: readonly ProgressAnswer[] | null
+}
+
+/** Adds a window. `others` is null until other nodes have had time to answer. */
+export function collectFacts(
+  before: ProgressFacts,
+  window: FactsWindow
+): { readonly facts: ProgressFacts; readonly others: OtherNodes | null } {
+  const own = withValue(before, window)
+  const { oldValue, value, lag, othersValue } = own
+  const knownValue = Math.max(oldValue, value ?? oldValue, (lag && othersValue) ?? oldValue)
+  const pause = { ...own, wholePauseMs: wholePauseMs(own), knownValue }
+  const others = window.progress && compareProgress(window.progress, own.name, pause)
+  return { facts: withOthers(own, others, window.durationMs), others }
+}
+
+function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): ProgressFacts {
+  const { name, isGauge, spanMs, graceMs } = before
+  const value = meanOf(readingsOf(sample, name))
+  const base = isGauge ? before.value : 0
+  const change = value === null || base === null ? 0 : changeOf(base, value)
+  const ageMs = before.ageMs + durationMs
+  const pauseMs = change > 0 ? 0 : before.pauseMs + durationMs
+  // A node that was cut off for longer has more to catch up with.
+  const catchUpMs = before.catchUpMs ?? ageMs + Math.max(spanMs, Math.min(ageMs, graceMs))
+  const hasRisen = before.hasRisen || (change > 0 && ageMs >= catchUpMs)
+  return {
+    ...before,
+    value: value ?? before.value,
+    ageMs,
+    pauseMs,
+    longestPauseMs: Math.max(before.longestPauseMs, pauseMs),
+    falls: before.falls + (change < 0 ? 1 : 0),
+    hasRisen,
+    stoodBeforeUpgrades: before.stoodBeforeUpgrades && !hasRisen,
+    ...(change > 0 && { catchUpMs, hadStopped: false, isPauseShared: false })
+  }
+}
+
+function withOthers(
+  before: ProgressFacts,
+  others: OtherNodes | null,
+  durationMs: number
+): ProgressFacts {
+  const { value, pauseMs, ageMs, spanMs, graceMs } = before
+  const hasRestartedLow = value !== null && value < before.oldValue / 2
+  const isTotal = before.isTotal || (hasRestartedLow && others?.haveOwnValues === true)
+  const othersValue = isTotal ? null : valueToReach(before, others)
+  const isBelow = value !== null && othersValue !== null && changeOf(value, othersValue) > 0
+  const started = before.lag ?? { forMs: -durationMs, own: value ?? 0, others: othersValue ?? 0 }
+  const lag = isBelow ? { ...started, forMs: started.forMs + durationMs } : null
+  const isSlow = isBelow && value - started.own < (othersValue - started.others) / 2
+  const isBehind =
+    othersValue !== null && value !== null
+      ? (lag?.forMs ?? 0) >= graceMs && (isSlow || pauseMs >= graceMs)
+      : pauseMs >= graceMs && others?.areInStep === true && others.haveAdvanced
+  const isPauseShared = lag === null && !isBehind && (others?.standStill ?? before.isPauseShared)
+  const facts = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
+  const hasMissedRise = before.catchUpMs === null && others?.areInStep === true && others.haveRisen
+  const isStarting = hasMissedRise || isLagging(facts) || mayBeStoppedByUpgrades(facts)
+  return {
+    ...facts,
+    ...(!before.hasRisen && isStarting && { startMs: ageMs }),
+    ...(isBehind && { usual: { ...before.usual, kind: 'rising' as const } }),
+    hadStopped: before.hadStopped && !isPauseShared,
+    slowestMs: Math.max(before.slowestMs, lag?.forMs ?? (isPauseShared ? 0 : pauseMs)),
+    ...(isLagging(facts) && !before.hasRisen && { catchUpMs: ageMs + spanMs })
+  }
+}
+
+/** A gauge that may be a level can differ from node to node, so only a rise of the others starts a lag. */
+function valueToReach(facts: ProgressFacts, others: OtherNodes | null): number | null {
+  if (others === null) return facts.othersValue
+  const isCompared =
+    facts.usual.kind === 'rising' || facts.lag !== null || others.haveRisenSinceStart
+  return isCompared ? others.value : null
+}
+
+/** A shorter lag is the time that a block takes to reach all nodes. */
+function isLagging({ lag, spanMs }: ProgressFacts): boolean {
+  return lag !== null && lag.forMs >= spanMs / 2
+}

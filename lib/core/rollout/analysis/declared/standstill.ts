@@ -1,0 +1,102 @@
+/** States a standstill of all nodes in the terms of the table of blame, and carries out the answer. */
+import { MINUTE } from '../../../base/units.ts'
+import { decide } from '../../../blame/blame.ts'
+import {
+  standstillRows,
+  standstillTestRows,
+  type StandstillFacts
+} from '../../../blame/standstill-rows.ts'
+import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
+import { enter, regress, type Analysis } from '../analysis.ts'
+import type { AnalysisContext } from '../finding.ts'
+import { signalOf, startSlack, type DeclaredChecks } from './checks.ts'
+import { wholePauseMs, type ProgressFacts } from './progress-facts.ts'
+import { describeStandstill } from './text.ts'
+import { standstillMs } from './usual-progress.ts'
+
+type Checked = Analysis & { readonly declared: DeclaredChecks }
+
+/** Under any plan, a chain can need this long to resume after its validators have restarted. */
+const resumeMinMs = 15 * MINUTE
+/** A second standstill must be this many times as long as the first, which a restart may have caused. */
+const secondStopSlack = 2
+
+/** Takes a window of the new version, in which no regression was found. */
+export function followStandstill(
+  analysis: Checked,
+  startGraceMs: number,
+  settings: AnalysisSettings,
+  context: AnalysisContext
+): Analysis {
+  const answers = analysis.declared.progress
+    .filter(({ state }) => state === 'shared')
+    .map((check) => {
+      const limitMs = Math.max(lastingMs(check, settings), startGraceMs)
+      return { check, row: decide(standstillRows, standstillFacts(check, limitMs, context)) }
+    })
+  const found =
+    answers.find(({ row }) => row.action === 'test-previous') ??
+    answers.find(({ row }) => row.action === 'wait')
+  const declared = { ...analysis.declared, standstill: found?.check.name ?? null }
+  const decidedBy = (found ?? answers[0])?.row.name
+  const decided = { ...analysis, declared, ...(decidedBy !== undefined && { decidedBy }) }
+  if (found?.row.action !== 'test-previous') return decided
+  const finding = `it ${describeStandstill(found.check)}`
+  return regress({ ...decided, declared: { ...declared, finding } }, signalOf(found.check))
+}
+
+function standstillFacts(
+  facts: ProgressFacts,
+  limitMs: number,
+  { isCompleted, isOutageFix, widenAgeMs, canRollBack }: AnalysisContext
+): StandstillFacts {
+  const { stoodBeforeUpgrades, lastStop, hasRisen, pauseMs, graceMs } = facts
+  const wholeMs = wholePauseMs(facts)
+  const cause = isOutageFix && !hasRisen ? 'at-planned-switch' : 'since-upgrades'
+  const untested = canRollBack ? 'untested' : 'untestable'
+  return {
+    began: stoodBeforeUpgrades ? 'before-upgrades' : cause,
+    rollout: isCompleted ? 'completed' : widenAgeMs <= wholeMs ? 'widened' : 'open',
+    isLasting: wholeMs >= limitMs && pauseMs >= graceMs,
+    oldVersion: lastStop?.hasEnded === false && !hasRisen ? 'stands-still' : untested
+  }
+}
+
+/** The length from which a standstill is a reason to test the old version. */
+function lastingMs(facts: ProgressFacts, settings: AnalysisSettings): number {
+  const usualMs = standstillMs(facts)
+  const firstMs = Math.min(facts.lastStop?.pauseMs ?? 0, usualMs + resumeMs(facts, settings))
+  return Math.max(usualMs, secondStopSlack * firstMs)
+}
+
+/** Progress that resumes within this time after a rollback may have resumed because of it. */
+function resumeMs(facts: ProgressFacts, { periodMs }: AnalysisSettings): number {
+  return Math.max(resumeMinMs, periodMs, standstillMs(facts))
+}
+
+/**
+ * Takes a window of the old version after a standstill. Null if the rollback had another reason, or
+ * if the reading has failed on the old version, which is then an outage of this node alone.
+ */
+export function attributeStandstill(
+  analysis: Checked,
+  settings: AnalysisSettings,
+  { isCompleted }: AnalysisContext
+): Analysis | null {
+  const { progress, standstill } = analysis.declared
+  const check = progress.find(({ name }) => name === standstill)
+  if (check === undefined || check.state === 'failed') return null
+  const { lastStop, longestPauseMs } = check
+  const limitMs = Math.max(resumeMs(check, settings), startSlack * (lastStop?.oldVersionMs ?? 0))
+  const isEarly = longestPauseMs <= limitMs
+  const [ended, open] = isEarly ? (['soon', 'not-yet'] as const) : (['late', 'never'] as const)
+  const { name, action, fault } = decide(standstillTestRows, {
+    resumed: check.state === 'passed' ? ended : open,
+    isSecondStop: lastStop?.hasEnded === true,
+    isCompleted
+  })
+  const decided = { ...analysis, decidedBy: name }
+  if (fault === 'release') return enter({ ...decided, confirmations: 2 }, 'failed')
+  if (action === 'retry') return enter(decided, 'retrying')
+  return fault === 'outage' && analysis.state !== 'outage' ? enter(decided, 'outage') : decided
+}
