@@ -45,10 +45,12 @@ export interface RecoveryInput {
  * a signature check.
  */
 export function recover(input: RecoveryInput, nowMs: number): Step {
-  const { suspended = [], isDaemon = false, fault, pointer, slots, routed } = input
+  const { suspended = [], isDaemon = false, fault, pointer, routed } = input
   const step = new StepBuilder(input.lines.reduce(applyLine, emptyState), nowMs)
   if (fault === null) resetStaleJournal(step, input)
-  const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
+  const restarted = restartSlot(step.state.op, pointer)
+  const slots = restarted === null ? withoutEarlierExit(input.slots) : input.slots
+  const live = restarted ?? liveSlot({ ...input, slots }, pointer)
   step.set({ fault, suspended, isDaemon, slots, routed, pointer, live })
   if (fault !== null) step.set({ op: null, scheduledRollback: null })
   const { op } = step.state
@@ -83,6 +85,12 @@ function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
   if (op === null || op.slot === null || pointer === null) return null
   const isFlipped = op.state !== 'back' && pointer.op === op.op
   return isFlipped ? op.slot : otherSlot(op.slot)
+}
+
+/** The launcher remembers an exit until the slot is used again, even if the release now runs in the other. */
+function withoutEarlierExit({ a, b }: CutoverState['slots']): CutoverState['slots'] {
+  if (a === null || a.release !== b?.release || isUp(a.status) === isUp(b.status)) return { a, b }
+  return { a: a.status === 'down' ? null : a, b: b.status === 'down' ? null : b }
 }
 
 function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): SlotName {
