@@ -1,7 +1,12 @@
-/** Plays many outages of a service: `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents] [--trace]`. */
+/**
+ * Plays many outages of a service:
+ * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --events] [--trace] [--hashes]`.
+ */
 import { parseArgs } from 'node:util'
+import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
+import { hashDecisions } from './decision-hash.ts'
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
 const { values } = parseArgs({
@@ -10,21 +15,32 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
     bad: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
-    trace: { type: 'boolean', default: false }
+    events: { type: 'boolean', default: false },
+    trace: { type: 'boolean', default: false },
+    hashes: { type: 'boolean', default: false }
   }
 })
 const [first, runs] = [Number(values.from), Number(values.runs)]
 const quality = values.bad ? 'bad' : 'good'
+const hashOf = values.hashes ? hashDecisions() : null
+
+async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
+  if (values.incidents) return await playIncident(drawIncidentHistory(seed))
+  if (!values.events) return await playOutage(drawOutageHistory(seed, quality))
+  const { violation, hash } = playRandomEvents(seed)
+  return { violation: violation && `seed ${seed}: ${violation}`, trace: [hash] }
+}
+
 let wrong = 0
 for (let seed = first; seed < first + runs; seed++) {
-  const { violation, trace } = await (values.incidents
-    ? playIncident(drawIncidentHistory(seed))
-    : playOutage(drawOutageHistory(seed, quality)))
+  const { violation, trace } = await play(seed)
   if (values.trace) print(trace.join('\n'))
+  if (hashOf !== null) print(`hash ${seed} ${hashOf(trace)}`)
   if (seed % 50 === 0) print(`played up to seed ${seed}`)
   if (violation === null) continue
   wrong++
   print(violation)
 }
-print(`${wrong} of ${runs} ${values.incidents ? 'incidents' : `${quality} releases`} ended wrongly`)
+const kind = values.incidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
+print(`${wrong} of ${runs} ${kind} ended wrongly`)
 process.exitCode = wrong === 0 && runs > 0 ? 0 : 1

@@ -10,6 +10,7 @@ import {
   type Verdict
 } from '../../../../lib/core/cutover/state.ts'
 import { step } from '../../../../lib/core/cutover/state-machine.ts'
+import type { Step } from '../../../../lib/core/cutover/step-builder.ts'
 import type { Command } from '../../../../lib/core/cutover/commands.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
 import { decodeJournal, encodeJournalLine } from '../../../../lib/core/records/journal.ts'
@@ -96,6 +97,8 @@ export class SimulatedHost {
   /** How many more stop commands arrive; later ones are lost when the daemon dies. */
   stopsDelivered = Infinity
   rules: HostBehavior
+  /** Sees each step before it takes effect. */
+  onStep: (before: CutoverState, result: Step) => void = () => undefined
   #queue: Event[] = []
   #seq = 0
   /** The op whose release command succeeded, which a new daemon forgets. */
@@ -197,7 +200,8 @@ export class SimulatedHost {
     }
   }
 
-  #applyStep(result: ReturnType<typeof step>): void {
+  #applyStep(result: Step): void {
+    this.onStep(this.state, result)
     if (result.lines.length > 0) {
       this.#append(result.lines)
       this.writes++
