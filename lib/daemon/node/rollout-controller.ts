@@ -269,6 +269,7 @@ export class RolloutController {
     await this.#deps.eras.reconcile()
     for (const event of precedentEvents(executor.state, services.pool, trustState))
       await executor.step(event)
+    for (const event of this.#formats.conversionEvents(executor.state)) await executor.step(event)
     await this.#followCommands()
     await this.#reconcileStops()
     await this.analysis.reconcile()

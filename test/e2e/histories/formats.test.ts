@@ -92,3 +92,29 @@ test('a converted node that loses its pointer and its journal waits for the fix'
   t.is(server.runs, fix)
   t.is(world.violation, null)
 })
+
+test('a conversion that keeps crashing stays on one node, which gets the fix first', async (t) => {
+  const fleets = [
+    ['public', 5 * MINUTE],
+    ['private', 0],
+    ['private', 10 * SECOND],
+    ['open', 10 * SECOND]
+  ] as const
+  for (const [seed, [network, abortAfterMs]] of fleets.entries()) {
+    const world = new FormatWorld({ seed, network, servers: 3, isStaged: false, steps: [] })
+    const nodesThat = (text: string): string[] => [
+      ...new Set(world.trace.flatMap((line) => new RegExp(`(\\S+) ${text}`).exec(line)?.[1] ?? []))
+    ]
+    await world.begin()
+    await world.act({ tag: 'release', quality: 'crash', schema: 'next', limit: null })
+    for (let i = 0; i < 99 && nodesThat('starts 1 on data of schema 2').length === 0; i++)
+      await world.pass(5 * SECOND)
+    await world.pass(abortAfterMs)
+    t.is(nodesThat('halted 2').length > 0, abortAfterMs > MINUTE, `${network}, ${abortAfterMs}`)
+    await world.act({ tag: 'abort' })
+    await world.act({ tag: 'release', quality: 'good', schema: 'same', limit: null })
+    await world.pass(5 * MINUTE)
+    t.alike(nodesThat('starts 2'), nodesThat('starts 3').slice(0, 1))
+    t.is(world.violation, null)
+  }
+})

@@ -10,7 +10,7 @@ import { isFailing } from '../guard/member-failure.ts'
 import { firstFailureLine } from '../quarantine.ts'
 import type { CutoverState, Op } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
-import { versionHealth } from '../version-health.ts'
+import { isWorking, versionHealth } from '../version-health.ts'
 import { isBackOnRelease, isBlamed, switchVersion, trackFailedRollback } from './failed-rollback.ts'
 
 /** A service that only restarts is back within this time. */
@@ -65,6 +65,25 @@ export function blameConversion(step: StepBuilder, op: Op): void {
   step.report(op, 'failed', op.reason, { isConfirmed: true })
   const mayGoBack = !step.state.forbiddenTargets.includes(op.from?.release ?? '')
   if (action === 'roll-back' && mayGoBack) switchVersion(step, blamed)
+}
+
+/**
+ * Call it when the next release replaces a stuck op. A conversion that still fails counts as one
+ * failure, by which the other nodes know that this node needs the fix first.
+ */
+export function reportOpenConversion(step: StepBuilder, op: Op): void {
+  const { state } = step
+  const isOpen = isConversion(state, op) && !isBlamed(op) && isOldFailureExpected(state)
+  if (isOpen && !isWorking(state)) step.report(op, 'failed', op.reason)
+}
+
+/** Whether the old version has already failed on the data of the installed release. */
+export function hasOldFailedOnData({
+  conversion,
+  pointer,
+  lastFailedRollback
+}: CutoverState): boolean {
+  return conversion === pointer?.release && conversion === lastFailedRollback?.release
 }
 
 /** Whether a conversion explains that the old version fails, and nothing else points to an outage. */

@@ -12,6 +12,7 @@ import { quarantineKind } from '../failure-reasons.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
+import { hasOldFailedOnData } from './failed-conversion.ts'
 import { failureReason } from './failure-reason.ts'
 import { isBefore } from './operation.ts'
 import {
@@ -124,7 +125,7 @@ export function onLateFailureDeadline(step: StepBuilder): void {
   const lateFailure = lateFailureOf(step.state)
   if (lateFailure === null) return
   const { reason, phase, healthyMs } = lateFailure
-  const target = findRollbackTarget(step, reason)
+  const target = hasOldFailedOnData(step.state) ? null : findRollbackTarget(step, reason)
   if (healthyMs !== null) clear(step)
   else if (target === null) {
     stopTest(step)

@@ -8,6 +8,7 @@ import type { HandoverPlan } from '../state.ts'
 import { onRestartPrepared } from './baseline-restart.ts'
 import { opDefaults, isRestartOp, isBefore } from './operation.ts'
 import { onDownMigrated, onDownMigrationFailed } from './rollback.ts'
+import { reportOpenConversion } from './failed-conversion.ts'
 import { isOtherServing, isSwitchingVersions, switchNow } from './failed-rollback.ts'
 import { abortHandover, proposePointer } from './handover.ts'
 import { onCheckFailed, isPreparingHandover } from './pre-install-check.ts'
@@ -27,7 +28,10 @@ export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: stri
   // The node settles on the version that answers requests, and the caller repeats the event.
   if (isSwitchingVersions(step.state))
     return op?.release !== release && isOtherServing(step.state) && switchNow(step)
-  if (op !== null) step.edge('resolveStuck', null)
+  if (op !== null) {
+    reportOpenConversion(step, op)
+    step.edge('resolveStuck', null)
+  }
   // If the next release fails, the node must not fall back to the release that its operator rejected.
   if (op?.reason === 'operator' && op.release !== release && op.release !== pointer?.release)
     step.quarantine(op.release, 'operator')

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { releaseFailingLikeOld } from '../../../../lib/daemon/node/app-health.ts'
 import { Conversion } from '../../../support/core/cutover/conversion.ts'
-import { releaseA, releaseB } from '../../../support/core/cutover/simulated-host.ts'
+import { releaseA, releaseB, releaseC } from '../../../support/core/cutover/simulated-host.ts'
 
 test('a conversion that keeps crashing is blamed once, and is never called an outage', (t) => {
   const node = new Conversion().crashes()
@@ -72,4 +72,14 @@ test('a new daemon reaches the same verdict, whenever it starts', (t) => {
       const outcome = node.restart(isAlive).run(10 * MINUTE).outcome
       t.ok(/^(old|new) confirmed$/.test(outcome), `${outcome} after ${second} s`)
     }
+})
+
+test('a fix that arrives before the verdict finds a reported failure, and is not displaced', (t) => {
+  for (const second of [3, 30]) {
+    const node = new Conversion().crashes().run(second * SECOND)
+    const installed = node.outcome
+    node.sim.dispatch({ tag: 'set-target', release: releaseC, kind: 'code' })
+    t.is(node.run(10 * MINUTE).outcome, `${installed} own`, `after ${second} s`)
+    t.is(node.sim.state.op?.release, releaseC)
+  }
 })
