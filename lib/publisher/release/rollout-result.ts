@@ -78,18 +78,25 @@ export function rolloutVerdict(
   status: Status | undefined,
   outcome: ObservedRollout['outcome']
 ): RolloutVerdict | null {
-  const result = status === undefined ? 'replaced' : rolloutResult(release, status, outcome)
+  if (status === undefined) return verdictWithoutChannel(release)
+  const result = rolloutResult(release, status, outcome)
   if (result === null) return unresolvedVerdict(release, status, 'whileWaiting')
-  const isFailedTest = result === 'failed' && status?.state === 'completed'
+  const isFailedTest = result === 'failed' && status.state === 'completed'
   const failure = isFailedTest ? 'is installed, but fails verify.run' : 'failed to install'
   const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
-  const isShown = status !== undefined && equal(status.release.id, release.id)
+  const isShown = equal(status.release.id, release.id)
   const summary = isShown && result !== 'announced' && !isFailedTest ? status.summary : brief
   const isSuccess = result === 'completed' || result === 'announced'
-  const lacking = isSuccess && status ? findLacking(release, status) : []
+  const lacking = isSuccess ? findLacking(release, status) : []
   if (result !== 'stalled')
     return { result, code: resultCodes[result], message: brief, summary, lacking }
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
+}
+
+/** The channel has no release left that nodes accept, so none can have replaced this one. */
+function verdictWithoutChannel(release: KnownRelease): RolloutVerdict {
+  const summary = `nodes no longer accept release ${releaseName(release)}: its signers have changed, the epoch was raised, or its channel was retired`
+  return { result: 'stalled', code: 'STALLED', message: summary, summary, lacking: [] }
 }
 
 function unresolvedVerdict(

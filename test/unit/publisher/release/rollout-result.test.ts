@@ -171,3 +171,9 @@ test('a failure that may be an outage ends the wait after ten minutes', (t) => {
 test('a question that ends by itself fails only a wait whose time has run out', (t) => {
   t.is(codesAfter(lasting(15, { finding: { state: 'question', text: 'idle' } })), '- STALLED')
 })
+
+test('a release whose channel has lost all releases is not called replaced', (t) => {
+  const { result, code, summary } = rolloutVerdict(release, undefined, null)!
+  t.alike([result, code], ['stalled', 'STALLED'])
+  t.ok(summary.includes('its signers have changed'))
+})
