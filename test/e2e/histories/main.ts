@@ -5,7 +5,12 @@ import { drawHistoryIn, networkKinds } from '../../support/histories/hardships.t
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { playFormats } from '../../support/histories/format-world.ts'
 import { describeHistory, shrink } from '../../support/histories/history.ts'
-import { play } from '../../support/histories/world.ts'
+import {
+  drawInputHistory,
+  type InputHistory
+} from '../../support/histories/inputs/input-history.ts'
+import { playInputs } from '../../support/histories/inputs/input-world.ts'
+import { play, type Result } from '../../support/histories/world.ts'
 import { hashDecisions } from './decision-hash.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
@@ -18,6 +23,7 @@ const { values } = readFlags({
     hashes: { type: 'boolean', default: false },
     times: { type: 'boolean', default: false },
     variables: { type: 'boolean', default: false },
+    inputs: { type: 'boolean', default: false },
     clusters: { type: 'boolean', default: false },
     formats: { type: 'boolean', default: false },
     private: { type: 'boolean', default: false },
@@ -30,6 +36,8 @@ const { values } = readFlags({
 const fullRuns = 400
 /** One seed in this many also plays a history of variables, one of updaters and one of formats. */
 const variablesEvery = 10
+/** One seed in this many also plays a history with inputs. */
+const inputsEvery = 2
 const requiredStates = ['the gate halts', 'the fleet rolls back', '60 servers']
 const formatStates = ['intermediate release', 'no path', 'fix for broken members']
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
@@ -47,8 +55,9 @@ function kindsOf(seed: number): readonly Kind[] {
 const draw = (seed: number, kind: Kind = onlyKind ?? 'private') =>
   values.clusters ? drawClusterHistory(seed) : drawHistoryIn(kind, seed)
 
-const isMixed = (seed: number): boolean =>
-  seed % variablesEvery === 0 && !values.hashes && onlyKind === undefined
+const isSpecial = values.formats || values.variables || values.updaters
+const isMixed = (seed: number, every = variablesEvery): boolean =>
+  seed % every === 0 && !values.hashes && onlyKind === undefined
 
 async function replay(seed: number): Promise<number> {
   if (values.formats) {
@@ -61,13 +70,21 @@ async function replay(seed: number): Promise<number> {
     print([...trace, violation ?? 'no violation'].join('\n'))
     return violation === null ? 0 : 1
   }
-  const drawn = draw(seed)
-  const rule = (await play(drawn)).violation?.rule
+  return await (values.inputs
+    ? replayShrunk<InputHistory>(drawInputHistory(seed, onlyKind), playInputs)
+    : replayShrunk(draw(seed), play))
+}
+
+async function replayShrunk<T extends InputHistory>(
+  drawn: T,
+  playOne: (history: T) => Promise<Result>
+): Promise<number> {
+  const rule = values.whole ? undefined : (await playOne(drawn)).violation?.rule
   const history =
-    rule === undefined || values.whole
+    rule === undefined
       ? drawn
-      : await shrink(drawn, async (shorter) => (await play(shorter)).violation?.rule === rule)
-  const { violation, trace } = await play(history)
+      : await shrink(drawn, async (shorter) => (await playOne(shorter)).violation?.rule === rule)
+  const { violation, trace } = await playOne(history)
   print([describeHistory(history), ...trace, violation?.message ?? 'no violation'].join('\n'))
   return violation === null ? 0 : 1
 }
@@ -80,6 +97,15 @@ async function search(from: number, runs: number): Promise<number> {
     for (const state of reached.keys()) seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
   }
   for (let seed = from; seed < from + runs; seed++) {
+    if (values.inputs || (isMixed(seed, inputsEvery) && !isSpecial)) {
+      const own = values.inputs ? seed : seed / inputsEvery
+      const { violation, reached, trace } = await playInputs(drawInputHistory(own, onlyKind))
+      if (hashOf !== null) print(`--inputs --seed ${own}: ${hashOf(trace)}`)
+      if (violation !== null) print(`--inputs --seed ${own}: ${violation.message}`)
+      failed += Number(violation !== null)
+      note(reached)
+      if (values.inputs) continue
+    }
     if (values.formats || (isMixed(seed) && !values.variables && !values.updaters)) {
       const own = values.formats ? seed : seed / variablesEvery
       const { violation, reached, trace } = await playFormats(drawFormatHistory(own))

@@ -6,6 +6,8 @@ import { playFollowerSpread } from '../../support/histories/follower-spread-hist
 import { drawFormatHistory } from '../../support/histories/format-history.ts'
 import { playFormats } from '../../support/histories/format-world.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
+import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
+import { playInputs } from '../../support/histories/inputs/input-world.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -17,6 +19,8 @@ export const searches = {
   followers: async (seed: number) => playFollowerSpread(seed),
   formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
+  inputs: async (seed: number) =>
+    (await playInputs(drawInputHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),

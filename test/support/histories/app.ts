@@ -40,6 +40,9 @@ export interface AppWorld<Server extends Host = Host> {
 export class App extends FakeDeployer {
   lacksVariable = false
   isDiskFull = false
+  hasShadows: boolean
+  /** The releases that the operator's settings have refused. */
+  readonly refused = new Set<string>()
   /** How often a process has become healthy. */
   healthyStarts = 0
   readonly #server: Host
@@ -57,6 +60,7 @@ export class App extends FakeDeployer {
     super(server.disk, [])
     this.#server = server
     this.#world = world
+    this.hasShadows = world.onShadow !== undefined
   }
 
   /** If `alive`, the processes have outlived the last daemon. */
@@ -72,8 +76,10 @@ export class App extends FakeDeployer {
     this.count()
     this.#countUnpacks(command)
     // A first install has no shadow run.
-    if (command.tag === 'prepare' && this.#world.onShadow)
-      this.plan = { ...this.plan, shadow: command.from === null ? 'off' : 'prefer' }
+    if (command.tag === 'prepare' && (this.hasShadows || 'shadow' in this.plan)) {
+      const shadow = command.from !== null && this.hasShadows ? 'prefer' : 'off'
+      this.plan = { ...this.plan, shadow }
+    }
     if (command.tag === 'end-shadow') this.#cancelShadow()
     if (command.tag === 'start') this.#start(command.slot, command.release)
     else if (command.tag === 'shadow') this.#shadow(command.op, command.release)

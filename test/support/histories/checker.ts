@@ -5,10 +5,12 @@
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { RolloutResult } from '../../../lib/publisher/release/rollout-result.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { AppHost } from './app-host.ts'
 import { Knowledge } from './knowledge.ts'
 import type { Host, Network } from './network.ts'
-import type { Published } from './published.ts'
+import { mainChannel, type Published } from './published.ts'
 import { Server } from './server.ts'
+import { SpreadChecker } from './spread-checker.ts'
 
 export class Violation extends Error {
   readonly rule: string
@@ -26,8 +28,6 @@ export interface LackReport {
   readonly named: readonly string[]
 }
 
-/** No release passes on its first server in less time. */
-const provenMs = 90 * SECOND
 /** A release is certainly in service once every server has served it for this long. */
 const inServiceMs = 25 * MINUTE
 /** Covers asking the peers, a minute of back-off, a download and a slow start. */
@@ -47,10 +47,13 @@ export class Checker {
   /** Until when starts failed, and requests, whatever the release. */
   outageEndMs = -Infinity
   reliesOnGate = false
+  /** The trust lists a beacon, without which nodes wait. */
+  needsBeacon = false
+  readonly spread: SpreadChecker
   readonly #network: Network
   readonly #count: (state: string) => void
   readonly #byName = new Map<unknown, Published>()
-  readonly #serving = new Map<Server, { release: string | null; sinceMs: number }>()
+  readonly #serving = new Map<AppHost, { release: string | null; sinceMs: number }>()
   /** Since when a rule has been waiting for a server to act. */
   readonly #overdue = new Map<string, number>()
   /** When the servers last ran different releases, or were partitioned. */
@@ -60,11 +63,18 @@ export class Checker {
     this.#network = network
     this.#count = count
     this.knowledge = new Knowledge(network)
+    this.spread = new SpreadChecker(network, this, count)
+  }
+
+  /** The members that run, whether under a daemon or with the library. */
+  get members(): readonly AppHost[] {
+    return this.#network.hosts.filter(
+      (host): host is AppHost => host instanceof AppHost && host.process !== null && host.isMember
+    )
   }
 
   get online(): readonly Server[] {
-    const { hosts } = this.#network
-    return hosts.filter((host): host is Server => host instanceof Server && host.process !== null)
+    return this.members.filter((member) => member instanceof Server)
   }
 
   get isOpen(): boolean {
@@ -72,6 +82,8 @@ export class Checker {
   }
 
   add(release: Published): void {
+    this.#byName.set(release.name, release)
+    if (release.channel !== mainChannel) return
     const rivals = this.releases.filter(({ seq }) => seq === release.seq)
     if (rivals.length > 0) for (const one of [release, ...rivals]) one.isDisputed = true
     this.releases.splice(
@@ -79,7 +91,6 @@ export class Checker {
       0,
       release
     )
-    this.#byName.set(release.name, release)
   }
 
   find(name: unknown): Published | undefined {
@@ -143,9 +154,9 @@ export class Checker {
     // An empty server has nothing to lose by asking its peers first.
     const witnesses = installed ? [server] : [server, ...knowledge.peersSince(server, 0)]
     const knownByMs = this.#network.nowMs - knowledge.gossipMs
-    this.checkPermitted(witnesses, release, text)
+    this.checkSwitch(server, release, witnesses)
+    if (release.channel !== mainChannel) return
     if (installed && installed.seq > release.seq) return this.#count('return to an older release')
-    if (installed && server.isHeld) this.fail('hold', `${text}, although it is held`)
     if (installed && this.isOpen) this.#checkBlock(server, release)
     const newer = this.releases.findLast(
       (other) =>
@@ -155,9 +166,10 @@ export class Checker {
         knowledge.knows(server, `${server.name} saw ${other.name} complete`, knownByMs)
     )
     if (installed && newer) this.fail('old release', `${text}, but saw ${newer.seq} complete`)
-    const hasBaseline =
-      installed?.build.quality === 'good' && this.#network.nowMs > this.outageEndMs + 90 * MINUTE
-    release.isMasked ||= release.build.quality === 'errors' && !hasBaseline
+    // A fix for trouble that began before its rollout need only be no worse.
+    const troubleMs = installed?.failedOn.get(server) ?? Infinity
+    const isBroken = installed?.build.quality === 'errors' || server.runs === null
+    if (isBroken && troubleMs < Infinity) this.#mask(release, 'the old version was broken before')
     const current = this.inService(witnesses, knownByMs)
     if (current === undefined) return
     if (!installed) this.#count('first install with a release in service')
@@ -167,13 +179,54 @@ export class Checker {
     else this.#checkFirstInstall(server, release, current)
   }
 
+  /** The rules for every machine that starts neither its installed release nor the previous one. */
+  checkSwitch(host: AppHost, release: Published, witnesses: readonly Host[]): void {
+    const { nowMs } = this.#network
+    const text = `${host.name} starts ${release.seq}`
+    const from = this.find(host.installed)
+    this.#checkPermitted(witnesses, release, text)
+    const refusal = host.wishes.refusal(release, {
+      nowMs,
+      isFirstInstall: from === undefined || from.lacksEra,
+      hasRightClock: host.rightClockMs <= release.signedMs
+    })
+    if (refusal !== null) this.fail('operator', `${text}, although it ${refusal.text}`)
+    if (from === undefined || from.seq > release.seq) return
+    if (host.isHeld) this.fail('hold', `${text}, although it is held`)
+    if (release.channel === mainChannel) this.spread.onUpgrade(host, release, from)
+  }
+
   /** Fails if one of these machines has long known that the release must not start. */
-  checkPermitted(witnesses: readonly Host[], release: Published, text: string): void {
+  #checkPermitted(witnesses: readonly Host[], release: Published, text: string): void {
     const { knowledge } = this
     const knownByMs = this.#network.nowMs - knowledge.gossipMs
-    for (const what of ['stopped', 'paused'] as const) {
-      if (witnesses.some((host) => knowledge.knows(host, release.fact(what), knownByMs)))
-        this.fail('stopped release', `${text}, which is ${what}`)
+    for (const fact of [release.fact('stopped'), release.fact('paused'), ...release.blocks]) {
+      if (witnesses.some((host) => knowledge.knows(host, fact, knownByMs)))
+        this.fail('stopped release', `${text}, which is ${fact.split(' ')[0]}`)
+    }
+    for (const approval of release.awaits) this.fail('approval', `${text} without ${approval}`)
+  }
+
+  #mask(release: Published, why: string): void {
+    if (release.build.quality !== 'errors' || release.isMasked) return
+    release.isMasked = true
+    this.#count(`errors pass: ${why}`)
+  }
+
+  /** Errors pass where no member has an older version to compare them with. */
+  #findUnmeasured(members: readonly AppHost[]): void {
+    for (const server of this.online) {
+      const release = this.find(server.runs)
+      if (release?.build.quality !== 'errors' || server.app.pointer?.prev !== null) continue
+      if (this.#servedMs(server) < 20 * SECOND) continue
+      const peers = this.knowledge.reachableSince(server, 0)
+      const canCompare = (member: AppHost): boolean =>
+        peers.includes(member) &&
+        !member.isRestrained &&
+        (release.failedOn.has(member) && member instanceof Server
+          ? member.app.pointer?.release !== release.name || member.app.pointer.prev !== null
+          : (this.find(member.installed)?.seq ?? Infinity) < release.seq)
+      if (!members.some(canCompare)) this.#mask(release, 'it is a first install everywhere')
     }
   }
 
@@ -181,6 +234,7 @@ export class Checker {
   #checkBlock(server: Server, release: Published): void {
     const { build, isStaged, isImmediate, failedOn, widenedMs, publishedMs } = release
     if (build.quality !== 'crash' || isStaged || isImmediate || failedOn.has(server)) return
+    if (server.skipsTurn(release, this.find(server.installed))) return
     const { nowMs, lossEndMs } = this.#network
     const { gossipMs } = this.knowledge
     // Servers go one at a time, so the next has heard of the crash, unless it was out of touch.
@@ -189,6 +243,7 @@ export class Checker {
       ([other, atMs]) =>
         atMs > Math.max(widenedMs, publishedMs, this.outageEndMs) + SECOND &&
         nowMs > atMs + unheardMs &&
+        other instanceof AppHost &&
         other.runs !== null &&
         this.knowledge.reachableSince(server, Math.max(gossipMs, nowMs - atMs)).includes(other)
     )
@@ -213,14 +268,16 @@ export class Checker {
         .peersSince(server, 0)
         .some((peer) => this.knowledge.knows(peer, `published ${rollback.name}`, knownByMs))
     if (isWithdrawn) this.fail('withdrawn release', `${text}, which ${rollback.seq} rolls back`)
-    if (isProven(release) || release.seq <= current.seq || release.isRollback) return
+    if (release.isProven || release.seq <= current.seq || release.isRollback) return
+    // Its operator has chosen the release, or excluded the one in service.
+    if (server.wishes.isRestrictive || server.imported.has(release.tree)) return
     // The nodes may know of a newer release in service before the checker is certain.
     const wanted = this.releases.filter(({ seq }) => seq >= current.seq && seq < release.seq)
     const isUnusable = wanted.some(
       (one) => server.missed.has(one.tree) || one.failedOn.has(server) || one.wasBlocked
     )
     const isBlocked = wanted.some(
-      ({ isPaused, resumes, isDisputed }) => isPaused || resumes > 0 || isDisputed
+      (one) => one.isWithheld(this.#network.nowMs) || one.resumes > 0 || one.isDisputed
     )
     const isOffered = [server, ...server.peers].some(({ trees }) => trees.has(current.tree))
     const isServed = this.knowledge
@@ -231,7 +288,8 @@ export class Checker {
   }
 
   #checkUpgrade(server: Server, release: Published, current: Published): void {
-    if (isProven(release) || release.seq <= current.seq || release.isStaged) return
+    if (release.isProven || release.seq <= current.seq || release.isStaged) return
+    if (server.skipsTurn(release, this.find(server.installed))) return
     const others = this.knowledge
       .reachableSince(server, 2 * this.knowledge.gossipMs)
       .filter(
@@ -239,6 +297,9 @@ export class Checker {
           peer instanceof Server &&
           peer.runs === release.name &&
           !release.lost.has(peer) &&
+          !peer.skipsTurn(release, this.find(peer.app.pointer?.prev?.release)) &&
+          !peer.wishes.excludedFrom.has(release) &&
+          peer.isMember &&
           peer.app.pointer?.prev !== null &&
           peer.app.state.op?.state !== 'back'
       )
@@ -249,7 +310,7 @@ export class Checker {
 
   onResult(release: Published, result: RolloutResult, { known, named }: LackReport): void {
     const { seq, build, isAborted, mayHalt } = release
-    const hasServed = release.servedMs > 0 || this.online.some(({ runs }) => runs === release.name)
+    const hasServed = release.servedMs > 0 || this.members.some(({ runs }) => runs === release.name)
     const truths: Partial<Record<RolloutResult, boolean>> = {
       completed:
         seq === 1 ||
@@ -261,9 +322,12 @@ export class Checker {
         mayHalt ||
         release.forged === 'failure' ||
         release.wasBlocked ||
+        release.wasRefused ||
+        release.isWithheld(release.signedMs) ||
         release.isHarmful ||
         release.isDisputed,
       aborted: isAborted,
+      rejected: release.awaits.has('votes') || release.isRestricted,
       replaced: this.releases.some((other) => other.seq > seq)
     }
     this.#count(`--wait: ${result}`)
@@ -282,9 +346,16 @@ export class Checker {
   /** Call it often, and before every change of the network. */
   observe(): void {
     const { nowMs } = this.#network
-    const { online } = this
-    for (const server of online) {
+    const { online, members } = this
+    // A beacon that no node can hear holds up every release.
+    if (this.needsBeacon)
+      for (const one of this.releases) one.withheldMs = Math.max(one.withheldMs, nowMs + MINUTE)
+    for (const server of members) {
       const { runs } = server
+      if (server.wishes.isRestrictive) {
+        const seq = this.find(server.installed)?.seq ?? 0
+        for (const newer of this.releases) newer.wasRefused ||= newer.seq > seq
+      }
       const before = this.#serving.get(server)
       if (before?.release !== runs) {
         this.#serving.set(server, { release: runs, sinceMs: nowMs })
@@ -295,7 +366,8 @@ export class Checker {
       const release = this.find(runs)
       if (release) release.servedMs = Math.max(release.servedMs, this.#servedMs(server))
     }
-    this.#findInService(online)
+    this.#findUnmeasured(members)
+    this.#findInService(online, members)
     this.#findUnopposedLies()
     this.knowledge.spread()
   }
@@ -318,7 +390,7 @@ export class Checker {
     this.#dividedMs = this.#network.nowMs
   }
 
-  onDeparture(server: Server): void {
+  onDeparture(server: AppHost): void {
     this.#serving.delete(server)
   }
 
@@ -333,7 +405,7 @@ export class Checker {
     const hearsServer = (host: Host): boolean =>
       [host, ...this.knowledge.reachableSince(host, 0)].some(
         (peer) =>
-          peer instanceof Server && peer.runs !== null && !peer.isHeld && this.#isSteady(peer)
+          peer instanceof Server && peer.runs !== null && !peer.isRestrained && this.#isSteady(peer)
       )
     const isUnopposed = hosts.some((host) => host.process !== null && !hearsServer(host))
     for (const release of praised) {
@@ -347,21 +419,29 @@ export class Checker {
     }
   }
 
-  #findInService(online: readonly Server[]): void {
+  #findInService(online: readonly Server[], members: readonly AppHost[]): void {
     const { nowMs } = this.#network
     // A rollout completes without the servers that are held, or that have no app.
-    const judged = online.filter(({ isHeld, app }) => !isHeld && app.pointer !== null)
+    const judged = online.filter(({ isRestrained, app }) => !isRestrained && app.pointer !== null)
     const common = this.find(judged[0]?.runs)
     const isDivided =
       // A server that has returned after a failed rollback has not accepted the release.
       judged.some(({ runs, app }) => runs !== common?.name || app.state.op?.state === 'stuck') ||
-      online.some(
+      members.some(
         (server) =>
-          server.side !== online[0]!.side ||
+          (!(server instanceof Server) && server.runs !== common?.name) ||
+          server.wishes.appliedNow.has(common!) ||
+          server.isCutOff ||
+          server.side !== members[0]!.side ||
           server.rightClockMs > nowMs ||
           (this.#network.isStar && server.peers.length === 0)
       )
-    if (isDivided || common === undefined || common.isPaused || common.isDisputed) {
+    if (
+      isDivided ||
+      common?.channel !== mainChannel ||
+      common.isWithheld(nowMs) ||
+      common.isDisputed
+    ) {
       this.#dividedMs = nowMs
       return
     }
@@ -375,7 +455,7 @@ export class Checker {
   /** Why an empty server should have installed a release by now, or null. */
   #whyNotEmpty(server: Server): string | null {
     const { app } = server
-    if (app.pointer !== null || app.isDiskFull || server.isHeld) return null
+    if (app.pointer !== null || app.isDiskFull || server.isRestrained) return null
     const current = this.inService([server])
     if (current === undefined) return null
     // It may rightly want any newer release that has worked, and wait for that one.
@@ -388,7 +468,7 @@ export class Checker {
     const sources = [server, ...this.knowledge.peersSince(server, 0)]
     const isPossible = wanted.every(
       (one) =>
-        !one.isPaused &&
+        !one.isWithheld(this.#network.nowMs) &&
         !one.isDisputed &&
         !app.cannotStart(one.build) &&
         sources.some(({ trees }) => trees.has(one.tree))
@@ -402,7 +482,7 @@ export class Checker {
     const previous = this.find(server.app.pointer?.prev?.release)
     if (release?.isStopped !== true || previous === undefined || previous.isStopped) return null
     if (!server.hasStopped.has(release.fact('stopped'))) return null
-    if (server.app.cannotStart(previous.build)) return null
+    if (server.app.cannotStart(previous.build) || previous.isRestricted) return null
     return `${server.name} still runs ${release.seq}, which it knows to be halted or aborted`
   }
 
@@ -416,16 +496,7 @@ export class Checker {
     return this.releases.every(({ seq, servedMs }) => seq <= current.seq || servedMs === 0)
   }
 
-  #servedMs(server: Server): number {
+  #servedMs(server: AppHost): number {
     return this.#network.nowMs - (this.#serving.get(server)?.sinceMs ?? Infinity)
   }
-}
-
-/** Whether the release may run on more than one server. */
-function isProven(release: Published): boolean {
-  return (
-    release.isImmediate ||
-    release.isVouchedFor ||
-    (release.looksGood && release.servedMs >= provenMs)
-  )
 }

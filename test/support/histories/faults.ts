@@ -105,8 +105,5 @@ export class Faults {
     for (const { app } of checker.online) app.count()
     this.#world.isDatabaseDown = isDown
     checker.outageEndMs = isDown ? Infinity : network.nowMs
-    // An outage during the comparison can hide a release's own errors.
-    for (const release of checker.releases)
-      release.isMasked ||= release.build.quality === 'errors' && !release.isStopped
   }
 }

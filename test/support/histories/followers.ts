@@ -5,13 +5,14 @@
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Checker } from './checker.ts'
 import type { Cluster } from './cluster.ts'
-import type { Published } from './published.ts'
+import { mainChannel, type Published } from './published.ts'
 import { Follower, type ServerWorld } from './server.ts'
-import { MINUTE } from '../../../lib/core/base/units.ts'
 
 interface FollowedWorld extends ServerWorld {
   readonly checker: Checker
   readonly cluster: Cluster | null
+  /** For a world whose followers have another kind of app. */
+  forFollowers?(world: ServerWorld): Partial<ServerWorld>
   count(state: string): void
   log(text: string): void
 }
@@ -26,7 +27,7 @@ export class Followers {
 
   async join(): Promise<void> {
     const world = this.#world
-    const follower = new Follower({
+    const own: ServerWorld = {
       network: world.network,
       seed: world.seed,
       traffic: 0,
@@ -40,7 +41,8 @@ export class Followers {
       onEvent: ({ name }, event) => {
         if (event === 'stop-waits') world.checker.fail('follower', `${name} waits for the members`)
       }
-    })
+    }
+    const follower = new Follower({ ...own, ...world.forFollowers?.(own) })
     this.all.push(follower)
     await follower.boot()
   }
@@ -56,15 +58,12 @@ export class Followers {
     if (installed === release || pointer?.prev?.release === release.name) return
     const knownByMs = network.nowMs - knowledge.gossipMs
     const witnesses = installed ? [follower] : [follower, ...knowledge.peersSince(follower, 0)]
-    checker.checkPermitted(witnesses, release, text)
+    checker.checkSwitch(follower, release, witnesses)
+    if (release.channel !== mainChannel) return
     if (installed !== undefined && installed.seq > release.seq) return
     const current = checker.inService(witnesses, knownByMs)
     if (current !== undefined && release.seq < current.seq)
       checker.fail('old release', `${text}, but ${current.seq} is in service`)
-    if (installed === undefined) return
-    this.#world.count('a follower upgrades')
-    const hasPassed = release.looksGood && release.servedMs >= MINUTE
-    if (!hasPassed && !release.isImmediate && !release.isRollback)
-      checker.fail('exposure', `${text} before it has worked on a member`)
+    if (installed !== undefined) this.#world.count('a follower upgrades')
   }
 }

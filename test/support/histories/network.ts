@@ -3,7 +3,7 @@
  * As in the real protocol, statements reach a new peer seconds before the evidence about them.
  */
 import { Authority } from '../../../lib/core/authority/authority.ts'
-import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import { PPM, SECOND } from '../../../lib/core/base/units.ts'
@@ -95,7 +95,8 @@ export class Network {
         const [ours, theirs] = [host.process, other.process]
         if (host === other || ours === null) continue
         const link = ours.links.get(other)
-        const isBlocked = this.isStar && host.role === 'server' && other.role === 'server'
+        const isBetweenServers = host.role === 'server' && other.role === 'server'
+        const isBlocked = (this.isStar && isBetweenServers) || host.isCutOff || other.isCutOff
         const isReachable = theirs !== null && host.side === other.side && !isBlocked
         if (link !== undefined && (!isReachable || link.peer !== theirs)) ours.disconnect(other)
         if (!isReachable || ours.links.has(other)) continue
@@ -121,16 +122,19 @@ export class Host {
   /** Hex keys of the trees that it can supply. */
   readonly trees = new Set<string>()
   side = 0
+  /** It runs, but has no connection. */
+  isCutOff = false
+  sharesStatus = true
   process: Process | null = null
   key: Bytes | null = null
   clockOffsetMs = 0
   /** Since when its clock has been right. */
   rightClockMs = -Infinity
 
-  constructor(network: Network, role: Host['role']) {
+  constructor(network: Network, role: Host['role'], kind: string = role) {
     this.network = network
     this.id = network.hosts.push(this)
-    this.name = `${role}-${this.id}`
+    this.name = `${kind}-${this.id}`
     this.role = role
   }
 
@@ -193,7 +197,7 @@ export class Process {
     table: {
       nameOf: () => null,
       holdOf: () => null,
-      versionOf: () => VERSION,
+      versionOf: (key: Bytes) => (this.#isSilent(key) ? null : VERSION),
       list: () => [],
       responsibilities: () => noResponsibilities,
       countFollowers: () => 0
@@ -304,6 +308,10 @@ export class Process {
   readonly clockSkewMs = (): number | null =>
     this.host.clockOffsetMs === 0 ? null : medianSkewMs(this.peers() as unknown as readonly Peer[])
   readonly search = noop
+
+  #isSilent(key: Bytes): boolean {
+    return this.host.network.hosts.some((host) => !host.sharesStatus && equal(host.key!, key))
+  }
 
   #isLinked(link: Link): boolean {
     return this.links.get(link.peer.host) === link

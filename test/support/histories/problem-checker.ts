@@ -72,9 +72,9 @@ export class ProblemChecker {
         (process?.authority.trustState.releases.length ?? 0) > 0 && rightClockMs < nowMs
     )
     if (viewer === undefined || network.gridMs > 0) return
-    const connected = [viewer, ...checker.knowledge.reachableSince(viewer, listedAfterMs)].filter(
-      (host) => host instanceof Server
-    )
+    const connected = [viewer, ...checker.knowledge.reachableSince(viewer, listedAfterMs)]
+      .filter((host) => host instanceof Server)
+      .filter(({ isMember }) => isMember)
     const due = connected.filter((server) => {
       const episode = this.#episodes.get(server)
       return episode !== undefined && nowMs - episode.sinceMs >= episode.dueMs
@@ -117,7 +117,9 @@ export class ProblemChecker {
       return { what: 'fails requests', identity: [process, checker.outageEndMs] }
     const current = this.#inService(server)
     const isBehind = release !== undefined && current !== undefined && release.seq < current.seq
-    return isBehind ? { what: `is behind ${current.seq}`, identity: [] } : null
+    // A delay that the operator has chosen, or a release for other nodes, is no problem.
+    const isMeant = server.wishes.settings.minAge === undefined && current?.isRestricted === false
+    return isBehind && isMeant ? { what: `is behind ${current.seq}`, identity: [] } : null
   }
 
   /** The newest release that has completed according to a server that runs it, and its peers. */
@@ -162,9 +164,15 @@ export class ProblemChecker {
     const reasons: Partial<Record<Problem['kind'], boolean>> = {
       // A fault may begin and end between two checks.
       errors: hasFailed && (checker.outageEndMs > recentMs || subject.build.quality === 'errors'),
-      'no-app': runs === undefined || checker.releases.some(({ failedOn }) => failedOn.has(server)),
+      'no-app':
+        runs === undefined ||
+        runs.lacksEra ||
+        checker.releases.some(({ failedOn }) => failedOn.has(server)),
       regression: hasFailed && (!subject.isAborted || subject === runs),
       failed:
+        // Its operator has rolled the release back, or the settings have refused it.
+        (subject !== undefined &&
+          (server.wishes.rejected.has(subject) || server.app.refused.has(subject.name))) ||
         (hasFailed && !subject.isAborted) ||
         (subject === runs && (hasFailed || runs?.isStopped === true)),
       disk: checker.releases.some(({ wasBlocked, seq }) => wasBlocked && seq > (runs?.seq ?? 0)),

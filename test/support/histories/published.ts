@@ -1,12 +1,56 @@
 /** A release, and what has really happened to it. */
+import { SECOND } from '../../../lib/core/base/units.ts'
 import type { Build } from './app.ts'
-import type { Server } from './server.ts'
+import type { Host } from './network.ts'
+
+export const mainChannel = 'stable'
+
+/** A daily window in UTC. */
+export interface DailyWindow {
+  readonly startMinute: number
+  readonly minutes: number
+}
+
+/** What a release's plan asks of each node. */
+export interface Terms {
+  /** Each operator must `apply` it. */
+  readonly asks?: boolean
+  /** The value of the label that it selects. */
+  readonly site?: string
+  readonly window?: DailyWindow
+}
 
 export class Published {
   readonly name: string
   readonly seq: number
   readonly build: Build
   readonly isStaged: boolean
+  readonly signedMs: number
+  channel = mainChannel
+  label = ''
+  plannedNodes = 1
+  terms: Terms = {}
+  isUrgent = false
+  hasCommand = false
+  /** An era is in force that it does not support. */
+  lacksEra = false
+  fixes: Published | null = null
+  /** It passes on its first server in no less time. */
+  provenMs = 90 * SECOND
+  /** The builders that have reproduced it. */
+  readonly attesters = new Set<number>()
+  /** The approvals that it lacks. No node can have them. */
+  readonly awaits = new Set<string>()
+  /** The facts that keep each node from starting it, once that node knows them. */
+  readonly blocks = new Set<string>()
+  /** Until when an approval, a block or a term of its plan may have kept it from some node. */
+  withheldMs = -Infinity
+  /** A member's operator may have kept it from being tried. */
+  wasRefused = false
+  /** Its plan or its signers keep it from some nodes for good. */
+  isRestricted = false
+  /** The stage that the signers have opened by hand. */
+  widenedTo = 0
   /** When it was published, or last resumed. */
   publishedMs: number
   /** It returns to the build of an earlier release. */
@@ -39,16 +83,16 @@ export class Published {
   /** The longest time for which a server has served it. */
   servedMs = 0
   /** The servers that became unreachable while they ran it. */
-  readonly lost = new Set<Server>()
+  readonly lost = new Set<Host>()
   /** When it first exited or failed requests on each server, whatever the cause. */
-  readonly failedOn = new Map<Server, number>()
+  readonly failedOn = new Map<Host, number>()
 
   constructor(fields: Pick<Published, 'name' | 'seq' | 'build' | 'isStaged' | 'publishedMs'>) {
     this.name = fields.name
     this.seq = fields.seq
     this.build = fields.build
     this.isStaged = fields.isStaged
-    this.publishedMs = fields.publishedMs
+    this.publishedMs = this.signedMs = fields.publishedMs
   }
 
   get tree(): string {
@@ -58,6 +102,19 @@ export class Published {
   /** Whether a server can find nothing wrong with it. */
   get looksGood(): boolean {
     return !['crash', 'errors'].includes(this.build.quality) || this.isMasked
+  }
+
+  /** Whether it may run on more than one server. */
+  get isProven(): boolean {
+    return (
+      this.isImmediate || this.isVouchedFor || (this.looksGood && this.servedMs >= this.provenMs)
+    )
+  }
+
+  /** Whether the signers, or an approval that they have asked for, may keep a node from it now. */
+  isWithheld(nowMs: number): boolean {
+    const isBarred = this.isPaused || this.isRestricted || this.awaits.size + this.blocks.size > 0
+    return isBarred || nowMs <= this.withheldMs
   }
 
   get isStopped(): boolean {
@@ -72,7 +129,7 @@ export class Published {
   /** Whether every server must come to run it. */
   get isDeliverable(): boolean {
     const isClean = this.build.quality === 'good' && this.failedOn.size === 0
-    return isClean && !this.isStopped && !this.isStalled && !this.isDisputed
+    return isClean && !this.isStopped && !this.isStalled && !this.isDisputed && !this.isRestricted
   }
 
   /** The name of a fact about it. A resume ends all that were known before. */

@@ -108,7 +108,7 @@ export class Publisher extends Seeder {
   }
 
   get #servers(): readonly Server[] {
-    return this.peers.filter((peer) => peer instanceof Server)
+    return this.peers.filter((peer) => peer instanceof Server).filter(({ isMember }) => isMember)
   }
 
   async #askServers(): Promise<readonly KnownStatus[]> {

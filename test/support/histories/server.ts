@@ -8,13 +8,18 @@ import { sleep } from '../../../lib/core/base/sleep.ts'
 import { SECOND } from '../../../lib/core/base/units.ts'
 import type { StatusReport } from '../../../lib/core/records/status-report.ts'
 import { buildFleetReport } from '../../../lib/daemon/status/publish-status.ts'
+import type { KeyPair } from '../../../lib/core/trust/keys.ts'
 import { Node } from '../../../lib/daemon/node/node.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
+import { configuredOptions } from '../../../lib/daemon/node/configured-options.ts'
+import { parseLayer } from '../../../lib/host/config/read-config.ts'
 import { FakeStore } from '../daemon/fake-store.ts'
-import { makeMembership, nodePair } from '../core/statements.ts'
+import { makeMembership, nodePair, type MembershipSpec } from '../core/statements.ts'
+import { AppHost } from './app-host.ts'
 import { App, type AppWorld } from './app.ts'
 import type { LostFiles } from './hardships.ts'
-import { Host, type Process } from './network.ts'
+import type { Process } from './network.ts'
+import { configLayer } from './wishes.ts'
 import type { NodeDeps, NodeOptions } from '../../../lib/daemon/node/dependencies.ts'
 
 export interface ServerWorld extends AppWorld<Server> {
@@ -29,37 +34,51 @@ export interface ServerWorld extends AppWorld<Server> {
 }
 
 /** A machine that runs a node, with or without an invite. */
-class NodeHost extends Host {
+export class NodeHost extends AppHost {
   readonly app: App
   node: Node | null = null
+  slot = 0
+  invite = 1
   /** The trees for which it has found no source. */
   readonly missed = new Set<string>()
   /** The facts `stopped …` that its node has announced itself. */
   readonly hasStopped = new Set<string>()
-  isHeld = false
+  /** The trees that its operator has imported. */
+  readonly imported = new Set<string>()
   /** How and when it last stopped. */
   departure: { readonly atMs: number; readonly isOrderly: boolean } | null = null
   readonly #world: ServerWorld
-  readonly #pair
-  readonly #membership
+  #pair!: KeyPair
+  #membership!: Uint8Array
 
   constructor(world: ServerWorld, role: 'server' | 'follower' = 'server') {
     super(world.network, role)
-    const number = (world.seed * 256 + this.id) % 2 ** 24
     this.#world = world
-    this.#pair = nodePair(number)
-    this.key = this.#pair.key
+    this.enrol()
     this.app = world.createApp?.(this) ?? new App(this, world)
+  }
+
+  /** Claims a slot, with the key that belongs to it. Call it while the node is down. */
+  enrol({ slot = this.id, inviteFields, ...spec }: Partial<MembershipSpec> = {}): void {
+    const node = (this.#world.seed * 256 + slot) % 2 ** 24
+    this.#pair = nodePair(node)
+    this.key = this.#pair.key
+    this.slot = slot
+    this.invite = spec.invite ?? 1
     this.#membership = makeMembership({
       network: this.network.founded.id,
-      slot: this.id,
-      node: number,
-      inviteFields: { slots: 256 },
-      certificateFields: { issuedMs: this.network.nowMs }
+      slot,
+      node,
+      inviteFields: { slots: 256, ...inviteFields },
+      certificateFields: { issuedMs: this.network.nowMs },
+      ...spec
     }).wire
   }
 
-  /** The release that serves its traffic. */
+  get installed(): string | null {
+    return this.app.pointer?.release ?? null
+  }
+
   get runs(): string | null {
     const { routed, slots } = this.app
     return routed === null ? null : (slots[routed]?.release ?? null)
@@ -91,9 +110,7 @@ class NodeHost extends Host {
         ...identity,
         membership: !isInvited || pool.isOpen ? null : this.#membership,
         platform: 'linux-x64',
-        channel: 'stable',
-        tier: 0,
-        level: 'auto',
+        ...configuredOptions(parseLayer(configLayer(this.wishes.settings))!),
         daemon: VERSION,
         pids: { daemon: 2, launcher: 1 },
         ...extra?.options
@@ -115,7 +132,7 @@ class NodeHost extends Host {
   /** A server that is down is released when it starts. */
   async setHold(isHeld: boolean): Promise<void> {
     await (isHeld ? this.node?.hold() : this.node?.unhold())
-    this.isHeld = isHeld
+    this.holdUntil(isHeld ? Infinity : -Infinity)
   }
 
   /** What it answers when a publisher asks for its status. */
@@ -159,7 +176,9 @@ class NodeHost extends Host {
       while (!signal.aborted && !isOffered(tree)) await sleep(clock, 20 * SECOND, signal)
     }
     const drop = async ({ key }: Artifact['tree']) => void this.trees.delete(toHex(key))
-    return Object.assign(new FakeStore(), { fetchTree, waitForHolder, drop })
+    const hasWhole = async ({ key }: Artifact['tree']) =>
+      this.imported.has(toHex(key)) && this.trees.has(toHex(key))
+    return Object.assign(new FakeStore(), { fetchTree, waitForHolder, drop, hasWhole })
   }
 }
 

@@ -10,6 +10,7 @@ import {
 } from '../../../lib/publisher/release/select.ts'
 import {
   isImmediate,
+  runsReleaseCommand,
   withImmediate,
   withPace,
   withVerify,
@@ -57,10 +58,14 @@ export class Team {
   migrates = false
   /** Changes a release just before it is signed. */
   adapt: ((body: Release, build: Build) => Release) | null = null
+  onSign: ((release: Published, body: Release) => void) | null = null
+  /** The trust under which it signs, and the keys that sign releases and controls. */
+  trust: { readonly version: number; readonly id: Bytes; readonly epoch: number }
+  signers: readonly number[] = [1, 2]
   readonly #world: TeamWorld
   readonly #history: HardHistory
   readonly #networkId: Bytes
-  readonly #statements: Statement[]
+  readonly statements: Statement[]
   readonly #pauses = new Map<Published, Bytes>()
   #builds = 0
 
@@ -69,7 +74,12 @@ export class Team {
     this.#world = world
     this.#history = history
     this.#networkId = world.network.founded.id
-    this.#statements = [world.network.founded.first]
+    this.statements = [world.network.founded.first]
+    this.trust = { version: 1, id: this.#networkId, epoch: 1 }
+  }
+
+  head(): Release['head'] {
+    return build.headUnder(this.trust.version, this.trust.id, this.#world.network.nowMs)
   }
 
   async found(): Promise<void> {
@@ -92,18 +102,18 @@ export class Team {
     via,
     startMs
   }: Omit<ActionOf<'release'>, 'quality'> & { readonly quality: Flaw }): Promise<void> {
-    const { network, checker } = this.#world
+    const { checker } = this.#world
     const made = this.#build(quality, startMs)
     const home = via === 'ci' ? await this.#startJob() : this.laptop
     if (home === this.laptop) await this.openLaptop()
     const last = checker.releases.at(-1)
     let artifacts: Release['artifacts'] = [made.artifact]
     if (via === 'promote') {
-      const head = build.headUnder(1, this.#networkId, network.nowMs)
-      const fields = { head, channel: 'beta', seq: this.#builds, artifacts }
-      await this.#commit(
+      const { epoch } = this.trust
+      const fields = { head: this.head(), epoch, channel: 'beta', seq: this.#builds, artifacts }
+      await this.commit(
         home,
-        build.signRelease(this.#networkId, build.makeRelease(this.#networkId, fields))
+        build.signRelease(this.#networkId, build.makeRelease(this.#networkId, fields), this.signers)
       )
       artifacts = selectPromotion(home.process!.authority.trustState, 'beta', 'stable').body
         .artifacts
@@ -136,7 +146,7 @@ export class Team {
   async pause(): Promise<void> {
     const release = this.#world.checker.releases.at(-1)!
     if (release.seq === 1 || release.isPaused || release.isAborted) return
-    this.#pauses.set(release, await this.#control(release, { action: 'pause' }))
+    this.#pauses.set(release, await this.control(release, { action: 'pause' }))
     release.isPaused = true
     this.#world.checker.knowledge.learn(this.laptop, release.fact('paused'))
   }
@@ -148,7 +158,7 @@ export class Team {
     if (release.seq === 1 || known === null) return
     release.isImmediate = true
     const stage = known.body.policy.plan.stages.length
-    await this.#control(release, { action: 'widen', stage, ext: withImmediate([]) })
+    await this.control(release, { action: 'widen', stage, ext: withImmediate([]) })
   }
 
   /** Accepts the failures so far, in an open network. */
@@ -157,17 +167,31 @@ export class Team {
     const release = checker.releases.at(-1)!
     if (release.seq === 1) return
     const fields = { action: 'widen', stage: release.isStaged ? 2 : 1 } as const
-    await this.#control(release, fields, () => (release.widenedMs = network.nowMs))
+    await this.control(release, fields, () => {
+      release.widenedMs = network.nowMs
+      release.widenedTo = fields.stage
+    })
   }
 
   /** Starts the last rollout again, without the reports of this key. */
   async exclude(key: Bytes): Promise<void> {
-    const { checker, network } = this.#world
-    const release = checker.releases.at(-1)!
-    await this.#control(release, { action: 'resume', resume: release.resumes + 1, exclude: [key] })
-    Object.assign(release, { resumes: release.resumes + 1, publishedMs: network.nowMs })
-    checker.onResume()
+    await this.restart(this.#world.checker.releases.at(-1)!, { exclude: [key] })
     this.#world.count('the liar is excluded')
+  }
+
+  /** A resume that lifts or excludes something. An abort and a pause stay in force. */
+  async restart(release: Published, fields: Partial<Control>, onSign?: () => void): Promise<void> {
+    const { checker, network } = this.#world
+    await this.control(
+      release,
+      { action: 'resume', resume: release.resumes + 1, ...fields },
+      onSign
+    )
+    Object.assign(release, { resumes: release.resumes + 1, publishedMs: network.nowMs })
+    release.isHalted = false
+    if (release.isPaused) checker.knowledge.learn(this.laptop, release.fact('paused'))
+    if (release.isAborted) checker.knowledge.learn(this.laptop, release.fact('stopped'))
+    checker.onResume()
   }
 
   /** Resumes every paused release, and else the last one if it is halted or `isAlways` is set. */
@@ -179,7 +203,7 @@ export class Team {
       const pause = this.#pauses.get(release)
       this.#pauses.delete(release)
       const fields = { resume: release.resumes + 1, lifts: pause ? [pause] : [] }
-      await this.#control(release, { action: 'resume', ...fields })
+      await this.control(release, { action: 'resume', ...fields })
       Object.assign(release, { resumes: fields.resume, isPaused: false, isHalted: false })
       release.publishedMs = this.#world.network.nowMs
       this.#world.checker.onResume()
@@ -227,26 +251,26 @@ export class Team {
     release.isRollback = true
   }
 
-  async abort(): Promise<void> {
+  async abort(fields: Partial<Control> = {}): Promise<void> {
     const { checker } = this.#world
     const release = checker.releases.at(-1)!
     if (release.seq === 1 || release.isAborted) return
-    await this.#control(release, { action: 'abort' }, () => (release.isAborted = true))
+    await this.control(release, { action: 'abort', ...fields }, () => (release.isAborted = true))
     checker.knowledge.learn(this.laptop, release.fact('stopped'))
   }
 
   async revoke(servers: readonly Server[]): Promise<void> {
     if (servers.length === 0 || this.#world.checker.isOpen) return
     await this.openLaptop()
-    const head = build.headUnder(1, this.#networkId, this.#world.network.nowMs)
+    const head = this.head()
     const ext = inServiceExtension(outcomesToName(this.#knowledge(this.laptop)))
-    const slots = servers.map(({ id }) => id)
+    const slots = servers.map(({ slot }) => slot)
     const revoke = build.makeRevoke(this.#networkId, build.nodePair(1_000_001).key, {
       head,
       slots,
       ext
     })
-    await this.#commit(this.laptop, build.signRevoke(this.#networkId, revoke))
+    await this.commit(this.laptop, build.signRevoke(this.#networkId, revoke))
   }
 
   wait(id: Bytes, onEnd: () => void, home = this.laptop): void {
@@ -276,20 +300,21 @@ export class Team {
   }
 
   /** Returns the statement's id. */
-  async #control(
+  async control(
     release: Published,
     fields: Partial<Control>,
     onSign = (): unknown => null
   ): Promise<Bytes> {
     await this.openLaptop()
-    const head = build.headUnder(1, this.#networkId, this.#world.network.nowMs)
+    const head = this.head()
     const all = { head, resume: release.resumes, ...fields }
     const statement = build.signControl(
       this.#networkId,
-      build.makeControl(this.#networkId, fromZ32(release.name), all)
+      build.makeControl(this.#networkId, fromZ32(release.name), all),
+      this.signers
     )
     onSign()
-    await this.#commit(this.laptop, statement)
+    await this.commit(this.laptop, statement)
     return build.idOfStatement(statement)
   }
 
@@ -307,7 +332,7 @@ export class Team {
   }
 
   async #sync(home: Publisher): Promise<void> {
-    for (const statement of this.#statements)
+    for (const statement of this.statements)
       await home.process!.authority.intake(build.wire(statement), 'test')
     this.#world.network.after(syncMs / 2, () => home.process?.startSyncRound())
     await this.#world.pass(syncMs)
@@ -319,18 +344,19 @@ export class Team {
     preset: Preset,
     migrates = this.migrates
   ): Release {
-    const { network, checker } = this.#world
+    const { checker } = this.#world
     const seq = (checker.releases.at(-1)?.seq ?? 0) + 1
-    const nodes = home.peers.filter(({ role }) => role === 'server').length
+    const nodes = checker.members.filter((member) => home.peers.includes(member)).length
     const { isStaged, reliesOnGate = false } = this.#history
     const hasStages = (isStaged || reliesOnGate) && preset === 'auto' && nodes >= 4
     const plan = hasStages ? stagedPlan(nodes, reliesOnGate) : compilePlan(preset, { nodes })
     const held = checker.isOpen ? withLastingHold(plan.ext) : plan.ext
     const policy = { ...plan, ext: migrates ? withReleaseCommand(held) : held }
-    const head = build.headUnder(1, this.#networkId, network.nowMs)
+    const head = this.head()
     const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))
     return build.makeRelease(this.#networkId, {
       head,
+      epoch: this.trust.epoch,
       seq,
       label: `${seq}.0.0`,
       policy: this.verifies ? { ...policy, ext: withVerify(policy.ext) } : policy,
@@ -348,12 +374,18 @@ export class Team {
 
   async #sign(home: Publisher, made: Build, body: Release): Promise<Published> {
     const { network, checker } = this.#world
-    const statement = build.signRelease(this.#networkId, body)
+    const statement = build.signRelease(this.#networkId, body, this.signers)
     const { seq, policy } = body
     const name = toZ32(build.idOfStatement(statement))
     const isStaged = !policy.plan.small
     const release = new Published({ name, seq, build: made, isStaged, publishedMs: network.nowMs })
     release.isImmediate = isImmediate(policy)
+    release.isUrgent = policy.mode.urgent
+    release.label = body.label
+    release.hasCommand = this.migrates && runsReleaseCommand(policy)
+    release.plannedNodes = policy.plan.nodes
+    release.fixes = (body.fixes && checker.find(toZ32(body.fixes))) ?? null
+    this.onSign?.(release, body)
     checker.add(release)
     checker.knowledge.learn(home, `published ${name}`)
     this.#world.log(
@@ -361,12 +393,12 @@ export class Team {
     )
     if (isStaged) this.#world.count('staged plan')
     home.trees.add(release.tree)
-    await this.#commit(home, statement)
+    await this.commit(home, statement)
     return release
   }
 
-  async #commit(home: Publisher, statement: Statement): Promise<void> {
-    this.#statements.push(statement)
+  async commit(home: Publisher, statement: Statement): Promise<void> {
+    this.statements.push(statement)
     await home.process!.authority.intake(build.wire(statement), 'test')
   }
 }

@@ -43,8 +43,10 @@ export class ViewChecker {
       const { rollout, alarms } = await server.node!.status()
       const isOpen = rollout !== null && openPhases.includes(rollout.phase)
       const open = isOpen ? checker.find(rollout.release)! : null
-      views.set(server, open)
       this.#checkAlarm(server, alarms)
+      // It follows no rollout until the release has the attestations that its operator wants.
+      if (open !== null && open.attesters.size < (server.wishes.settings.attest ?? 0)) continue
+      views.set(server, open)
       if (open) this.#count(`phase ${rollout!.phase}`)
       if (open) await this.#checkWaiting(server, open)
     }

@@ -2,6 +2,7 @@
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { resumeNumber } from '../../../lib/core/trust/queries/release-permission.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
+import type { AppHost } from './app-host.ts'
 import { App, type Build } from './app.ts'
 import { Checker, type Violation } from './checker.ts'
 import { Cluster } from './cluster.ts'
@@ -15,7 +16,7 @@ import type { Published } from './published.ts'
 import { Seeder } from './publisher.ts'
 import { QuorumApp } from './quorum-app.ts'
 import type { Quorum } from './quorum.ts'
-import { Server, type ServerWorld } from './server.ts'
+import { NodeHost, Server, type ServerWorld } from './server.ts'
 import { Team } from './team.ts'
 import { ViewChecker, waitLimitsMs } from './view-checker.ts'
 import { Followers } from './followers.ts'
@@ -43,9 +44,17 @@ const burstReleases = 9
 const unpacksMax = 8
 
 export async function play(history: HardHistory): Promise<Result> {
-  const world = new World(history)
+  return await playIn(new World(history), history.steps)
+}
+
+export async function playIn<Event>(
+  world: Pick<World, 'begin' | 'pass' | 'finish' | 'checker' | 'reached' | 'trace'> & {
+    apply(event: Event): Promise<void>
+  },
+  steps: readonly (Event & { readonly afterMs: number })[]
+): Promise<Result> {
   await world.begin()
-  for (const step of history.steps) {
+  for (const step of steps) {
     await world.pass(step.afterMs)
     if (world.checker.violation === null) await world.apply(step)
   }
@@ -68,7 +77,7 @@ export class World implements ServerWorld, Playable<Server> {
   readonly #views: ViewChecker
   readonly #problems = new ProblemChecker(this)
   readonly #lost = new LostChecker(this)
-  readonly #followers = new Followers(this)
+  protected readonly followerNodes: Followers = new Followers(this)
   readonly #liar: Liar | null
   readonly #faults = new Faults(this)
   readonly #rebooting = new Map<Server, () => void>()
@@ -81,6 +90,7 @@ export class World implements ServerWorld, Playable<Server> {
     this.traffic = history.traffic
     this.checker = new Checker(this.network, (state) => this.count(state))
     this.checker.reliesOnGate = history.reliesOnGate === true
+    this.checker.spread.countsMembers = history.cluster === undefined
     this.#views = new ViewChecker(this.network, this.checker, (state) => this.count(state))
     this.#history = history
     this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
@@ -112,7 +122,7 @@ export class World implements ServerWorld, Playable<Server> {
     return this.cluster?.createApp(server) ?? new App(server, this)
   }
 
-  async equip(server: Server, process: Process) {
+  async equip(server: Server, process: Process): ReturnType<NonNullable<ServerWorld['equip']>> {
     return { deps: { group: this.cluster?.portFor(server, process) }, options: {} }
   }
 
@@ -149,7 +159,7 @@ export class World implements ServerWorld, Playable<Server> {
     this.checker.onHalted(server, release)
   }
 
-  onFailure(server: Server, release: string): void {
+  onFailure(server: AppHost, release: string): void {
     const { failedOn } = this.checker.find(release)!
     if (!failedOn.has(server)) failedOn.set(server, this.network.nowMs)
   }
@@ -172,10 +182,19 @@ export class World implements ServerWorld, Playable<Server> {
   async begin(): Promise<void> {
     await this.#seeder?.boot()
     await this.team.found()
-    for (let i = 0; i < this.#history.servers; i++) await this.join()
-    for (let i = 0; i < (this.#history.followers ?? 0); i++) await this.#followers.join()
+    await this.populate()
     await this.pass(this.seed % 3 === 0 || this.#history.servers > 12 ? 2 * MINUTE : 30 * MINUTE)
     this.cluster?.found()
+  }
+
+  protected async populate(): Promise<void> {
+    for (let i = 0; i < this.#history.servers; i++) await this.join()
+    for (let i = 0; i < (this.#history.followers ?? 0); i++) await this.followerNodes.join()
+  }
+
+  /** The rules are also checked at that time. */
+  protected checkAt(atMs: number): void {
+    this.#checksMs.push(atMs)
   }
 
   async pass(ms: number, everyMs = checkMs): Promise<void> {
@@ -191,7 +210,21 @@ export class World implements ServerWorld, Playable<Server> {
       this.#isRolloutOpen = await this.#views.check()
       await this.#problems.check()
       this.#lost.check()
+      await this.afterCheck()
     }
+  }
+
+  /** For a world with more to do or to check as time passes. */
+  protected async afterCheck(): Promise<void> {}
+
+  /** The further machines that have yet to reach what they should run in the end. */
+  protected stragglers(): readonly AppHost[] {
+    return []
+  }
+
+  /** Whether a node has a reason of its own not to run the last release. */
+  protected isExcused(_host: AppHost): boolean {
+    return false
   }
 
   async apply(action: Action | Hardship): Promise<void> {
@@ -216,7 +249,7 @@ export class World implements ServerWorld, Playable<Server> {
     else if (action.tag === 'widen') await team.widen()
     else if (action.tag === 'lose-files') await this.#loseFiles(action)
     else await applyAction(this, action)
-    if (action.tag === 'join' && this.#followers.all.length > 0) await this.#followers.join()
+    if (action.tag === 'join' && this.followerNodes.all.length > 0) await this.followerNodes.join()
     if (action.tag === 'abort') this.quorum?.expectRepair(this.checker.releases.at(-1)!.build)
   }
 
@@ -360,7 +393,7 @@ export class World implements ServerWorld, Playable<Server> {
       if (last.isDeliverable) return release === last
       if (this.#keepsUnreadyFix(server)) return true
       const current = checker.inService(network.hosts)
-      if (current === undefined) return true
+      if (current === undefined || current.isRestricted || server.isRestrained) return true
       // A server that the release in service has failed on, or a later one, waits for a fix.
       const hasFailedHere = checker.releases.some(
         (one) =>
@@ -388,13 +421,17 @@ export class World implements ServerWorld, Playable<Server> {
       // A job may have published again.
       last = checker.releases.at(-1)!
       await this.#abortIfFailed(last)
-      const nodes = [...checker.online, ...(last.isDeliverable ? this.#followers.all : [])]
-      const wrong = nodes.filter((server) => !isRight(server))
+      const nodes = [...checker.online, ...(last.isDeliverable ? this.followerNodes.all : [])]
+      const wrong = [
+        ...nodes.filter((server) => !this.isExcused(server) && !isRight(server)),
+        ...this.stragglers()
+      ]
       const isOver = !this.#isRolloutOpen || !last.isDeliverable
       if (wrong.length === 0 && hasResult && isOver) break
       if (network.nowMs < endMs) continue
       const runs = wrong.map((server) => `${server.name} runs ${checker.find(server.runs)?.seq}`)
-      for (const { name, node } of wrong.length > 0 ? wrong : checker.online) {
+      const asked = wrong.filter((host) => host instanceof NodeHost)
+      for (const { name, node } of asked.length > 0 ? asked : checker.online) {
         const [{ rollout }, { sentence }] = [await node!.status(), await node!.why(null)]
         this.log(`${name} ${sentence} ${JSON.stringify(rollout)}`)
       }
