@@ -1,16 +1,21 @@
-// Releases to three nodes under traffic, from an installed package and with no timer shortened.
+// Rollouts with no timer shortened: to three servers under traffic, and to five instances of a chat.
 import createTestnet from '@hyperswarm/testnet'
-import { readFlags } from '../../support/flags.ts'
-import { matrixFlags, runMatrix, type CaseContext } from '../install/matrix.ts'
+import { namesFlag, readFlags } from '../../support/flags.ts'
+import { matrixFlags, runMatrix, select, type CaseContext } from '../install/matrix.ts'
 import { installCommands, installFlags } from '../install/package.ts'
 import { Shell } from '../install/shell.ts'
+import { runChatScenario } from './chat.ts'
 import { DefaultsScenario } from './scenario.ts'
 
-const { values: flags } = readFlags({ options: { ...installFlags, keep: matrixFlags.keep } })
+const scenarios = ['servers', 'chat']
+const { values: flags } = readFlags({
+  options: { ...installFlags, scenario: namesFlag(scenarios), keep: matrixFlags.keep }
+})
+const selected = select(flags.scenario, scenarios)
 const testnet = await createTestnet(3)
 const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
 
-async function run({ root, folder, signal, log }: CaseContext): Promise<void> {
+async function runServers({ root, folder, signal, log }: CaseContext): Promise<void> {
   const shell = new Shell({ folder, bin: await installCommands(root, flags), signal })
   try {
     await new DefaultsScenario(shell, log).run(bootstrap)
@@ -19,5 +24,9 @@ async function run({ root, folder, signal, log }: CaseContext): Promise<void> {
   }
 }
 
-await runMatrix([{ name: 'defaults', run }], { concurrency: '1', keep: flags.keep })
+const cases = [
+  { name: 'servers', run: runServers },
+  { name: 'chat', run: (context: CaseContext) => runChatScenario(context, bootstrap) }
+].filter(({ name }) => selected.includes(name))
+await runMatrix(cases, { concurrency: '1', keep: flags.keep })
 await testnet.destroy()

@@ -9,6 +9,7 @@ import { readExamples } from '../docs/markdown-examples.ts'
 import { manualPages } from '../docs/pages.ts'
 import { installedProject } from './install-packed.ts'
 import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-process.ts'
+import { chatExample } from '../library/chat-instance.ts'
 import { waitForDetachedChecks } from '../library/detached-checks.ts'
 import { immediatePolicy, LoopbackPublisher } from '../library/loopback-publisher.ts'
 import { longBakePolicy, quickSmallPolicy } from '../library/updater-helpers.ts'
@@ -205,7 +206,9 @@ export async function runSnippets(
 ): Promise<number> {
   const project = installedProject(t)
   // Examples of `upswell/app` are fragments of a program that a node runs.
-  const snippets = new Set(codeBlocks(pages).filter((text) => /from 'upswell(?!\/app')/.test(text)))
+  const all = codeBlocks(pages).filter((text) => /from 'upswell(?!\/app')/.test(text))
+  // The chat needs several instances, and has a test of its own.
+  const snippets = new Set(all.filter((text) => text !== chatExample()))
   const runs = [...snippets].map(async (snippet, i) => {
     await runnerFor(snippet)(t, join(project, `snippet-${i}`), snippet)
   })
