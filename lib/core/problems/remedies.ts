@@ -17,8 +17,12 @@ export function labelOf({ releases }: ChannelFacts, release: string): string {
   return releases.find((one) => one.release === release)?.label || shortId(release)
 }
 
+/** A program that embeds the library has no `ota-node`, and serves no logs. */
+const showProgramState: Remedy = { purpose: 'to see its state', command: 'ota-publish nodes' }
+
 /** A command that has to be run on the node itself. */
-export function onNode({ isLocal }: Subject, purpose: string, command: string): Remedy {
+export function onNode({ node, isLocal }: Subject, purpose: string, command: string): Remedy {
+  if (node.kind === 'library') return showProgramState
   return { purpose: isLocal ? purpose : `${purpose}, on the server`, command }
 }
 
@@ -30,6 +34,7 @@ export function showFailure(subject: Subject): Remedy {
 }
 
 export function showOutput({ node, isLocal }: Subject, purpose: string): Remedy {
+  if (node.kind === 'library') return showProgramState
   return { purpose, command: isLocal ? 'ota-node logs' : `ota-publish logs ${shortId(node.key)}` }
 }
 

@@ -8,6 +8,7 @@ import type { FailureAnswer } from '../../core/records/frames/failures.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { openSealed } from '../../core/trust/private/signer-box.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
+import type { NodeRow } from './types.ts'
 
 const pollMs = SECOND / 10
 /** Within the rate at which peers relay requests. */
@@ -17,6 +18,11 @@ interface FailureQuery {
   readonly node: Bytes
   readonly withinMs: number
   readonly signal: AbortSignal
+}
+
+/** An older library would not answer a request at all. */
+export function isSilentProgram({ kind, withholdsFailures }: NodeRow): boolean {
+  return kind === 'library' && withholdsFailures === true
 }
 
 /** Asks a node until it answers. Returns null if it does not in time. */

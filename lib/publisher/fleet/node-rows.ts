@@ -99,7 +99,7 @@ function statusRow(
     kind: report.kind,
     member: membership !== null,
     ...(membership === null && standingOf(input, status, isRevoked)),
-    ...(input.isPublic === true && report.sharesFailures !== true && { withholdsFailures: true }),
+    ...disclosuresOf(input, report),
     channel: report.channel,
     release: running && toZ32(running),
     version: running && labelOf(running),
@@ -118,6 +118,18 @@ function statusRow(
     ...(report.checks && { checks: report.checks }),
     // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
     detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
+  }
+}
+
+/** Older daemons in a private network share their failures without saying so. No library does. */
+function disclosuresOf(
+  { isPublic }: NodeRowInput,
+  { kind, sharesFailures, recordsErrors }: KnownStatus['report']
+): Pick<NodeRow, 'withholdsFailures' | 'recordsErrors'> {
+  const withholds = sharesFailures !== true && (isPublic === true || kind === 'library')
+  return {
+    ...(withholds && { withholdsFailures: true }),
+    ...(recordsErrors !== undefined && { recordsErrors })
   }
 }
 

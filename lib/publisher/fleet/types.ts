@@ -33,6 +33,8 @@ export type NodeRow = {
   readonly follower?: true
   /** Set if it does not send its failures to the signers. */
   readonly withholdsFailures?: true
+  /** Whether a program with the library records the metric `errors`. Older ones do not say. */
+  readonly recordsErrors?: boolean
   readonly channel: string | null
   /** The running release and its label. */
   readonly release: string | null

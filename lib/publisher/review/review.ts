@@ -258,6 +258,7 @@ async function reviewArtifact(
   const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
   const { describeDelays, describeJudging } = await import('./judging-checks.ts')
+  const { describeProgramJudging } = await import('./program-checks.ts')
   const replaced = oldJson ?? (before === null && trustState !== null ? 'none' : 'unknown')
   const nodes = options.nodes?.filter(({ channel }) => channel === last?.body.channel) ?? []
   const isOpen = trust !== null && trust.membership !== 'enrolled'
@@ -266,7 +267,7 @@ async function reviewArtifact(
   return {
     artifact,
     image,
-    judging: subject ? describeJudging(subject) : [],
+    judging: subject ? [...describeJudging(subject), ...describeProgramJudging(subject)] : [],
     delays: subject ? describeDelays(subject) : [],
     secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
     ownBuild: build?.name ?? null,

@@ -1,7 +1,11 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { openFailures, requestFailures } from '../../../publisher/fleet/fetch-failures.ts'
+import {
+  isSilentProgram,
+  openFailures,
+  requestFailures
+} from '../../../publisher/fleet/fetch-failures.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
@@ -39,7 +43,7 @@ export async function why(context: CommandContext): Promise<CommandResult> {
     const withinMs = context.timeoutMs ?? answerMs
     const ask = async (node: NodeRow) => {
       const query = { node: fromZ32(node.key), withinMs, signal }
-      const answer = node.kind === 'library' ? null : await requestFailures(clock, peer, query)
+      const answer = isSilentProgram(node) ? null : await requestFailures(clock, peer, query)
       return { node, answer }
     }
     return await Promise.all(nodes.map(ask))
@@ -74,14 +78,17 @@ export async function why(context: CommandContext): Promise<CommandResult> {
     : { data: { services: results.map(({ data }) => data) } }
 }
 
-function noFailures(name: string, { kind }: NodeRow, hasAnswered: boolean): OtaError {
-  if (kind !== 'library' && !hasAnswered) {
+function noFailures(name: string, node: NodeRow, hasAnswered: boolean): OtaError {
+  const isProgram = node.kind === 'library'
+  if (!isSilentProgram(node) && !hasAnswered) {
     return new OtaError('TIMEOUT', `${name} did not send its failures`, {
-      hint: 'it is offline, older than 0.6.0 or connected only through older nodes; try "ota-node why" on it'
+      hint: isProgram
+        ? 'the program answers only while it is online'
+        : 'it is offline, older than 0.6.0 or connected only through older nodes; try "ota-node why" on it'
     })
   }
-  const hint = hasAnswered
-    ? 'its operator can allow that with policy.shareFailures = "on"'
-    : 'the library does not record output'
+  const hint = isProgram
+    ? 'the program can allow that with the option shareFailures, since Upswell 0.32.0'
+    : 'its operator can allow that with policy.shareFailures = "on"'
   return new OtaError('NOT_ELIGIBLE', `${name} does not share its failures`, { hint })
 }

@@ -3,7 +3,11 @@ import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { withNodeName, type KnownNodes } from '../../../publisher/dashboard/page/wording.ts'
-import { openFailures, requestFailures } from '../../../publisher/fleet/fetch-failures.ts'
+import {
+  isSilentProgram,
+  openFailures,
+  requestFailures
+} from '../../../publisher/fleet/fetch-failures.ts'
 import type { NodeRow } from '../../../publisher/fleet/types.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
@@ -60,10 +64,11 @@ export function failurePrinter(
   const { publisher, authority, peer } = session
 
   const fetchFailure = async (
-    { key, name, kind }: NodeRow,
+    row: NodeRow,
     fleet?: KnownNodes
   ): Promise<ReportedFailure | null> => {
-    if (kind === 'library') return null
+    if (isSilentProgram(row)) return null
+    const { key, name } = row
     const query = { node: fromZ32(key), withinMs: answerMs, signal }
     const answer = await requestFailures(publisher.clock, peer, query)
     if (answer?.sealed === null) return null
