@@ -42,7 +42,15 @@ class ChatScenario {
   async install(bootstrap: string): Promise<void> {
     const shell = this.#shell
     const addresses = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
-    const init = await shell.withKey('init', '--name', 'chat', '--solo', ...addresses)
+    const init = await shell.withKey(
+      'init',
+      '--name',
+      'chat',
+      '--solo',
+      '--slots',
+      '64',
+      ...addresses
+    )
     const [network = ''] = /[a-z0-9]{52}@1:[a-z0-9]{52}/.exec(JSON.stringify(init)) ?? []
     const invite = await readFile(join(shell.folder, 'chat.invite'), 'utf8')
     await this.#release('1.0.1', 0.01, '--alone')
