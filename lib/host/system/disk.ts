@@ -45,10 +45,7 @@ export function unadaptedDisk({ links = true } = {}): Disk {
     create: (path, bytes, mode) => onDisk('create', path, () => writeNew(path, bytes, mode)),
     append: (path, bytes) => onDisk('append to', path, () => appendSynced(path, bytes)),
     truncate: (path, size) => onDisk('truncate', path, () => truncateSynced(path, size)),
-    makeFolder: (path, mode = 0o700) =>
-      onDisk('make folder', path, async () => {
-        await fs.mkdir(path, { recursive: true, mode })
-      }),
+    makeFolder: (path, mode = 0o700) => onDisk('make folder', path, () => makeFolders(path, mode)),
     makeLink: (path, target) => onDisk('link', path, () => fs.symlink(target, path)),
     clone: (path, from, mode) => onDisk('copy', path, () => cloner.clone(path, from, mode)),
     chmod: (path, mode) => onDisk('change the mode of', path, () => fs.chmod(path, mode)),
@@ -60,6 +57,19 @@ export function unadaptedDisk({ links = true } = {}): Disk {
         const { bavail, bsize } = await fs.statfs(path)
         return bavail * bsize
       })
+  }
+}
+
+/** A recursive `mkdir` reports a read-only or full disk as `ENOENT`. A plain one tells the cause. */
+async function makeFolders(path: string, mode: number): Promise<void> {
+  try {
+    await fs.mkdir(path, { recursive: true, mode })
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT' || dirname(path) === path) throw error
+    await makeFolders(dirname(path), mode)
+    await fs.mkdir(path, { mode }).catch((cause: unknown) => {
+      throw errnoOf(cause) === 'EEXIST' ? error : cause
+    })
   }
 }
 

@@ -68,6 +68,8 @@ export class AppUpdater implements Updater {
   /** Whether the version was confirmed before this run, so that `confirm` has nothing to store. */
   #wasConfirmed = false
   #lastError: Error | null = null
+  /** Kept for the first `error` listener, which cannot be added before the start. */
+  #startError: Error | null = null
   #background: Promise<void> | null = null
   #closing: Promise<void> | null = null
 
@@ -139,7 +141,12 @@ export class AppUpdater implements Updater {
     this.#wasConfirmed = true
     const { code, facts } = problem
     const text = `updates are not possible: ${problem.message}`
-    this.#report(new OtaError(code, text, { cause: problem, facts }))
+    const error = new OtaError(code, text, { cause: problem, facts })
+    this.#startError = error
+    // Such a tool was installed read-only on purpose, and would print the warning with every command.
+    const isIntended = facts['errno'] === 'EROFS' && this.#options.background === 'detached'
+    if (isIntended) this.#lastError = error
+    this.#report(error)
   }
 
   get current(): Version {
@@ -207,7 +214,12 @@ export class AppUpdater implements Updater {
     listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
   ): () => void {
     const remove = this.#events.on(tag, listener)
-    if (tag === 'error') this.#errorListeners.add(remove)
+    if (tag === 'error') {
+      this.#errorListeners.add(remove)
+      const error = this.#startError
+      this.#startError = null
+      if (error !== null) queueMicrotask(() => this.#events.emit({ tag: 'error', error }))
+    }
     // An update may have been staged while the app was starting.
     if (tag === 'update') this.#announced = null
     return () => {
@@ -262,12 +274,16 @@ export class AppUpdater implements Updater {
       })
       const { current, staged } = await this.#store.locked(() => this.#store.read())
       if ((current ?? staged) !== null) return
-      if (status !== 'not-your-turn' || this.#io.clock.steadyMs() > untilMs) {
+      const leftMs = untilMs - this.#io.clock.steadyMs()
+      // The first release of a channel may be about to arrive.
+      const isAwaited =
+        status === 'up-to-date' ? this.#lastError === null : status === 'not-your-turn'
+      if (!isAwaited || leftMs <= 0) {
         const code = status === 'offline' ? 'NO_PEERS' : 'NOTHING_PERMITTED'
         const hint = 'try again while a release is being seeded, or ship one as "bundled"'
         throw this.#lastError ?? new OtaError(code, `no version is installed: ${reason}`, { hint })
       }
-      await sleep(this.#io.clock, 5 * SECOND, this.#closed.signal)
+      await sleep(this.#io.clock, Math.min(leftMs, 5 * SECOND), this.#closed.signal)
       this.#closed.signal.throwIfAborted()
     }
   }

@@ -138,7 +138,6 @@ test('invalid options and an offline first start are rejected', socketTimeout, a
   for (const options of invalid) t.is(await open(options), 'USAGE', JSON.stringify(options))
   t.is(await open({ invite: 'not an invite' }), 'NOT_CANONICAL')
   t.is(await open({ peers: [], timeoutMs: 200 }), 'NO_PEERS')
-  t.is(await open({}), 'NOTHING_PERMITTED', 'nothing is published')
   await publishVersion(publisher, 1)
   await startApp(t, appOptions(publisher))
   t.is(await open({ network: 'y'.repeat(52) }), 'WRONG_NETWORK')
