@@ -1,13 +1,6 @@
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
-import { inBackground } from '../../core/base/resource.ts'
-import { parseJoin } from '../../core/trust/join-string.ts'
-import { toZ32 } from '../../core/trust/z32.ts'
-import { EventStream } from './event-stream.ts'
-import { failureMessage } from './failure-notes.ts'
-import { SubscriptionMetrics } from './metrics/subscription-metrics.ts'
-import { createIo, type SubscriptionIo } from './components.ts'
+import { createIo } from './components.ts'
+import { openSubscription } from './open-subscription.ts'
 import type { SubscribeOptions, Subscription } from './subscribe-types.ts'
-import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
 
 /**
  * Subscribes to a network's releases. Opening starts immediately; errors surface through `ready()`
@@ -15,57 +8,4 @@ import { subscribeOptionNames, warnOfUnknownOptions } from './option-names.ts'
  */
 export function subscribe(options: SubscribeOptions): Subscription {
   return openSubscription(createIo(options), options)
-}
-
-/** `subscribe` with injected I/O. */
-export function openSubscription(io: SubscriptionIo, options: SubscribeOptions): Subscription {
-  const network = toZ32(parseJoin(options.network).network)
-  if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
-  // Programs share one object with `check`, and a subscription waits without limit anyway.
-  warnOfUnknownOptions(options, [...subscribeOptionNames, 'timeoutMs'])
-  const events = new EventStream()
-  const metrics = new SubscriptionMetrics(io, options, events)
-  const { node } = metrics
-  const opened = node.ready()
-  opened.catch((error: unknown) => events.end(error))
-  const closing = new AbortController()
-  const close = async (): Promise<void> => {
-    closing.abort()
-    events.end()
-    await metrics.close()
-  }
-  const onAbort = (): void => void close().catch(inBackground)
-  if (options.signal?.aborted === true) onAbort()
-  else options.signal?.addEventListener('abort', onAbort, { once: true, signal: closing.signal })
-  return {
-    network,
-    ready: () => opened,
-    on: (tag, listener) => events.on(tag, listener),
-    once: (tag) => events.once(tag),
-    releases: () => node.releases(),
-    peers: () => node.peers(),
-    params: () => node.params(),
-    freshness: () => node.freshness(),
-    async fetch(release, folder, { reuse, signal: given } = {}) {
-      const signal = given === undefined ? closing.signal : AbortSignal.any([given, closing.signal])
-      try {
-        await node.fetch(release, folder, { reuse: reuse ?? [], signal })
-      } catch (error) {
-        if (isOtaError(error, 'HEALTH_FAILED') && !closing.signal.aborted)
-          node.failed(release, 'health', failureMessage(error))
-        throw error
-      }
-    },
-    running: (release) => node.running(release),
-    runs: () => node.runs(),
-    eras: () => node.eras(),
-    count: (counter, value) => node.count(counter, value),
-    vote: (release, choice, reason = '') => node.vote(release, choice, reason),
-    failed: (release, cause, message) => node.failed(release, cause, failureMessage(message)),
-    metric: (name, value) => metrics.add(name, value),
-    suspend: () => node.setSuspended(true),
-    resume: () => node.setSuspended(false),
-    close,
-    [Symbol.asyncIterator]: () => events.iterate()
-  }
 }
