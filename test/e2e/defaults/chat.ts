@@ -1,5 +1,6 @@
 // Five instances of the library guide's chat, with no `ota-node` and no publisher that stays online.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -27,6 +28,9 @@ export async function runChatScenario(context: CaseContext, bootstrap: string): 
     await scenario.close()
   }
 }
+
+const hasFailedTwice = ({ versions, runs }: ChatInstance): boolean =>
+  versions.filter((version) => version === '1.0.3').length >= 2 && runs === '1.0.2'
 
 class ChatScenario {
   readonly #shell: Shell
@@ -70,13 +74,15 @@ class ChatScenario {
     await this.#until('1.0.2 everywhere', () => this.#count('1.0.2') === size)
     await this.#awaitState('1.0.2', 'completed')
     for (const { versions } of this.#instances) assert.deepEqual(versions, ['1.0.1', '1.0.2'])
-    assert.match(review, /metric errors/, 'the review says what judges the release')
+    assert.match(
+      review,
+      /in 5 programs with the library, by .*metric errors$/m,
+      'the review says what judges the release'
+    )
   }
 
   async haltBadRelease(): Promise<void> {
     await this.#release('1.0.3', 0.5, '--seeds', '1')
-    const hasFailedTwice = ({ versions, runs }: ChatInstance): boolean =>
-      versions.filter((version) => version === '1.0.3').length >= 2 && runs === '1.0.2'
     await this.#until('the second rollback', () => this.#instances.some(hasFailedTwice))
     await this.#awaitState('1.0.3', 'halted')
     // Long enough for the next instance to begin, if the halt had not reached it.
@@ -103,8 +109,12 @@ class ChatScenario {
     await mkdir(app, { recursive: true })
     for (const [name, text] of Object.entries(chatVersion(version, failedShare)))
       await writeFile(join(app, name), text)
-    const output = JSON.stringify(await this.#shell.withKey('release', 'app', ...flags))
-    await writeFile(join(this.#shell.folder, `release-${version}.log`), output)
+    // Without `--json`, which leaves out the review's sentences.
+    const command = `ota-publish release app ${flags.join(' ')} --yes --passphrase-fd 3 3<passphrase`
+    const child = await this.#shell.start(`release-${version}`, 'sh', '-c', command)
+    await once(child, 'exit')
+    const output = await readFile(join(this.#shell.folder, `release-${version}.log`), 'utf8')
+    assert.equal(child.exitCode, 0, output)
     this.#log(`${version} is published, and the publisher has left`)
     return output
   }
