@@ -1,3 +1,4 @@
+import type { Ground } from '../grounds/grounds.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
 import type { GroupFacts, HandoverPlan, ProcessFinding, SlotName, Verdict } from './state.ts'
@@ -16,7 +17,13 @@ export type Event =
   | { readonly tag: 'prepared'; readonly op: number; readonly plan: HandoverPlan }
   | { readonly tag: 'failed'; readonly op: number; readonly reason: Reason }
   /** Install the release that is ready. With `isShadowed`, the last shadow run's result stands. */
-  | { readonly tag: 'upgrade'; readonly release: ReleaseName; readonly isShadowed?: boolean }
+  | {
+      readonly tag: 'upgrade'
+      readonly release: ReleaseName
+      /** Absent if the release replaces no other, as in a restart or a scratch run. */
+      readonly ground?: Ground
+      readonly isShadowed?: boolean
+    }
   /** Restart the running release as a baseline node. */
   | { readonly tag: 'restart' }
   /** Run the release in a shadow without installing it. */

@@ -127,6 +127,7 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
   const op = state.op ?? ended
   const { scheduledRollback } = state
   const slot = op?.slot ?? null
+  const awaitsTurn = op?.state === 'waiting' && op.turn === 'no'
   const line: EdgeLine = {
     tag: 'edge',
     edge,
@@ -161,7 +162,8 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
     undo: scheduledRollback?.release ?? null,
     undoAt: scheduledRollback?.atMs ?? null,
     undoWhy: scheduledRollback?.why ?? null,
-    ...(op?.hasServed && { served: true })
+    ...(op?.hasServed && { served: true }),
+    ...(op?.ground !== undefined && !awaitsTurn && { ground: op.ground })
   }
   return slot === null ? line : { slot, ...line }
 }
@@ -211,6 +213,7 @@ function readOp(line: EdgeLine): Op | null {
     gen: line.gen,
     fromLevel: line.fromLevel,
     ...(line.served === true && { hasServed: true }),
+    ...(line.ground !== undefined && { ground: line.ground }),
     verdicts: verdicts && { shadow: verdicts.shadow, egress: verdicts.phoneHome },
     acceptsDataLoss: line.loss,
     warm: line.warm,

@@ -136,6 +136,8 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly acceptsDataLoss: boolean
   /** In a rollback: the release had passed its probe, so the node can return to it. */
   readonly hasServed?: true
+  /** The ground of its latest switch. Older daemons record none, and a restart needs none. */
+  readonly ground?: string | undefined
   /** The old process has stopped writing. Not journaled: a crash restarts the handover. */
   readonly isQuiesced: boolean
   /** A stuck first install runs with new settings, and may repeat its trial. Not journaled. */

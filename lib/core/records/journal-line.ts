@@ -56,6 +56,8 @@ const draftFormat = json.tagged('tag', {
     slot: json.optional(json.oneOf('a', 'b')),
     /** Set only in a rollback, if the release has served. */
     served: json.optional(boolean),
+    /** The ground of the op's latest switch. Any text is valid, so that grounds can be added. */
+    ground: json.optional(string),
     /** Number of the edge; 0 is recovery after a crash. */
     edge: count,
     op: count,

@@ -238,8 +238,9 @@ function actionEvents(
       // Blocked until the op's own deadline.
       if (isReady && op.deadline !== null) return []
       if (!isReady) return fetchEvents(release, state, trustState)
-      const isShadowed = action.tag === 'upgrade' && action.isShadowed === true
-      return [isShadowed ? { tag: 'upgrade', release, isShadowed } : { tag: action.tag, release }]
+      if (action.tag === 'shadow') return [{ tag: 'shadow', release }]
+      const { ground, isShadowed } = action
+      return [{ tag: 'upgrade', release, ground, ...(isShadowed && { isShadowed }) }]
     }
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []

@@ -95,7 +95,12 @@ const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]
     json.nullable(json.struct({ release: json.string, isDone: json.boolean })),
     null
   ),
-  restarted: note('restarted', json.nullable(restart), null)
+  restarted: note('restarted', json.nullable(restart), null),
+  switched: note(
+    'switched',
+    json.nullable(json.struct({ release: json.string, ground: json.string })),
+    null
+  )
 }
 
 /** Reads the notes that `changedNotes` produced. No note can authorize an install. */
@@ -111,7 +116,8 @@ export function readPersistedState(notes: ReadonlyMap<string, string>): Persiste
     checks: stateNotes.checks.read(notes),
     shadowed: stateNotes.shadowed.read(notes),
     migration: stateNotes.migration.read(notes),
-    restarted: stateNotes.restarted.read(notes)
+    restarted: stateNotes.restarted.read(notes),
+    switched: stateNotes.switched.read(notes)
   }
 }
 

@@ -41,6 +41,8 @@ export interface PersistedState {
   readonly migration: CutoverState['migration']
   /** The last baseline restart. */
   readonly restarted: RestartRecord | null
+  /** The last switch, whose ground `why` shows after the op has ended. */
+  readonly switched: { readonly release: string; readonly ground: string } | null
 }
 
 export interface SignerCommands {
@@ -83,7 +85,10 @@ export function afterStep(
   for (const line of lines) {
     after = afterQuarantine(after, line, now.resumeOf)
     if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue
-    const { release, from } = line
+    const { release, from, next, ground } = line
+    const { switched } = after
+    if (next && ground && (switched?.release !== next.release || switched.ground !== ground))
+      after = { ...after, switched: { release: next.release, ground } }
     if (isRestartOp({ release, from })) {
       const running = { op: line.op, atMs: now.ms, state: 'running', cause: 'none' } as const
       if (line.edge === edgeNumbers.beginTrial) after = { ...after, restarted: running }

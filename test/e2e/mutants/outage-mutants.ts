@@ -26,7 +26,7 @@ export const outageMutants: Readonly<Record<string, Mutant>> = {
   },
   'no-return': {
     description: 'a node stays on an old version that cannot read the data',
-    edits: [[`${edges}/failed-rollback.js`, '!suspended.includes(op.release)', 'false']],
+    edits: [[`${edges}/failed-rollback.js`, 'suspended.includes(op.release)', 'true']],
     suits: withSteps(isOneWay, isLongOutage),
     needsCluster: true
   },

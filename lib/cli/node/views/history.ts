@@ -5,7 +5,8 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import { EDGES } from '../../../core/cutover/edges/edge-numbers.ts'
 import { shadowOutcome, type ShadowReport } from '../../../host/deploy/shadow/report.ts'
 import { describeKill, type Kill } from '../../../host/launcher/kill-log.ts'
-import type { JournalLine } from '../../../core/records/journal-line.ts'
+import { describeGround } from '../../../core/grounds/grounds.ts'
+import type { EdgeLine, JournalLine } from '../../../core/records/journal-line.ts'
 import { decodeJournal } from '../../../core/records/journal.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 
@@ -15,6 +16,8 @@ export interface HistoryEntry {
   readonly release: string | null
   readonly what: string
   readonly text: string
+  /** The ground of the switch to another release that this entry begins. */
+  readonly ground?: string
 }
 
 /** Descriptions of the upgrade state machine's transitions. */
@@ -103,6 +106,12 @@ function shadowText(
   return `: shadow ${shadowOutcome(verdicts.shadow, report?.inconclusive ?? false)}`
 }
 
+/** Every later line of the op repeats the ground. */
+function beginsSwitch({ state, next }: EdgeLine, what: string): boolean {
+  if (what === 'stuck') return next !== null
+  return what === 'go' || (state === 'back' && what !== 'noted' && what !== 'recovered')
+}
+
 function toEntry(line: JournalLine, reports: readonly ShadowReport[]): HistoryEntry | null {
   const { ts: atMs } = line
   switch (line.tag) {
@@ -111,7 +120,10 @@ function toEntry(line: JournalLine, reports: readonly ShadowReport[]): HistoryEn
       const what = Object.hasOwn(EDGES, edge) ? EDGES[edge as keyof typeof EDGES] : `edge ${edge}`
       const shadow = what === 'checked' ? shadowText(line, reports) : ''
       const why = reason === null ? shadow : `: ${describeFailureReason(reason)}`
-      return { atMs, release, what, text: `${describeEdge(edge, state) ?? state}${why}` }
+      const text = `${describeEdge(edge, state) ?? state}${why}`
+      const ground = beginsSwitch(line, what) ? line.ground : undefined
+      if (ground === undefined) return { atMs, release, what, text }
+      return { atMs, release, what, text: `${text} (ground: ${describeGround(ground)})`, ground }
     }
     case 'exec':
       return {

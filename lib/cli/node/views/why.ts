@@ -54,6 +54,7 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
   const next = queued === undefined ? [] : [`next: ${formatQueuedRelease(queued)}`]
   const head = [
     escapeText(view.sentence),
+    ...(view.ground ? [`ground: ${escapeText(view.ground.text)}`] : []),
     ...(view.analysis ? [`analysis: ${escapeText(view.analysis.text)}`] : []),
     ...(view.decision ? [`decision: ${escapeText(view.decision.text)}`] : []),
     ...next,

@@ -8,10 +8,13 @@ import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { decide } from '../../blame/blame.ts'
 import { failedRollbackRows, outgoingRows } from '../../blame/other-rows.ts'
+import type { Ground } from '../../grounds/grounds.ts'
+import { findGround } from '../../grounds/switch-rule.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
 import { blameFailure, isConversion, mayHaveBrokenOld } from '../failure-blame.ts'
+import { isFailing } from '../guard/member-failure.ts'
 import type { CutoverState, Op, SlotName } from '../state.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
@@ -265,17 +268,18 @@ export function switchNow(step: StepBuilder): boolean {
   return true
 }
 
-/** Writes the pointer of the other version. */
+/** Writes the pointer of the other version, if there is a ground for that. */
 export function switchVersion(step: StepBuilder, op: Op): void {
   const { release, gen, from, back } = op
-  if (from === null || gen === null) return
+  const ground = groundToSwitch(step.state, op, isFailing(versionHealth(step.state).status))
+  if (from === null || gen === null || ground === null) return
   const common = { v: 1, seq: nextSeq(step.state), op: op.op } as const
   const phase = op.starts > 0 ? 'trial' : 'committed'
   const next: Pointer = isBackOnRelease(step.state)
     ? { ...common, ...from, phase: 'committed', prev: null }
     : { ...common, release, gen, phase, prev: { ...from, back } }
   step.set({ restartAt: null })
-  step.edge('rollbackFailed', { ...op, tries: 1, next })
+  step.edge('rollbackFailed', { ...op, ground, tries: 1, next })
   step.flip(next)
 }
 
@@ -322,12 +326,22 @@ export function onSwitchFailed(step: StepBuilder, op: Op): void {
 }
 
 function maySwitch(state: CutoverState, op: Op): boolean {
-  const { suspended, noRollbackTo, slots, live } = state
-  const other = slots[otherSlot(live)]
-  if (op.from === null || op.gen === null || (other !== null && !isUp(other.status))) return false
-  if (!isBackOnRelease(state)) return !suspended.includes(op.release) && mayReturnTo(op.reason)
+  const other = state.slots[otherSlot(state.live)]
+  if (op.gen === null || (other !== null && !isUp(other.status))) return false
+  return groundToSwitch(state, op) !== null
+}
+
+function groundToSwitch(state: CutoverState, op: Op, isAppDown = false): Ground | null {
+  const { suspended, noRollbackTo, forbiddenTargets } = state
+  if (op.from === null) return null
+  if (!isBackOnRelease(state)) {
+    const isBarred = suspended.includes(op.release) || !mayReturnTo(op.reason)
+    return findGround({ to: 'left', isBarred }).ground
+  }
   // The old version's generation lacks what has been written since the return.
-  return op.gen === op.from.gen && !noRollbackTo.includes(op.from.release)
+  const isBarred = op.gen !== op.from.gen || noRollbackTo.includes(op.from.release)
+  const isForbidden = forbiddenTargets.includes(op.from.release)
+  return findGround({ to: 'previous', isBarred, isForbidden, isAppDown }).ground
 }
 
 export function overlaps(state: CutoverState, op: Op): boolean {

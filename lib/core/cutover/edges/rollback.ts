@@ -1,5 +1,7 @@
 /** Transitions that carry out a rollback to the previous version. */
 import { assert } from '../../base/assert.ts'
+import type { Ground } from '../../grounds/grounds.ts'
+import { findGround } from '../../grounds/switch-rule.ts'
 import type { Pair, Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
@@ -32,6 +34,8 @@ export interface RollbackTarget {
   readonly pair: Pair
   /** `code`: state unchanged; `down`: migrated down; `loss`: the old generation as it was left. */
   readonly how: 'code' | 'down' | 'loss'
+  /** Absent in a baseline restart, which switches to no other release. */
+  readonly ground?: Ground
 }
 
 /** Null if there is no usable previous version, for example because of a floor. */
@@ -42,12 +46,18 @@ export function findRollbackTarget(
 ): RollbackTarget | null {
   const { pointer, noRollbackTo, forbiddenTargets } = step.state
   const prev = pointer?.prev ?? null
-  if (prev === null || forbiddenTargets.includes(prev.release)) return null
-  if (noRollbackTo.includes(prev.release) && !isLivenessFailure(reason)) return null
+  if (prev === null) return null
+  const { ground } = findGround({
+    to: 'previous',
+    isBarred: noRollbackTo.includes(prev.release),
+    isForbidden: forbiddenTargets.includes(prev.release),
+    isAppDown: isLivenessFailure(reason)
+  })
+  if (ground === null) return null
   const pair = { release: prev.release, gen: prev.gen }
-  if (prev.back === 'code') return { pair, how: 'code' }
-  if (prev.back === 'snapshot') return { pair, how: 'down' }
-  return acceptsDataLoss ? { pair, how: 'loss' } : null
+  if (prev.back === 'code') return { pair, how: 'code', ground }
+  if (prev.back === 'snapshot') return { pair, how: 'down', ground }
+  return acceptsDataLoss ? { pair, how: 'loss', ground } : null
 }
 
 /** Like `findRollbackTarget`, except that a baseline restart returns to its old process. */
@@ -86,13 +96,20 @@ export function beginRollback(step: StepBuilder, edge: EdgeName, reason: Reason)
   suspectRelease(step, op, recordedReason)
   if (!mayReturnTo(recordedReason)) step.command({ tag: 'keep', slot, restart: false })
   const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
-  const from = destination.pair
+  const { pair: from, ground } = destination
   step.set({
     restartAt: null,
     gap: null,
     ...(isRestartOp(op) ? {} : { scheduledRollback: null })
   })
-  const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
+  const changes = {
+    state: 'back',
+    from,
+    ground,
+    reason: recordedReason,
+    next,
+    deadline: null
+  } as const
   const served = step.state.lastServed === op.release && ({ hasServed: true } as const)
   step.edge(edge, { ...op, ...changes, ...served, tries: 0, back: pointer.prev?.back ?? op.back })
   if (next === null) stopForDownMigration(step)

@@ -227,6 +227,8 @@ export interface WhyView {
   readonly analysis?: AnalysisView
   /** The row of the table of blame that has last decided about the release here, and its sentence. */
   readonly decision?: { readonly row: string; readonly text: string }
+  /** The ground on which this node has switched to the release, or is about to. */
+  readonly ground?: { readonly name: string; readonly text: string }
   readonly release: string | null
   readonly label: string
   readonly state: string

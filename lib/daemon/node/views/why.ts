@@ -2,6 +2,7 @@ import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import { PPM, SECOND } from '../../../core/base/units.ts'
 import { analysisRows } from '../../../core/blame/analysis-rows.ts'
+import { describeGround } from '../../../core/grounds/grounds.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
 import { reasonCode, describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import type { Op } from '../../../core/cutover/state.ts'
@@ -65,6 +66,7 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
     ...(queued !== null && queued.release !== release && { queued }),
     ...(snapshot.analysis?.release === release && { analysis: snapshot.analysis }),
     ...decisionView(snapshot, release),
+    ...groundView(snapshot, release, isNext && first === null),
     ...(status === 'waiting' && hintFor(snapshot, first))
   }
 }
@@ -79,6 +81,19 @@ function decisionView(
   const measured = analysisRows.find((row) => row.name === name)
   const row = state.failure === null ? (measured ?? own) : (own ?? measured)
   return row === undefined ? {} : { decision: { row: row.name, text: row.explanation } }
+}
+
+function groundView(
+  { state: { op, pointer }, persisted: { switched }, decision }: NodeSnapshot,
+  release: string,
+  isReady: boolean
+): Pick<WhyView, 'ground'> {
+  const begun = op?.release === release && op.state !== 'back' && op.state !== 'stuck'
+  const name =
+    pointer?.release === release
+      ? switched?.release === release && switched.ground
+      : (begun && op.ground) || (isReady && decision?.ground)
+  return name ? { ground: { name, text: describeGround(name) } } : {}
 }
 
 function hintFor({ gossip }: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {

@@ -85,7 +85,8 @@ function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnaps
       applied: [],
       checks: null,
       shadowed: null,
-      restarted: null
+      restarted: null,
+      switched: null
     },
     overrides: noOverrides,
     unfit: [],

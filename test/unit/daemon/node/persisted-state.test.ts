@@ -29,7 +29,8 @@ const initial: PersistedState = {
   applied: [],
   checks: null,
   shadowed: null,
-  restarted: null
+  restarted: null,
+  switched: null
 }
 
 /** A node on `releaseA` that tracks its persisted state. */
