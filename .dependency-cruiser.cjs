@@ -75,7 +75,7 @@ const modules = {
     ['operations'],
     ['api', 'dashboard']
   ],
-  library: [['subscribe', 'app'], ['updater']],
+  library: [['subscribe', 'app'], ['updater'], ['bare']],
   cli: [['shared'], ['node', 'publish']]
 }
 
@@ -182,7 +182,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: '\\.(d\\.ts|bundle\\.mjs)$|^dist/lib/app/',
+    exclude: '\\.(d\\.ts|bundle\\.mjs|cjs)$|^dist/lib/app/',
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],
