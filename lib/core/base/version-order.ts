@@ -49,6 +49,24 @@ export function isLowerVersion(label: string, than: string): boolean {
   return false
 }
 
+/** Whether both labels are versions of one form, and so have an order. */
+export function areVersions(a: string, b: string): boolean {
+  return [dotted, dated, counted].some((form) => form.test(a) && form.test(b))
+}
+
+/**
+ * Whether both are version numbers that agree up to their first number other than zero, as for npm's
+ * `^`. A date, a build number or a commit hash promises no compatibility.
+ */
+export function isSameMajorVersion(a: string, b: string): boolean {
+  const [first, second] = [a, b].map((label) => {
+    const numbers = numbersOf(dotted.exec(label)?.[1] ?? '')
+    const length = numbers.findIndex((number) => number > 0) + 1 || numbers.length
+    return dotted.test(label) ? numbers.slice(0, length).join('.') : null
+  })
+  return first !== null && first === second
+}
+
 function numbersOf(text: string): readonly number[] {
   return text.split(/\D+/).map(Number)
 }

@@ -163,7 +163,7 @@ export type Event =
   /** Another node has become the canary of this unproven release, so this one rolls back and waits. */
   | { readonly tag: 'replaced'; readonly release: ReleaseName }
   /** The app's settings differ from those with which it last failed. */
-  | { readonly tag: 'reconfigured' }
+  | { readonly tag: 'reconfigured'; readonly isByOperator?: boolean }
   /** The installed release runs with other settings than the configured ones. */
   | {
       readonly tag: 'apply-settings'

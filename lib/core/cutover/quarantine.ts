@@ -150,6 +150,26 @@ export function liftedByResume(
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'resume' }))
 }
 
+/** The quarantines that a failure on this machine caused, of one release or of all. */
+export function localFailures(state: CutoverState, release?: ReleaseName): readonly Quarantine[] {
+  return state.quarantine.filter(
+    (entry) => entry.active && isFailure(entry) && entry.release === (release ?? entry.release)
+  )
+}
+
+/** Whether only a failure on this machine keeps the release out, so that its operator may ask for a retry. */
+export function mayRequestRetry(state: CutoverState, release: ReleaseName): boolean {
+  const isRefused = isQuarantined(state, release, 'fleet') || isRejected(state, release)
+  return !isRefused && localFailures(state, release).length > 0
+}
+
+/** The releases whose quarantine the operator has lifted, and that have not failed since. */
+export function requestedRetries({ quarantine }: CutoverState): readonly ReleaseName[] {
+  return quarantine
+    .filter(({ active, why, by }) => !active && why === 'own' && by === 'operator')
+    .map(({ release }) => release)
+}
+
 function isFailure({ why, code }: Quarantine): boolean {
   return why !== 'fleet' && code !== 'operator'
 }

@@ -69,7 +69,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   if (event.tag === 'suspend') return suspend(builder, event.releases)
   if (onFirstInstallEvent(builder, event)) return true
   if (event.tag === 'still-starting' || event.tag === 'start-again') return false
-  if (event.tag === 'reconfigured') return retryWithNewSettings(builder)
+  if (event.tag === 'reconfigured') return retryWithNewSettings(builder, event)
   if (event.tag === 'apply-settings') return applySettings(builder, event)
   if (event.tag === 'traffic') return onTraffic(builder, event)
   if (event.tag === 'process-finding') return onProcessFinding(builder, event)

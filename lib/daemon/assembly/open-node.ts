@@ -15,7 +15,11 @@ import { describeRunningRelease } from '../../net/gossip/versions/running-releas
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
 import { MetricHistory } from '../../net/replica/metric-history.ts'
 import { runsReleaseCommand } from '../../core/records/authority/pace-extension.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import {
+  admittedReleases,
+  compareOrder,
+  compareToInstalled
+} from '../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
@@ -268,7 +272,8 @@ function followWithdrawals(
   return node.onEvent((event, { release }) => {
     if (event !== 'halted') return
     const [halted, running] = [bodyOf(release), bodyOf(node.runs())]
-    if (halted === undefined || running === undefined || compareOrder(halted, running) <= 0) return
+    if (halted === undefined || running === undefined || compareToInstalled(halted, running) <= 0)
+      return
     deployer.fileTimes.onWithdrawn(String(release)).catch(inBackground)
   })
 }

@@ -96,7 +96,7 @@ export class ReleaseNotices {
     this.#work = this.#work.then(async () => await this.#tell(known)).catch(inBackground)
   }
 
-  /** Oldest first. To a node without an app, only the newest release is new. */
+  /** Oldest first. To a node without an app, or from another channel, only the newest release is new. */
   #newReleases(): readonly KnownRelease[] {
     const { authority, channel, runs } = this.#deps
     const { trustState } = authority
@@ -106,6 +106,7 @@ export class ReleaseNotices {
     const name = runs()
     if (name === null) return releases.slice(0, 1)
     const running = findHeldRelease(trustState, fromZ32(name))
+    if (running !== null && running.body.channel !== channel) return releases.slice(0, 1)
     return releases
       .filter(({ body }) => running === null || compareOrder(body, running.body) > 0)
       .toReversed()

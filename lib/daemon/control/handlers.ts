@@ -9,7 +9,8 @@ import { formatTime } from '../../host/system/date-time.ts'
 import { toHex } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import type { StatusView, WhyView } from '../node/views/views.ts'
 import type { Node } from '../node/node.ts'
@@ -112,7 +113,9 @@ function findNewerRelease(
 ): Uint8Array | null {
   const [newest] = admittedReleases(trustState, channel)
   if (newest === undefined) return null
-  return running === null || compareOrder(newest.body, running) > 0 ? newest.id : null
+  if (running === null) return newest.id
+  const own = findHeldRelease(trustState, fromZ32(running.release))?.body
+  return compareToInstalled(newest.body, own ?? { ...running, channel }) > 0 ? newest.id : null
 }
 
 /** Creates the control socket handlers, which pass operator commands to the `Node`. */
@@ -129,7 +132,7 @@ export function createControlHandlers(
       const names = { running: node.runs(), next: status.next?.release ?? null }
       const { failures: all = [], ...machine } = await deps.machine(names)
       const failures = currentFailures(all, status)
-      const behind = findNewerFleetRelease(deps)
+      const behind = findNewerFleetRelease(deps, status.channel)
       const self = await deps.self()
       const measurements = await deps.traffic?.read()
       const isServiceFailing = machine.service?.health === 'bad'

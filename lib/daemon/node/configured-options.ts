@@ -13,6 +13,7 @@ export function configuredOptions({ channel, level, policy, mirrors }: NodeConfi
     zone: zoneOffset,
     urgentWaits: policy.urgent === 'no',
     consent: policy.consent,
+    approvesMajor: policy.approve === 'major',
     hasMirror: mirrors.urls.length > 0,
     refusesRestart: policy.shamRestart === 'no',
     minAgeMs: policy.minAge ?? 0,

@@ -12,7 +12,7 @@ import type { CutoverState } from '../../core/cutover/state.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/state/decision.ts'
 import { channelReleases } from '../../core/rollout/state/release-facts.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { compareOrder, compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { refusals, resumeNumber } from '../../core/trust/queries/release-permission.ts'
@@ -168,7 +168,7 @@ function trialEvents(
   if (!next || !current || halted.some((id) => equal(id, about))) return []
   const isStopped = halted.some((id) => toZ32(id) === running)
   // The release in service replaces a stopped one that has no usable previous version.
-  if (compareOrder(next.body, current.body) <= 0) return isStopped ? [{ tag: 'keep' }] : []
+  if (compareToInstalled(next.body, current.body) <= 0) return isStopped ? [{ tag: 'keep' }] : []
   if (state.op?.from === null || (isStopped && !canRollBack(state))) return [{ tag: 'keep' }]
   const rules = rolloutsOf(trustState).get(toHex(about))?.rules ?? planRules(next.body.policy)
   if (!rules.endsPreviousTrial && !needsFix) return []

@@ -1,6 +1,7 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { canShadowEarly } from '../../core/cutover/edges/pre-install-check.ts'
+import { requestedRetries } from '../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
@@ -92,7 +93,7 @@ export function buildDecisionInput(
       previous: toId(pointer?.prev?.release),
       cannotRollBack: op?.state === 'stuck' || state.scheduledRollback?.atMs === null,
       ...current.data,
-      quarantine: quarantineFacts(state, time.nowMs),
+      ...quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       needsShadow: op !== null && canShadowEarly(op) && !(op.release in persisted.attempts),
       busy: isBusy(state) ? toId(op?.release) : null,
@@ -142,8 +143,11 @@ function networkFacts(
   }
 }
 
-function quarantineFacts(state: CutoverState, nowMs: number): NodeFacts['quarantine'] {
-  return state.quarantine
+function quarantineFacts(
+  state: CutoverState,
+  nowMs: number
+): Pick<NodeFacts, 'quarantine' | 'retriesRequested'> {
+  const quarantine = state.quarantine
     .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
     .map(({ release, why, code, nextMs, active, tries }) => ({
       release: fromZ32(release),
@@ -153,6 +157,7 @@ function quarantineFacts(state: CutoverState, nowMs: number): NodeFacts['quarant
       tries,
       cannotBuild: code === 'cannot-build'
     }))
+  return { quarantine, retriesRequested: decodeIds(requestedRetries(state)) }
 }
 
 /** Local measurements of the metrics that the channel's newest release lists. */

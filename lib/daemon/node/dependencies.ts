@@ -160,6 +160,8 @@ export interface NodeOptions {
   /** Opts out of baseline restarts, even if a plan requests them. */
   readonly refusesRestart?: boolean
   readonly hasMirror?: boolean
+  /** A major version waits for `apply`. */
+  readonly approvesMajor?: boolean
   /** How long a release waits after the node first saw it. */
   readonly minAgeMs?: number
   /** Maximum random delay before installing a release. */

@@ -15,7 +15,7 @@ import type { Pair } from '../../core/records/current-pointer.ts'
 import type { NodeFacts } from '../../core/rollout/state/input.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { NodeDeps } from './dependencies.ts'
 import type { PersistedState } from './persisted-state.ts'
@@ -121,7 +121,7 @@ export class InstalledFormats {
     const installed = this.#find(state.pointer.release)
     const convertedBy = Object.keys(persisted.attempts)
       .flatMap((release) => this.#find(release) ?? [])
-      .filter(({ body }) => installed !== null && compareOrder(body, installed.body) > 0)
+      .filter(({ body }) => installed !== null && compareToInstalled(body, installed.body) > 0)
       .findLast(({ body }) => preventsReturn(dataFormatOf(body), format))
     return { ...facts, ...(convertedBy && { convertedBy }) }
   }

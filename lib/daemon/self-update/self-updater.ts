@@ -116,6 +116,7 @@ function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
     // Never restart the daemon just to serve as a control.
     policy: {
       ...policy,
+      approve: 'none',
       attest: 0,
       build: false,
       tier: 0,

@@ -19,10 +19,14 @@ interface Sources {
 }
 
 /** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
-export function findNewerFleetRelease({ gossip, authority }: Sources): BehindView | null {
+export function findNewerFleetRelease(
+  { gossip, authority }: Sources,
+  channel: string
+): BehindView | null {
   const claim = gossip.behind()
   const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
-  if (claim === null || known === null) return null
+  // Peers go by the channel of the running release, which the node may have left.
+  if (claim === null || known?.body.channel !== channel) return null
   const { label, head } = known.body
   return { release: toZ32(known.id), label, sinceMs: head.issuedMs, by: claim.by }
 }

@@ -7,7 +7,7 @@ import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
 import { BoundedClock, clockErrorMs } from '../../net/replica/bounded-clock.ts'
@@ -206,7 +206,8 @@ export class SubscriptionNode extends Resource {
     const [next, current] = [release, this.runs()].map((id) =>
       id === null ? null : findHeldRelease(trustState, fromZ32(id))
     )
-    const isNewer = next != null && current != null && compareOrder(next.body, current.body) > 0
+    const isNewer =
+      next != null && current != null && compareToInstalled(next.body, current.body) > 0
     return { nowMs: this.nowMs(), resume, isNewer }
   }
 

@@ -3,7 +3,7 @@ import { followerWaitText } from '../../core/records/authority/follower-extensio
 import type { Condition } from '../../core/rollout/state/decision.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
 import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
 import { toReleaseInfo } from '../subscribe/release-info.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
@@ -29,7 +29,7 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
   const running = node.running && findHeldRelease(trustState, node.running)
   const admitted = admittedReleases(trustState, self.channel)
   const newer = admitted.filter(
-    ({ body }) => running === null || compareOrder(body, running.body) > 0
+    ({ body }) => running === null || compareToInstalled(body, running.body) > 0
   )
   // An older release replaces a stopped one if no previous version is left.
   const due = act.tag === 'upgrade' ? admitted.find(({ id }) => equal(id, act.release)) : undefined

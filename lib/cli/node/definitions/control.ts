@@ -118,11 +118,12 @@ app keeps running, and an upgrade already on trial finishes normally.`,
   daemonCommand('unskip', { description: 'Undoes a skip.', names: ['release'] }),
   daemonCommand('apply', {
     description: `Approves a release that waits for this node's operator, as every release does
-with --level stage. The node then installs the release when its turn comes.
+with --level stage. The node then installs the release when its turn comes. If the release has
+failed on this node, the node tries it again.
 
 No flag skips a check of the release. It must still be signed, attested if the trust requires
-that, and allowed by the release order and the floor. It must not be paused, halted, aborted or in
-quarantine. The node still checks the release's requirements, and does the shadow run and the
+that, and allowed by the release order and the floor. It must not be paused, halted, aborted or
+rejected with rollback. The node still checks the release's requirements, and does the shadow run and the
 trial.`,
     synopsis: '[RELEASE]',
     example: 'r8qqpy5c --now',

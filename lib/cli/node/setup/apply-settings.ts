@@ -8,6 +8,7 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { readConfig } from '../../../host/config/read-config.ts'
 import { hasSelfUpdate } from '../../../host/config/self-update.ts'
 import { detailLines, printable } from '../../../daemon/status/failure-details.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { queryStatus } from '../../../daemon/systemd/readiness.ts'
 import type { SettingsView } from '../../../host/deploy/settings-handover.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
@@ -47,7 +48,9 @@ export async function applySettings(
     return !(await isOutOfDate(plan, 'launch.json'))
   const isDue = before.state === 'failed' || (await isOutOfDate(plan, 'pids/daemon'))
   if (isDue) await replaceDaemon(context, change)
-  const { state, fault = '', failure } = await waitForOutcome(context, change)
+  const first = await waitForOutcome(context, change)
+  const isUpgraded = first.state === 'failed' && (await awaitRetry(context, change, status))
+  const { state, fault = '', failure } = isUpgraded ? await waitForOutcome(context, change) : first
   if (state !== 'failed') return state !== 'restart'
   const lines = failure === undefined ? [] : detailLines(failure)
   if (lines.length > 0) context.out.result('why', { lines }, lines)
@@ -93,6 +96,30 @@ export async function replaceDaemon(
   }
   const { configMistake } = await waitForDaemon(context, change)
   if (configMistake?.isReloaded === true) throw new OtaError('CONFIG_INVALID', configMistake.text)
+}
+
+/**
+ * New settings may suit only a release that had failed with the old ones, as when it has renamed a
+ * flag. The node tries that release again. Returns whether it has been installed.
+ */
+async function awaitRetry(
+  context: CommandContext,
+  unit: StartedUnit,
+  before: NodeStatus | null
+): Promise<boolean> {
+  const { out, signal, timeoutMs } = context
+  const failed = before?.quarantine.map(({ release }) => release) ?? []
+  const untilMs = performance.now() + (timeoutMs ?? patienceMs)
+  for (let activeMs = performance.now(); ; await sleep(pollMs, undefined, { signal })) {
+    const { running, state, app, quarantine } = await waitForDaemon(context, unit)
+    const retried = failed.filter((release) => !quarantine.some((one) => one.release === release))
+    const isNew = retried.includes(running?.release ?? '')
+    if (isNew && state !== 'cutover' && app?.health === 'well') return true
+    const nowMs = performance.now()
+    if (state !== 'idle' && state !== 'waiting') activeMs = nowMs
+    if (retried.length === 0 || nowMs - activeMs > watchMs || nowMs > untilMs) return false
+    out.progress('trying the failed release with the new settings', '')
+  }
 }
 
 async function waitForOutcome(context: CommandContext, unit: StartedUnit): Promise<SettingsView> {

@@ -25,6 +25,7 @@ import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
 import { deploymentRows, isShadowInconclusive, namedRows, type Row } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
+import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
@@ -71,11 +72,13 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
   const level = levelText(view)
   if (level !== null) rows.push(['level', level])
+  if (view.awaitsApproval) rows.push(['approval', approvalText(view.awaitsApproval)])
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
   if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
   const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
   if (labels.length > 0) rows.push(['labels', labels.join(' ')])
-  for (const entry of view.quarantine) rows.push(['quarantine', quarantineText(entry, nowMs)])
+  for (const entry of view.quarantine)
+    rows.push(['quarantine', quarantineText(entry, nowMs) + retryHint(entry, view)])
   const eras = view.eras.map((era) => formatEra(era, nowMs))
   rows.push(...namedRows('eras', eras))
   rows.push(['trust', trustLine(view, nowMs)])
@@ -107,6 +110,12 @@ function levelText({ level, approve }: StatusView): string | null {
   if (level === 'stage') return `stage: each release waits for ota-node apply; ${remedy}`
   if (level === 'notify') return `notify: no release is installed; ${remedy}`
   return approve === 'major' ? 'auto, but a major version waits for ota-node apply' : null
+}
+
+function approvalText(need: NonNullable<StatusView['awaitsApproval']>): string {
+  const id = shortId(need.release)
+  const text = escapeText(`${need.label || id} ${describeApprovalNeed(need)}`)
+  return `${text}; to install it, run: ota-node apply ${id}`
 }
 
 /** A start that was late is no longer a failure once that release is healthy. */
@@ -143,6 +152,17 @@ function quarantineText(entry: StatusView['quarantine'][number], nowMs: number):
   const retry =
     retryMs === null || retryMs <= nowMs ? '' : `, retry in ${formatDuration(retryMs - nowMs)}`
   return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
+}
+
+/** For a release that only a failure on this machine keeps out, and that is not retried by itself. */
+function retryHint(entry: StatusView['quarantine'][number], view: StatusView): string {
+  const { release, retryMs, text } = entry
+  const isRefused = view.quarantine.some(
+    (other) => other.release === release && (other.why === 'fleet' || other.reason === 'operator')
+  )
+  const isWanted = release === view.rollout?.release && release !== view.running?.release
+  if (isRefused || !isWanted || retryMs !== null || text !== undefined) return ''
+  return `; it is tried again when the app's settings change, or with: ota-node apply ${shortId(release)}`
 }
 
 const healthSuffixes = {

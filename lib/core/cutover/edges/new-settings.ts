@@ -1,11 +1,13 @@
 /**
- * Applies the operator's changed settings: by a handover, or by retrying an app that cannot run.
+ * Applies the operator's changed settings: by a handover, or by retrying an app or an upgrade that has failed.
  */
 import type { Event } from '../events.ts'
 import { heldReason } from '../guard/member-failure.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
-import type { CutoverState, Quarantine } from '../state.ts'
+import { liftedByClear, localFailures, mayRequestRetry } from '../quarantine.ts'
+import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
+import { endWaitsFor } from './end-waits.ts'
 import { beginHandover } from './handover.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
@@ -59,10 +61,14 @@ export function awaitsNewSettings(state: CutoverState): boolean {
   return slots[live]?.status !== 'healthy' && isCrashLoop(slots[live]?.exits ?? [])
 }
 
-/** False if there is nothing to retry. */
-export function retryWithNewSettings(step: StepBuilder): boolean {
+/** False if there is nothing to retry. Only the operator's own change retries a failed upgrade. */
+export function retryWithNewSettings(
+  step: StepBuilder,
+  { isByOperator = false }: Extract<Event, { tag: 'reconfigured' }>
+): boolean {
+  const isUpgradeRetried = isByOperator && retryUpgrades(step)
   const { pointer, op } = step.state
-  if (!awaitsNewSettings(step.state)) return false
+  if (!awaitsNewSettings(step.state)) return isUpgradeRetried
   if (pointer === null) {
     for (const { release, why } of localFailures(step.state)) {
       step.line({ tag: 'unquarantine', release, why, by: 'retry' })
@@ -75,8 +81,16 @@ export function retryWithNewSettings(step: StepBuilder): boolean {
   return true
 }
 
-function localFailures({ quarantine }: CutoverState): readonly Quarantine[] {
-  return quarantine.filter(
-    ({ active, why, code }) => active && why !== 'fleet' && code !== 'operator'
+function retryUpgrades(step: StepBuilder): boolean {
+  const { pointer, fault } = step.state
+  if (pointer === null || fault !== null) return false
+  const failed = new Set(localFailures(step.state).map(({ release }) => release))
+  const releases = [...failed].filter(
+    (release) => release !== pointer.release && mayRequestRetry(step.state, release)
   )
+  for (const release of releases) {
+    step.lines(liftedByClear(step.state, release))
+    endWaitsFor(step, release)
+  }
+  return releases.length > 0
 }

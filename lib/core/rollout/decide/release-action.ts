@@ -19,6 +19,7 @@ import type { Run } from '../state/memory.ts'
 import { includesId } from '../state/input.ts'
 import { once } from '../../base/once.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
+import { missingApproval } from '../eligibility/version-step.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 
 /** The decision so far and the channel's releases. */
@@ -78,8 +79,9 @@ export function actionForRelease(
     const mayFetch =
       isCandidateRelease(input, facts) && areConditionsMet(results(), ignoredForFetch)
     if (!mayFetch) return null
-    // A release that is too new must not evict one that is old enough.
-    return isTurn && !isTooNew(context) ? 'turn' : 'prefetch'
+    // A release that is too new, or an unapproved major version, must not evict one that can start.
+    const isDue = isTurn && !isTooNew(context) && missingApproval(input, facts)?.kind !== 'major'
+    return isDue ? 'turn' : 'prefetch'
   })
   const wait: ReleaseAction = { about: facts.id, ground, results, conditions, staging, act }
   if (busy !== null) return wait
@@ -96,7 +98,8 @@ export function actionForRelease(
     upgrade.resume === facts.rollout.resume &&
     equal(upgrade.release, facts.id)
   // A local failure is final, unless the plan grants a retry or the operator asks for one.
-  const mayRetry = (run !== null && awaitsRetry(run)) || includesId(facts.id, input.self.appliedNow)
+  const asked = [...(input.self.appliedNow ?? []), ...(input.node.retriesRequested ?? [])]
+  const mayRetry = (run !== null && awaitsRetry(run)) || includesId(facts.id, asked)
   if (hasFailed && mode === 'live' && !mayRetry) return wait
   const isShadowed = facts.rollout.rules.shadowsEarly && hasShadowed(context)
   const first = ground === 'first-install'

@@ -3,7 +3,7 @@ import { isAtLeast } from '../../base/parse.ts'
 import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
-import { compareOrder } from '../../trust/state/release-order.ts'
+import { compareToInstalled } from '../../trust/state/release-order.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import type { ConditionResults } from '../state/decision.ts'
 import { matchesSelector, unmetRequirement } from './operator-conditions.ts'
@@ -39,7 +39,10 @@ export function eligibilityConditions(context: RolloutContext): ConditionResults
       isNewEnough && supportsProtocol && unfit === null,
       unfit ?? requiredText(policy, supportsProtocol)
     ),
-    ...checkUpgradePath({ trustState: input.trustState, running: input.node.running }, policy),
+    ...checkUpgradePath(
+      { trustState: input.trustState, running: input.node.running, channel },
+      policy
+    ),
     policy: result(facts.invalid === null, facts.invalid ?? 'policy is valid'),
     era: eraCondition(context)
   }
@@ -55,7 +58,7 @@ function schemaMismatch({ input, facts }: RolloutContext): string | null {
     const accepted = new Set([...schemas, ...(own === null ? [] : [own.schema])])
     return `${schemaMismatchPrefix} ${[...accepted].join(' or ')}, this node has ${schema}`
   }
-  if (convertedBy === undefined || compareOrder(body, convertedBy.body) >= 0) return null
+  if (convertedBy === undefined || compareToInstalled(convertedBy.body, body) <= 0) return null
   return preventsReturn(dataFormatOf(convertedBy.body), own)
     ? `${convertedBy.body.label || 'a later release'} may have converted the data on this node`
     : null

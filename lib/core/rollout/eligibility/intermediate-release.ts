@@ -13,6 +13,7 @@ import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 import { eligibilityConditions } from './eligibility.ts'
 import { isCandidateRelease, isMeantForNode } from './operator-conditions.ts'
+import { missingApproval } from './version-step.ts'
 import { canMigrateSchema, checkUpgradePath, isInRange } from './upgrade-path.ts'
 
 /** A release that is superseded after it has completed stays in service until its successor has. */
@@ -33,9 +34,23 @@ export function catchUpCandidates(
   input: DecideInput,
   missed: readonly ReleaseFacts[]
 ): readonly ReleaseFacts[] {
+  const all = installableReleases(input, missed)
+  // A major version that awaits approval does not keep the last patches of the running one away.
+  const automatic = all.filter((facts) => missingApproval(input, facts) === null)
+  const newest = all.at(-1)
+  const awaitsMajor = newest !== undefined && missingApproval(input, newest)?.kind === 'major'
+  const patches = awaitsMajor ? soundReleases(input, automatic, newest) : []
+  return patches.length > 0 ? patches : all
+}
+
+function installableReleases(
+  input: DecideInput,
+  missed: readonly ReleaseFacts[]
+): readonly ReleaseFacts[] {
   const newest = missed.findLast((facts) => isMeantForNode(input, facts))
   if (newest === undefined) return []
-  const origin = { trustState: input.trustState, running: input.node.running }
+  const { trustState, node, self } = input
+  const origin = { trustState, running: node.running, channel: self.channel }
   // Earlier releases were signed before the dead end was known, and are no way around it.
   if (!checkUpgradePath(origin, newest.rollout.policy)['dead-end'].ok)
     return missed.filter((facts) => isCandidateRelease(input, facts))
@@ -143,7 +158,7 @@ function leadingTo(
 ): readonly ReleaseFacts[] {
   const reached = [target]
   for (const step of steps.toReversed()) {
-    const origin = { trustState: input.trustState, running: step.id }
+    const origin = { trustState: input.trustState, running: step.id, channel: input.self.channel }
     const schema = dataFormatOf(step.known.body)?.schema
     const follows = ({ known: { body } }: ReleaseFacts): boolean =>
       canMigrateSchema(body, schema) &&

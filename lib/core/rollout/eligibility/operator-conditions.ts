@@ -14,6 +14,7 @@ import type { Run } from '../state/memory.ts'
 import { windowsAt, type WindowState } from '../state/maintenance-windows.ts'
 import { ageCondition } from './min-age.ts'
 import { missedBarrier } from './upgrade-path.ts'
+import { describeApprovalNeed, missingApproval } from './version-step.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
 const defaultOperatorPolicy: OperatorPolicy = {
@@ -49,12 +50,7 @@ export function evaluateOperatorConditions(
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const pinned = self.pinned === null ? 'no pin' : `pinned to ${toShortZ32(self.pinned)}`
   return {
-    level: result(
-      level === 'auto' || (level === 'stage' && isApplied),
-      level === 'stage' && !isApplied
-        ? 'level stage: waiting for `ota-node apply`'
-        : `level ${level}`
-    ),
+    level: checkLevel(context, level, isApplied),
     hold: result(
       !self.hold && !isSkipped,
       self.hold ? holdText : isSkipped ? 'skipped' : 'no hold'
@@ -69,6 +65,20 @@ export function evaluateOperatorConditions(
         : `consent ${consent}`
     )
   }
+}
+
+/** A major version or a downgrade waits as at the level `stage`. */
+function checkLevel(
+  { input, facts }: RolloutContext,
+  level: (typeof levels)[number],
+  isApplied: boolean
+): CheckOutcome {
+  if (level === 'notify' || isApplied) return result(level !== 'notify', `level ${level}`)
+  const need = missingApproval(input, facts)
+  if (need === null && level === 'auto') return result(true, 'level auto')
+  const label = facts.known.body.label || 'the release'
+  const reason = need === null ? 'level stage' : `${label} ${describeApprovalNeed(need)}`
+  return result(false, `${reason}: waiting for \`ota-node apply\``)
 }
 
 /** Whether the current stage, or the node's own earlier stage, needs operator approval. */
@@ -132,7 +142,10 @@ export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boo
   return (
     isMeantForNode(input, facts) &&
     !unfit.some(({ release }) => equal(release, facts.id)) &&
-    missedBarrier({ trustState, running: node.running }, facts.rollout.policy) === null
+    missedBarrier(
+      { trustState, running: node.running, channel: self.channel },
+      facts.rollout.policy
+    ) === null
   )
 }
 

@@ -3,11 +3,13 @@ import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Policy, Waypoint } from '../../records/authority/policy.ts'
 import { dataFormatOf } from '../../records/authority/data-format.ts'
 import type { Release } from '../../records/authority/release.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import type { CheckOutcome } from '../state/check-outcome.ts'
+import { counterpartIn } from './version-step.ts'
 
 /** Begins the text of a requirement that quotes nothing of the machine, and so may be published. */
 export const schemaMismatchPrefix = 'requires state schema'
@@ -15,18 +17,27 @@ export const schemaMismatchPrefix = 'requires state schema'
 export interface UpgradeOrigin {
   readonly trustState: TrustState
   readonly running: Bytes | null
+  /** The channel of the policy's release. */
+  readonly channel: string
+}
+
+/** What runs, as a release of the channel. `older`: it is from another channel, and precedes them all. */
+function positionOf({
+  trustState,
+  running,
+  channel
+}: UpgradeOrigin): KnownRelease | 'older' | null {
+  const own = running && findHeldRelease(trustState, running)
+  return own && (counterpartIn(trustState, own, channel) ?? 'older')
 }
 
 /** The barrier release that must be installed first, or null. */
-export function missedBarrier(
-  { trustState, running }: UpgradeOrigin,
-  { targeting }: Policy
-): Waypoint | null {
-  const current = running === null ? null : findHeldRelease(trustState, running)
+export function missedBarrier(origin: UpgradeOrigin, { targeting }: Policy): Waypoint | null {
+  const current = targeting.barriers.length === 0 ? null : positionOf(origin)
   if (current === null) return null
   const missed = targeting.barriers.find(({ release }) => {
-    const barrier = findHeldRelease(trustState, release)
-    return barrier === null || compareOrder(current.body, barrier.body) < 0
+    const barrier = findHeldRelease(origin.trustState, release)
+    return barrier === null || current === 'older' || compareOrder(current.body, barrier.body) < 0
   })
   return missed ?? null
 }
@@ -56,11 +67,11 @@ export function checkUpgradePath(
   policy: Policy
 ): Record<'barrier' | 'dead-end', CheckOutcome> {
   const { deadends } = policy.targeting
-  const { trustState, running } = origin
-  const current = running === null ? null : findHeldRelease(trustState, running)
+  const { running } = origin
+  const current = policy.targeting.from === null ? null : positionOf(origin)
   const deadEnd = deadends.find(({ release }) => running !== null && equal(release, running))
   const missed = missedBarrier(origin, policy)
-  const isAllowed = isInRange(policy, current?.body ?? null)
+  const isAllowed = current !== 'older' && isInRange(policy, current?.body ?? null)
   const text =
     missed !== null
       ? `${toShortZ32(missed.release)} must be installed first${reasonSuffix(missed.reason)}`

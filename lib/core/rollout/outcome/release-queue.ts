@@ -1,6 +1,6 @@
 /** Determines which release of a channel is being rolled out and which are queued. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { compareOrder } from '../../trust/state/release-order.ts'
+import { compareOrder, compareToInstalled } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { MembersInput } from '../state/channel-members.ts'
@@ -149,6 +149,6 @@ function compareWithRunning({ node, trustState }: DecideInput, { known }: Releas
   const { running, highest = null } = node
   if (running === null) return 1
   const own = findHeldRelease(trustState, running)
-  if (own !== null) return compareOrder(known.body, own.body)
+  if (own !== null) return compareToInstalled(known.body, own.body)
   return highest === null || compareOrder(known.body, highest) >= 0 ? 1 : -1
 }

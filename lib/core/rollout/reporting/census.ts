@@ -15,6 +15,7 @@ import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { isTooNew, minAgeMs } from '../eligibility/min-age.ts'
+import { missingApproval } from '../eligibility/version-step.ts'
 import { canMigrateSchema } from '../eligibility/upgrade-path.ts'
 import type { NextWakeup } from '../state/wakeup.ts'
 import type { DecideInput } from '../state/input.ts'
@@ -87,9 +88,10 @@ export function takeCensus(
   // Between rollouts it warns the next one, which may begin before this node reports again.
   // Under stages the flag stays, or the first node to clear it would make the others' stages empty.
   const isWaiting =
-    open === null || open.rollout.rules.hasStages
+    (open === null || open.rollout.rules.hasStages
       ? minAgeMs(input) > 0
-      : isTooNew({ input, facts: open, wakeup })
+      : isTooNew({ input, facts: open, wakeup })) ||
+    (open !== null && missingApproval(input, open) !== null)
   const evidence = sampled ? [draftCensus(input, anchor, { interval, seq: 0, isWaiting })] : []
   return { memory: updated, evidence }
 }
@@ -183,7 +185,7 @@ function isSampled(
 interface CensusEntry {
   readonly interval: number
   readonly seq: 0 | 1
-  /** The node waits for `policy.minAge`. Others treat it like one that waits for its operator. */
+  /** The node waits for `policy.minAge`, or for the approval of this release. Others treat it like one that waits for its operator. */
   readonly isWaiting: boolean
 }
 

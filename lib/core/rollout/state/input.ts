@@ -21,6 +21,8 @@ export interface OperatorPolicy {
   /** `apply --skip-window`. */
   readonly skipWindow: readonly Bytes[]
   readonly consent: 'none' | 'notify' | 'ask'
+  /** A major version waits for `apply`. Default: false. */
+  readonly approvesMajor?: boolean
   /** How long a release waits after the node first saw it. Default: 0. */
   readonly minAgeMs?: number
   /** Maximum of the node's own random delay, independent of the plan's jitter. */
@@ -129,6 +131,8 @@ export interface NodeFacts {
   readonly upgrade: OwnUpgrade | null
   /** The recent releases whose handover has begun here at least once. */
   readonly attempted?: readonly Bytes[]
+  /** Releases that have failed here, and that the operator wants tried again. */
+  readonly retriesRequested?: readonly Bytes[]
   /** The result of the last finished shadow, if any. */
   readonly shadowed?: ShadowRunResult | null
   /** The last baseline restart, if any. */
@@ -164,6 +168,8 @@ export interface NodeFacts {
   readonly analysis?: {
     readonly release: Bytes
     readonly state: AnalysisState
+    /** Starts at 1. */
+    readonly attempt?: number
     /** Describes a gross rise in the app's resource use, while it lasts. */
     readonly hold?: string | null
     /** The `hold` is a standstill of all nodes, which blocks the rollout before the analysis has a result. */

@@ -17,6 +17,17 @@ export function compareOrder(a: Numbered, b: Numbered): number {
   return a.epoch - b.epoch || a.seq - b.seq
 }
 
+/**
+ * Positive if a release of the node's channel comes after the installed one. Each channel has numbers
+ * of its own, so every release comes after one that the node has brought from another channel.
+ */
+export function compareToInstalled(
+  release: Numbered & Pick<Release, 'channel'>,
+  installed: Numbered & Pick<Release, 'channel'>
+): number {
+  return release.channel === installed.channel ? compareOrder(release, installed) : 1
+}
+
 /** The releases of a channel that are admitted now, newest first. */
 export function admittedReleases(trustState: TrustState, channel: string): readonly KnownRelease[] {
   return trustState.releases.filter(({ body }) => body.channel === channel)

@@ -6,7 +6,7 @@ import type { Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
+import { firstInstallFailure, mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { heldReason } from '../../../core/cutover/guard/member-failure.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
@@ -174,8 +174,9 @@ export async function applyRelease(
   const isLifted = await executor.dispatch({ tag: 'apply', release: name })
   const snapshot = await takeSnapshot()
   const explanation = explainRelease(snapshot, id)
+  const isRetry = mayRequestRetry(executor.state, name)
   const remaining = explanation.conditions.filter(
-    (condition) => !isLifted || condition.id !== 'quarantine'
+    (condition) => !(isLifted || isRetry) || condition.id !== 'quarantine'
   )
   const why = { ...explanation, conditions: remaining }
   const refusal = applyRefusal(why, { isNotifyOnly: isNotifyOnly(snapshot, id), now: options.now })
@@ -186,6 +187,7 @@ export async function applyRelease(
     await executor.persist({ ...persisted, applied })
   })
   await operator.recordApply(name, options)
+  if (isRetry) await executor.dispatch({ tag: 'clear', release: name })
   const waits = remainingWait(why, options)
   if (options.now && waits === null && executor.state.op?.release === name)
     await executor.dispatch({ tag: 'start-again' })

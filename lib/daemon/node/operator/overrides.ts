@@ -76,6 +76,7 @@ export function buildOperatorPolicy(
     urgentWaits: options.urgentWaits ?? false,
     skipWindow: decodeIds(overrides.skipWindow),
     consent: options.consent ?? 'none',
+    approvesMajor: options.approvesMajor ?? false,
     minAgeMs: options.minAgeMs ?? 0,
     jitterMs: options.jitterMs ?? 0,
     holdText: overrides.hold?.reason ?? '',

@@ -8,7 +8,7 @@ import { alternatingRow } from '../../../core/rollout/analysis/attribution.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
-import { compareOrder } from '../../../core/trust/state/release-order.ts'
+import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { StatusView } from './views.ts'
 import type { NodeDeps } from '../dependencies.ts'
@@ -103,7 +103,7 @@ export class FaultMonitor {
     const running = this.#bodyOf(release)
     const times = [...this.#completedMs].flatMap(([name, atMs]) => {
       const body = this.#bodyOf(name)
-      return body && (running === undefined || compareOrder(body, running) > 0) ? [atMs] : []
+      return body && (running === undefined || compareToInstalled(body, running) > 0) ? [atMs] : []
     })
     return times.length === 0 ? null : Math.min(...times)
   }

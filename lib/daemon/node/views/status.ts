@@ -20,6 +20,8 @@ import { isTrustExpired, findHeldRelease } from '../../../core/trust/state/deriv
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import { approvalsView } from '../../../core/rollout/approval/summary.ts'
+import { approvalNeed } from '../../../core/rollout/eligibility/version-step.ts'
+import { includesId } from '../../../core/rollout/state/input.ts'
 import { queuedView } from './queued-release.ts'
 import type { PersistedState } from '../persisted-state.ts'
 import type { NodeSnapshot } from './snapshot.ts'
@@ -49,6 +51,8 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     state: op?.state ?? 'idle',
     channel: options.channel,
     level: options.level,
+    ...(options.approvesMajor === true && { approve: 'major' }),
+    ...approvalView(snapshot),
     held: state.held,
     hold: state.held ? (overrides.hold ?? { untilMs: null, reason: '' }) : null,
     pinned: overrides.pinned,
@@ -94,6 +98,22 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     pids: options.pids,
     alarms
   }
+}
+
+/** The next release, if it is a major version or a downgrade that the operator has yet to approve. */
+function approvalView(snapshot: NodeSnapshot): Pick<StatusView, 'awaitsApproval'> {
+  const { authorityInput, decision, options, persisted, state } = snapshot
+  const { trustState } = authorityInput
+  const next = decision?.about && findHeldRelease(trustState, decision.about)
+  if (!next || state.pointer === null || options.level === 'notify') return {}
+  const release = toZ32(next.id)
+  const isOut = includesId(next.id, decision.halted) || snapshot.overrides.skipped.includes(release)
+  if (isOut || persisted.applied.includes(release)) return {}
+  const { release: running, prev } = state.pointer
+  const installed = { running: fromZ32(running), previous: prev && fromZ32(prev.release) }
+  const approvesMajor = options.approvesMajor === true
+  const need = approvalNeed({ trustState, ...installed, approvesMajor }, next)
+  return need === null ? {} : { awaitsApproval: { ...need, release, label: next.body.label } }
 }
 
 /** While another instance answers the probes, the app has not been seen to be healthy. */

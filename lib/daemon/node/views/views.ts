@@ -2,6 +2,7 @@ import type { Code } from '../../../core/base/error-codes.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
+import type { ApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import type { Condition } from '../../../core/rollout/state/decision.ts'
 import type { EraPhase } from '../../../core/rollout/eras/state-machine.ts'
 import type { EraDate } from '../../../core/rollout/eras/plans.ts'
@@ -21,6 +22,8 @@ export interface StatusView {
   readonly level: string
   /** Present if `policy.approve` is set. */
   readonly approve?: 'major'
+  /** Present while the next release waits for `apply` as a major version or a downgrade. */
+  readonly awaitsApproval?: ApprovalNeed & { readonly release: string; readonly label: string }
   readonly held: boolean
   /** The hold's expiry (null: indefinite) and reason; null without a hold. */
   readonly hold: { readonly untilMs: number | null; readonly reason: string } | null

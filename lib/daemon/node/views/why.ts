@@ -15,9 +15,10 @@ import { checkUpgradePath } from '../../../core/rollout/eligibility/upgrade-path
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { releaseSeed } from '../../../core/trust/state/release-draw.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { compareOrder } from '../../../core/trust/state/release-order.ts'
+import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import { mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { drawProof } from '../../../core/trust/queries/draw-proof.ts'
 import { queuedView, queueText } from './queued-release.ts'
 import type { NodeSnapshot } from './snapshot.ts'
@@ -67,7 +68,7 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
     ...(snapshot.analysis?.release === release && { analysis: snapshot.analysis }),
     ...decisionView(snapshot, release),
     ...groundView(snapshot, release, isNext && first === null),
-    ...(status === 'waiting' && hintFor(snapshot, first))
+    ...(status === 'waiting' && hintFor(snapshot, first, release))
   }
 }
 
@@ -96,7 +97,13 @@ function groundView(
   return name ? { ground: { name, text: describeGround(name) } } : {}
 }
 
-function hintFor({ gossip }: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {
+function hintFor(
+  { gossip, state }: NodeSnapshot,
+  first: ConditionView | null,
+  release: string
+): Pick<WhyView, 'hint'> {
+  if (first?.id === 'quarantine' && mayRequestRetry(state, release))
+    return { hint: `to try the release again, run: ota-node apply ${release.slice(0, 8)}` }
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
   // A node without peers may wait for its turn forever.
   const isStuck = gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
@@ -317,7 +324,10 @@ function barrierConditions(
   { body }: KnownRelease
 ): readonly ConditionView[] {
   const running = state.pointer === null ? null : fromZ32(state.pointer.release)
-  const results = checkUpgradePath({ trustState: authorityInput.trustState, running }, body.policy)
+  const results = checkUpgradePath(
+    { trustState: authorityInput.trustState, running, channel: body.channel },
+    body.policy
+  )
   return [
     { id: 'barrier', ...results.barrier },
     { id: 'dead-end', ...results['dead-end'] }
@@ -352,7 +362,7 @@ function orderCondition(
 ): ConditionView {
   const running =
     state.pointer && findHeldRelease(authorityInput.trustState, fromZ32(state.pointer.release))
-  const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
+  const isOlder = running ? compareToInstalled(known.body, running.body) < 0 : false
   const text = isOlder ? 'older than the running release' : 'not older'
   return { id: 'order', ok: !isOlder, text }
 }

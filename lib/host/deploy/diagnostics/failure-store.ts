@@ -53,8 +53,9 @@ export type FailureRecorder = Pick<
  * secrets, so only the control socket reads this; it never reaches the journal or a peer.
  */
 export class FailureStore {
-  /** Whether the failures that were loaded happened with other settings. */
+  /** Whether the previous daemon had other settings for the app. */
   haveSettingsChanged = false
+  #areSettingsStored = false
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #home: string
@@ -99,7 +100,14 @@ export class FailureStore {
     const parsed = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
     if (parsed === null) return
     this.#failures = parsed.failures
-    this.haveSettingsChanged = this.#failures.length > 0 && parsed.settings !== this.#settings
+    this.#areSettingsStored = parsed.settings === this.#settings
+    this.haveSettingsChanged = !this.#areSettingsStored
+  }
+
+  /** Also without a failure on record, since a regression that the analysis has found leaves none. */
+  storeSettings(): void {
+    if (!this.#areSettingsStored) this.#save(this.#failures)
+    this.#areSettingsStored = true
   }
 
   record(input: FailureInput): void {

@@ -89,9 +89,11 @@ export class HostFaultMonitor {
     this.#cancelPoll = clock.after(pollMs, () => void this.#poll().catch(inBackground))
   }
 
-  /** Requests a retry if the settings have changed since the last failure. */
+  /** Requests a retry if the settings have changed since the previous daemon. */
   checkSettings(): void {
-    if (this.#deps.failures.haveSettingsChanged) this.forward({ tag: 'reconfigured' })
+    const { failures } = this.#deps
+    if (failures.haveSettingsChanged) this.forward({ tag: 'reconfigured', isByOperator: true })
+    failures.storeSettings()
   }
 
   /** Requests a retry of the releases for which an earlier launcher was too old. */
