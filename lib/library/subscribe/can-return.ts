@@ -1,3 +1,4 @@
+import { findGround } from '../../core/grounds/switch-rule.ts'
 import {
   dataFormatOf,
   preventsReturn,
@@ -10,10 +11,11 @@ import { fromZ32 } from '../../core/trust/z32.ts'
 
 /** False if `target` is below a floor or cannot read the data. Null is a version without a release. */
 export function canReturn(trustState: TrustState, from: string, target: string | null): boolean {
-  if (target !== null && refusals(trustState, fromZ32(target)).floor !== null) return false
+  const isBelowFloor = target !== null && refusals(trustState, fromZ32(target)).floor !== null
   const formatOf = (id: string | null): DataFormat | null => {
     const known = id === null ? null : findHeldRelease(trustState, fromZ32(id))
     return known && dataFormatOf(known.body)
   }
-  return !preventsReturn(formatOf(from), formatOf(target))
+  const isBarred = isBelowFloor || preventsReturn(formatOf(from), formatOf(target))
+  return findGround({ to: 'previous', isBarred }).ground !== null
 }

@@ -50,7 +50,7 @@ export class DecisionEvents {
     const release = toReleaseInfo(known, this.#platform)
     if (act.tag === 'upgrade' && !this.#turns.has(hex)) {
       this.#turns.add(hex)
-      this.#events.emit({ tag: 'turn', release, first: act.first })
+      this.#events.emit({ tag: 'turn', release, first: act.first, ground: act.ground })
     }
     // Rollbacks are staggered so that the fleet does not restart all at once.
     if (act.tag === 'rollback' && act.atMs <= context.nowMs && this.#isNew(`rollback ${hex}`))

@@ -9,6 +9,7 @@ import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
+import { isRegressionOpen } from '../../core/rollout/analysis/types.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
 import type { Components } from './components.ts'
@@ -106,8 +107,20 @@ function buildReport({ input, decision }: Decided): Omit<StatusReport, 'name' | 
     target: decision.about,
     ...reportedState(input.node, decision),
     rollout: release && { release, phase },
-    rates: null
+    rates: null,
+    ...regressionFault(input.node, release ?? decision.about)
   }
+}
+
+/** Tells a publisher that waits for the rollout that this node may still fail its release. */
+function regressionFault(
+  { analysis }: DecideInput['node'],
+  release: Bytes | null
+): Pick<StatusReport, 'faults'> {
+  if (!analysis || release === null || !equal(analysis.release, release)) return {}
+  const [state, attempt] = [analysis.state, 1]
+  if (!isRegressionOpen({ state, attempt })) return {}
+  return { faults: { regression: { state, attempt, finding: '' } } }
 }
 
 function reportedState(

@@ -28,6 +28,8 @@ interface TurnEvent {
   readonly release: ReleaseInfo
   /** No release is running yet, so this first install bypasses the rollout plan. */
   readonly first: boolean
+  /** Why the node may install it now, such as `turn` or `completed`. Later versions may add names. */
+  readonly ground?: string
 }
 
 /** Every file of the release is in the folder, checked against the signed tree digest. */

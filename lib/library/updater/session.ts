@@ -6,6 +6,7 @@ import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
+import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import type { DecideInput, SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
 import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
@@ -93,6 +94,9 @@ export class Session extends Resource implements OnlineSession {
     this.#platform = platformOf(options)
     const events = new EventStream()
     events.on('progress', emit)
+    events.on('turn', ({ release, ground = null }) =>
+      store.log('updater.turn', { release: release.id, ground })
+    )
     const driver = {
       seeds: staysOnline(options),
       get recordsErrors() {
@@ -282,7 +286,6 @@ export class Session extends Resource implements OnlineSession {
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
     const self: SelfFacts = {
       ...input.self,
-      skipped: this.#metrics.suspended,
       canRestore: this.#canRestore(),
       isInstallation: true,
       shortLived: this.#clock.steadyMs() < this.#startedMs + briefMs
@@ -312,10 +315,10 @@ function isWithdrawn({ input, decision }: Reconciled, release: string): boolean 
   return have < need || decision.halted.some((other) => equal(other, id))
 }
 
-/** Whether a release that was due must now wait: paused, braked, below a floor or about to halt. */
+/** Whether a release that was due must now wait, because it has lost its ground or a condition. */
 function isBlocked({ input, decision }: Reconciled, release: string): boolean {
   const id = fromZ32(release)
-  if (decision.memory.runs[toHex(id)]?.phase === 'pending-halt') return true
+  if (findLostGround({ ...input, memory: decision.memory }, id) !== null) return true
   if (decision.about === null || !equal(decision.about, id)) return false
   const blocking = ['floor', 'pause', 'brake', 'attestations', 'equal']
   // Such a rollout counts its places, and cannot wait for a download to be used.

@@ -24,6 +24,15 @@ export const analysisStates = [
   'inconclusive'
 ] as const
 
+/** Whether the release has measured worse, and has no final result yet. */
+export function isRegressionOpen({
+  state,
+  attempt
+}: Pick<AnalysisView, 'state' | 'attempt'>): boolean {
+  if (state === 'measuring') return attempt > 1
+  return ['regressed', 'verifying', 'outage', 'retrying'].includes(state)
+}
+
 /** One version's measurements. Rates and latencies are null without requests. */
 export interface VersionRates {
   readonly requests: number

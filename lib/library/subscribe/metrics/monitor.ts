@@ -1,4 +1,4 @@
-import { fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
+import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
 import { memoize } from '../../../core/base/memoize.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
@@ -112,14 +112,6 @@ export class MetricMonitor {
   /** The length that the analysis wants its windows to have. */
   get windowMs(): number {
     return this.#windowMs
-  }
-
-  /** A release that regressed is not installed again until the old version has been measured. */
-  get suspended(): readonly Bytes[] {
-    const { attempt } = this.#canary
-    const isSuspended =
-      attempt !== null && this.isObserving && attempt.analysis.state !== 'measuring'
-    return isSuspended ? [fromZ32(attempt.release)] : []
   }
 
   /** Takes new windows, and follows an upgrade or a rollback. `save` stores the result. */

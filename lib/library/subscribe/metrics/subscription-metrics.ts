@@ -1,4 +1,3 @@
-import { equal } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import type { DecideInput } from '../../../core/rollout/state/input.ts'
@@ -77,10 +76,7 @@ export class SubscriptionMetrics implements SubscriptionDriver {
 
   prepareInput(input: DecideInput): DecideInput {
     const monitor = this.#monitor
-    if (monitor?.hasReadings !== true) return input
-    const { running } = input.node
-    const skipped = monitor.suspended.filter((id) => running === null || !equal(id, running))
-    return { ...input, self: { ...input.self, skipped }, node: monitor.facts(input) }
+    return monitor?.hasReadings === true ? { ...input, node: monitor.facts(input) } : input
   }
 
   /** Stores the last readings, and closes the node. */
