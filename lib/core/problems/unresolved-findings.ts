@@ -40,7 +40,13 @@ export class UnresolvedFindings {
   /** A time is 0 unless that kind of finding delays the rollout now. */
   observe({ release, nodes, view }: Rollout, state: string, nowMs: number): UnresolvedTimes {
     const online = nodes.filter((node) => node.state !== 'offline')
-    const failing = online.filter((node) => hasUnexplainedFailure(node, release)).length
+    // After a completion, only such a node keeps the publisher waiting.
+    const isOver = state === 'completed'
+    const failing = online.filter(
+      (node) =>
+        hasUnexplainedFailure(node, release) ||
+        (isOver && node.faults?.regression?.state === 'outage')
+    ).length
     const asking = online.filter(
       (node) => node.release === release && node.faults?.finding?.state === 'question'
     ).length
@@ -59,7 +65,7 @@ export class UnresolvedFindings {
     const delays = (count: number): boolean =>
       count > 0 && (state === 'hold' || 2 * count >= view.canaries)
     return {
-      failureMs: delays(failing) ? this.#sums.failureMs : 0,
+      failureMs: delays(failing) || (isOver && failing > 0) ? this.#sums.failureMs : 0,
       questionMs: delays(asking) ? this.#sums.questionMs : 0
     }
   }

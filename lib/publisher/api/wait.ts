@@ -49,9 +49,11 @@ export async function waitForRollout(
       const status = observer.poll().find(({ channel }) => channel === release.body.channel)
       const judge = isLast ? lastVerdict : rolloutVerdict
       let verdict = clash ?? judge(release, status, observer.outcomeOf(release))
-      if (verdict !== null && verdict !== 'pending') {
+      if (verdict !== 'pending' && verdict?.code === null) {
         const home = { publisher, authority, peer: session.peer, observer }
-        if (verdict.code === null) verdict = await confirmSuccess(operation, home, release, verdict)
+        verdict = await confirmSuccess(operation, home, release, verdict)
+      }
+      if (verdict !== null && verdict !== 'pending') {
         if (verdict.code !== null) throw verdictError(verdict)
         const { result, summary, lacking } = verdict
         return { result, summary, id: toZ32(release.id), lacking }

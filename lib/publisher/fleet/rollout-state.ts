@@ -11,6 +11,7 @@ import {
   isHostFaultReason
 } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
+import { undecidedMembers } from './undecided-members.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
 /**
@@ -200,13 +201,16 @@ function reportedState(rollout: ObservedRollout): RolloutState {
   return lacksMembers(rollout) || blockingNodes(rollout).length > 0 ? 'stalled' : view.phase
 }
 
-/** After `apply --now` on every node, none is left to report. */
+/** After `apply --now` on every node, none is left to report. One that had withdrawn still will. */
 function isInstalledOutsidePlan(
   { canaries, release }: ObservedRollout,
   online: readonly NodeRow[]
 ): boolean {
   if (canaries?.count !== 0 || online.length === 0) return false
-  return online.every((node) => node.release === release && node.state === 'running')
+  return online.every(
+    (node) =>
+      node.release === release && node.state === 'running' && !canaries.withdrawn.has(node.key)
+  )
 }
 
 /** A first install that fails its trial stays installed, since there is nothing to return to. */
@@ -304,7 +308,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   }
   if (state === 'completed' && running === 0 && total > 0)
     return `${label} has completed, but no node runs it now.`
-  if (state === 'completed') return `${label} is complete and ${runs} on ${share}${caveats}.`
+  if (state === 'completed')
+    return `${label} is complete and ${runs} on ${share}${caveats}${describeUndecided(rollout)}.`
   if (isBlocked(rollout)) {
     const others = rollout.rivals?.join(' and ') ?? ''
     return `${label} has the same number as ${others}, so nodes wait for a new release${remaining}.`
@@ -352,6 +357,12 @@ const activities = {
   ended: 'was replaced',
   'no rollout': 'is not being rolled out'
 } as const
+
+function describeUndecided({ isFirst, nodes, release }: ObservedRollout): string {
+  const names = isFirst ? [] : undecidedMembers(nodes, release).map(({ name }) => name)
+  if (names.length === 0) return ''
+  return `; whether it has failed on ${listFirst(names, namedMax)} is not decided yet`
+}
 
 function describeRetry(rollout: ObservedRollout): string | null {
   const { rolledBack } = troubleWith(rollout)

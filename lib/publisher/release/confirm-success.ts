@@ -28,18 +28,21 @@ interface ObservedHome extends Pick<PeerSession, 'publisher' | 'authority' | 'pe
   readonly observer: RolloutObserver
 }
 
-/** Returns the verdict according to current reports, and warns of each node that lacks the release. */
+/**
+ * Returns the verdict according to current reports, and warns of each node that lacks the release.
+ * Null if the caller must go on waiting.
+ */
 export async function confirmSuccess(
   operation: Operation,
   home: ObservedHome,
   release: KnownRelease,
   first: RolloutVerdict
-): Promise<RolloutVerdict> {
+): Promise<RolloutVerdict | null> {
   const { observer, publisher } = home
   const list = await pollNodes(operation, home)
   const status = observer.poll(list).find(({ channel }) => channel === release.body.channel)
   const verdict = repeatVerdict(first, release, status, observer.outcomeOf(release))
-  if (verdict.code !== null) return verdict
+  if (verdict === null || verdict.code !== null) return verdict
   await awaitVerdict(operation, home, release)
   const known = await readKnownNodes(publisher)
   const named = verdict.lacking.map((node) => {

@@ -13,6 +13,7 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { lackingNodes, type LackingNode } from './lacking-nodes.ts'
+import { undecidedMembers } from '../fleet/undecided-members.ts'
 import { releaseName } from './select.ts'
 import { firstInstallProvenMs } from '../../core/rollout/reporting/fault-attribution.ts'
 import type { NodeRow } from '../fleet/types.ts'
@@ -80,7 +81,8 @@ export function rolloutVerdict(
 ): RolloutVerdict | null {
   if (status === undefined) return verdictWithoutChannel(release)
   const result = rolloutResult(release, status, outcome)
-  if (result === null) return unresolvedVerdict(release, status, 'whileWaiting')
+  if (result === null || (result === 'completed' && isUndecided(release, status)))
+    return unresolvedVerdict(release, status, 'whileWaiting')
   const isFailedTest = result === 'failed' && status.state === 'completed'
   const failure = isFailedTest ? 'is installed, but fails verify.run' : 'failed to install'
   const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
@@ -91,6 +93,11 @@ export function rolloutVerdict(
   if (result !== 'stalled')
     return { result, code: resultCodes[result], message: brief, summary, lacking }
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
+}
+
+/** A first release has no old version to compare it with, and is judged by `firstInstallResult`. */
+function isUndecided({ id }: KnownRelease, { nodeRows, releases }: Status): boolean {
+  return releases?.length !== 1 && undecidedMembers(nodeRows, toZ32(id)).length > 0
 }
 
 /** The channel has no release left that nodes accept, so none can have replaced this one. */
@@ -130,14 +137,18 @@ export function lastVerdict(
   return verdict?.result === 'completed' ? verdict : unresolvedVerdict(release, status, 'atTimeout')
 }
 
-/** A success, judged again from newer reports. It stands unless they show another result. */
+/**
+ * A success, judged again from newer reports. It stands unless they show another result. Null if they
+ * show a member that has yet to decide.
+ */
 export function repeatVerdict(
   first: RolloutVerdict,
   release: KnownRelease,
   status: Status | undefined,
   outcome: ObservedRollout['outcome']
-): RolloutVerdict {
+): RolloutVerdict | null {
   const verdict = rolloutVerdict(release, status, outcome)
+  if (verdict === null && status !== undefined && isUndecided(release, status)) return null
   return verdict ?? { ...first, lacking: status ? findLacking(release, status) : first.lacking }
 }
 

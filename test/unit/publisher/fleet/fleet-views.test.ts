@@ -66,6 +66,24 @@ test('a first install that fails its trial on every node has failed', (t) => {
   t.not(withCanaries(1), withCanaries(0), 'a canary halts its rollout instead')
 })
 
+test('a member that has withdrawn and then runs the release has not completed it', (t) => {
+  const node = makeRow('a', { release: 'two', state: 'running' })
+  const isComplete = (...keys: string[]) =>
+    describe({ nodes: [node], canaries: { count: 0, withdrawn: new Set(keys) } }).includes(
+      'complete'
+    )
+  t.ok(isComplete(), 'as after apply --now')
+  t.absent(isComplete(node.key))
+})
+
+test('a completed rollout names the members that have yet to decide', (t) => {
+  const suspects = makeRow('b', { faults: { unexplained: { release: 'two' } } })
+  t.is(
+    describe({ outcome: 'completed', nodes: [makeRow('a', { release: 'two' }), suspects] }),
+    'v2 is complete and runs on 1 of 2 nodes; whether it has failed on b is not decided yet.'
+  )
+})
+
 test('the verdict gives the cause of a halt or a stall', (t) => {
   t.ok(describe({ nodes: [makeRow('a', { state: 'offline' })] }).includes('no node answered'))
   t.ok(describe({ outcome: 'halted' }).includes('its reports have not been received'))

@@ -46,12 +46,12 @@ test('a success names nodes by their newest report, and those that peers forgot'
   const publisher = { clock: { ...realClock(), steadyMs: () => 0 }, disk, paths: { home: 'home' } }
   const warnings: string[] = []
   const out = { warn: (text: string) => warnings.push(text) }
-  const { code, lacking } = await confirmSuccess(
+  const { code, lacking } = (await confirmSuccess(
     { out, signal: new AbortController().signal } as unknown as Arguments[0],
     { publisher, observer, peer: { gossip: null, pool: fleet.pool } } as unknown as Arguments[1],
     release,
     { result: 'completed', code: null, message: '', summary: '', lacking: [] }
-  )
+  ))!
   const names = lacking.map(({ name }) => name)
   t.is(code, null)
   t.alike(
@@ -90,7 +90,7 @@ test('a success waits for a verdict, and warns of no follower', async (t) => {
     { publisher, observer, peer: { gossip: null, pool } } as unknown as Arguments[1],
     release,
     { result: 'completed', code: null, message: '', summary: '', lacking: [] }
-  ).then(({ lacking }) => [completed.length, lacking.map(({ name }) => name)])
+  ).then((verdict) => [completed.length, verdict?.lacking.map(({ name }) => name)])
   await clock.drive(5 * SECOND)
   completed.push('web')
   await clock.drive(SECOND)

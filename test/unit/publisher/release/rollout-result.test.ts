@@ -1,7 +1,11 @@
 /** What `release --wait` returns for each state of a rollout. */
 import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
-import { lastVerdict, rolloutVerdict } from '../../../../lib/publisher/release/rollout-result.ts'
+import {
+  lastVerdict,
+  repeatVerdict,
+  rolloutVerdict
+} from '../../../../lib/publisher/release/rollout-result.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -176,4 +180,68 @@ test('a release whose channel has lost all releases is not called replaced', (t)
   const { result, code, summary } = rolloutVerdict(release, undefined, null)!
   t.alike([result, code], ['stalled', 'STALLED'])
   t.ok(summary.includes('its signers have changed'))
+})
+
+const id = toZ32(release.id)
+const about = { target: id, rollout: { release: id, phase: 'completed' } }
+const regression = (state: string, attempt = 1) => ({ regression: { state, attempt, finding: '' } })
+const reasonOf = (code: string) => ({ code, text: '', exitCode: null, signal: null })
+const suspects = { unexplained: { release: id } }
+const completedWith = (row: Parameters<typeof makeRow>[1]): Status => ({
+  ...stalled,
+  state: 'completed',
+  releases: [release, older],
+  nodeRows: [makeRow('a', { release: id }), makeRow('b', { ageMs: 0, ...about, ...row })]
+})
+
+test('a completed rollout is no success while an online member has yet to decide', (t) => {
+  const undecided: Record<string, Parameters<typeof makeRow>[1]> = {
+    'measures the old version': { state: 'waiting', faults: regression('verifying') },
+    'makes its second attempt': { release: id, faults: regression('measuring', 2) },
+    'observes the old version after a crash': { state: 'waiting', faults: suspects },
+    'rolls back': { release: id, state: 'rolling-back' },
+    'has failed to roll back': {
+      state: 'failed',
+      reason: reasonOf('TAKE_BACK_FAILED'),
+      faults: suspects
+    },
+    'has just lost its app': { release: id, faults: { app: { health: 'failing', forMs: 0 } } },
+    'is an older library': { kind: 'library', state: 'held', reason: reasonOf('hold') }
+  }
+  const success = rolloutVerdict(release, completedWith({}), 'completed')!
+  t.is(success.code, null)
+  for (const [name, row] of Object.entries(undecided)) {
+    const status = completedWith(row)
+    t.is(rolloutVerdict(release, status, 'completed'), null, name)
+    t.is(lastVerdict(release, status, 'completed'), null, `${name}, at the timeout`)
+    t.is(repeatVerdict(success, release, status, 'completed'), null, `${name}, when asked again`)
+    t.is(rolloutVerdict(release, { ...status, release: notice }, 'completed'), null, name)
+  }
+})
+
+test('a success waits for no follower, and for no member that is offline or has a result', (t) => {
+  const others: Record<string, Parameters<typeof makeRow>[1]> = {
+    follower: { member: false, follower: true, faults: suspects },
+    offline: { state: 'offline', faults: suspects },
+    'first trial': { release: id, state: 'trial' },
+    'held by its operator': { kind: 'daemon', state: 'held', reason: reasonOf('hold') },
+    'host fault': { state: 'failed', reason: reasonOf('NO_SPACE'), faults: suspects },
+    'another release': { faults: { unexplained: { release: toZ32(older.id) } } },
+    'long without an app': { release: id, faults: { app: { health: 'down', forMs: 5 * MINUTE } } }
+  }
+  for (const [name, row] of Object.entries(others))
+    t.is(rolloutVerdict(release, completedWith(row), 'completed')?.code, null, name)
+})
+
+test('one member that cannot decide after a completion ends the wait as a stall', (t) => {
+  for (const faults of [suspects, regression('outage')]) {
+    const status = completedWith({ state: 'waiting', faults })
+    const rollout = { release: id, nodes: status.nodeRows, view: { canaries: 9, resume: 0 } }
+    const findings = new UnresolvedFindings()
+    const codeAt = (nowMs: number) => {
+      const unresolved = findings.observe(rollout, 'completed', nowMs)
+      return rolloutVerdict(release, { ...status, unresolved }, 'completed')?.code
+    }
+    t.alike([0, 9 * MINUTE, 10 * MINUTE].map(codeAt), [undefined, undefined, 'STALLED'])
+  }
 })

@@ -1,0 +1,26 @@
+/** Finds the members that have seen a release fail, and have yet to decide whose fault that is. */
+import { MINUTE } from '../../core/base/units.ts'
+import type { NodeRow } from './types.ts'
+
+/** A node begins to test the old version within this time, if it suspects the release at all. */
+const recentFailureMs = 3 * MINUTE
+
+/** Any of them can still halt the rollout, even if it has completed without them. */
+export function undecidedMembers(nodes: readonly NodeRow[], release: string): readonly NodeRow[] {
+  return nodes.filter((node) => node.member && isDeciding(node, release))
+}
+
+function isDeciding(node: NodeRow, release: string): boolean {
+  const { state, target, reason, kind, rollout, faults = {} } = node
+  if (state === 'offline' || state === 'unknown') return false
+  const isTarget = target === release
+  // After a failed rollback, the node has yet to learn whether any version works.
+  if (state === 'failed' && isTarget && reason?.code !== 'TAKE_BACK_FAILED') return false
+  if (faults.unexplained?.release === release) return true
+  if (faults.regression !== undefined && (rollout?.release ?? target) === release) return true
+  if (state === 'rolling-back' && node.release === release) return true
+  // A library before 0.32.0 has no operator, and reports a hold while it measures the old version.
+  if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
+  const { app } = faults
+  return node.release === release && app !== undefined && app.forMs + node.ageMs < recentFailureMs
+}
