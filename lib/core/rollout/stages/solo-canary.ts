@@ -12,7 +12,7 @@ import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { activeCanaries, pendingMembers, runningNode } from '../progress/broken-members.ts'
-import { keepsTurn } from '../progress/own-attempt.ts'
+import { hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
 import { hasBrokenCanaries, wasBroken } from '../state/broken-reporters.ts'
 import {
@@ -152,6 +152,9 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
     return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
+  // A node that has withdrawn cannot enrol again, so the others would not see it begin.
+  if (hasWithdrawn(run) && hasCandidate(context, run) && !isTurnOverdue(context, nextMs))
+    return false
   const exclusive = runsReleaseCommand(facts.rollout.policy) ? isOwnTimeSlot(context, run) : null
   if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate
@@ -160,6 +163,17 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   const share = run.staged.awaitsBroken === true ? brokenShare(context) : 1
   const nodes = Math.max(1, Math.round(share * facts.rollout.stagePlan.nodes))
   return position.u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(nodes)
+}
+
+/** Whether a member that has yet to enrol could be the next solo canary. */
+function hasCandidate(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const isBroken = findBrokenNodes(input, facts)
+  const members =
+    run.staged.awaitsBroken === true
+      ? channelMembers(input, facts.rollout).filter((one) => isBroken(runningNode(context, one)))
+      : (assignedNodes(input, facts.rollout, run.stage) ?? [])
+  return pendingMembers(context, run, members).length > 0
 }
 
 /** The share of the members that are broken, or were so before they took the release. */
