@@ -60,7 +60,7 @@ export interface OperationOptions {
     /** `forOthers` names the commands in the message that someone else must run. */
     warn(message: string, forOthers?: readonly string[]): void
     /** A warning that stays out of a command's JSON output. */
-    warnOnStderr?(message: string): void
+    warnOnStderr?(message: string, forOthers?: readonly string[]): void
   }
 }
 

@@ -1,6 +1,8 @@
 /** Opens an enrol key, and after a rotation the local keys that it replaces. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { repeatListed } from '../../publisher/operations/repeat-revocations.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { listKeys, wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
@@ -22,13 +24,18 @@ export interface EnrolKey {
   readonly formerReaders: readonly BoxPair[]
 }
 
-/** Wipes the keys after `use`. A former key that does not open is passed over with a warning. */
+/**
+ * Wipes the keys after `use`. A former key that does not open is passed over with a warning. The key
+ * first repeats any revocations that only the trust keeps.
+ */
 export async function withEnrolKey<T>(
   context: CommandContext,
-  { publisher, authority: { trustState } }: PublisherHome,
+  home: PublisherHome,
   info: KeyInfo,
   use: (key: EnrolKey) => Promise<T>
 ): Promise<T> {
+  const { publisher } = home
+  const { trustState } = home.authority
   const options = { passphrases: new Passphrases(context), draws: false }
   const keys: SigningKey[] = []
   const formerReaders: BoxPair[] = []
@@ -52,6 +59,9 @@ export async function withEnrolKey<T>(
       }
     }
     options.passphrases.wipe()
+    const repeated = context.dryRun ? 0 : await repeatListed(home, key)
+    if (repeated > 0)
+      context.out.note(`repeated ${pluralize(repeated, 'revocation')} of former keys`)
     return await use({ key, formerReaders })
   } finally {
     options.passphrases.wipe()

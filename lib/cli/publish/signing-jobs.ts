@@ -11,6 +11,7 @@ import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import type { SigningKey } from '../../publisher/keys/key-store.ts'
 import { loadTrusts, type LoadedDraft } from '../../publisher/operations/sign.ts'
 import type { CommandContext } from '../shared/program.ts'
+import { repeatRevocations } from './keep-revocations.ts'
 import { Passphrases, openKey } from './open-key.ts'
 import { attempt, isOtaError } from '../../core/base/errors.ts'
 
@@ -53,10 +54,11 @@ function chooseKeys(
 /** Opens each key once, in the order of their labels, and adds it to `opened`. */
 export async function signJobs(
   context: CommandContext,
-  { publisher, draft, trustState }: LoadedDraft,
+  loaded: LoadedDraft,
   jobs: readonly SigningJob[],
   opened: SigningKey[]
 ): Promise<readonly Answer[]> {
+  const { publisher, draft, trustState } = loaded
   const answers: Answer[] = []
   const infos = [...new Set(jobs.flatMap(({ keys }) => keys))]
   const passphrases = new Passphrases(context)
@@ -78,6 +80,7 @@ export async function signJobs(
         else context.out.warn(`${entry.message}, so another key must sign that release`)
       }
     }
+    await repeatRevocations(context, loaded, { opened, passphrases })
   } finally {
     passphrases.wipe()
   }

@@ -23,6 +23,7 @@ export const EXIT = {
   THRESHOLD_NOT_MET: 10, // Too few signatures from current keys.
   DRAW_INCOMPLETE: 10, // A draw signer's value is missing.
   ORPHANS_RELEASE: 10, // The new trust would leave a release without a quorum. Sign it again.
+  ORPHANS_REVOCATION: 10, // The new trust would end a revocation. Repeat it with another key.
   BAD_SIGNATURE: 11, // A signature does not verify.
   BAD_KEY: 11, // Invalid Ed25519 key.
   WRONG_TYPE: 11, // The file contains another type of statement.

@@ -2,11 +2,12 @@
  * A merged revoke repeats the content of up to 1,024 other revokes, which nodes then drop. Whether
  * one revoke replaces another follows from their content alone, so no revocation can be lost.
  */
-import { compare, concat, equal, type Bytes } from '../base/bytes.ts'
+import { compare, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
 import type { Ext } from '../records/codec/collections.ts'
 import type { Revoke } from '../records/authority/revoke.ts'
 import { revokedClaimsOf } from '../records/authority/revoked-claims.ts'
+import { joinExtension, splitExtension } from '../records/authority/split-extension.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 
 /** The first version of Upswell that reads more than the first invite of a merged revoke. */
@@ -15,7 +16,6 @@ export const mergedRevokesSince = '0.16.0'
 export const mergedRevokeTags = Array.from({ length: 10 }, (_, index) => 144 + index)
 export const mergedEntriesMax = 1_024
 
-const partBytes = 1_024
 /** Only an enroller can make a valid invite, so a collision can at worst revoke one more. */
 const prefixBytes = 8
 /** The start of an invite's key, and a slot as a big-endian u16. */
@@ -26,9 +26,7 @@ const wholeInvite = 0xffff
 type Revoked = Pick<Revoke, 'invite' | 'slots' | 'ext'>
 
 const listOf = memoize((ext: readonly Ext[]): Bytes => {
-  const list = concat(
-    mergedRevokeTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
-  )
+  const list = joinExtension(mergedRevokeTags, ext)
   return list.subarray(0, list.byteLength - (list.byteLength % entryBytes))
 })
 
@@ -36,17 +34,35 @@ export function isMerged({ ext }: Pick<Revoke, 'ext'>): boolean {
   return listOf(ext).byteLength > 0
 }
 
-/** `entries` come from `entriesOf`. Repeated ones, and the slots of whole invites, are left out. */
+/** `entries` come from `entriesOf`. */
 export function mergedExtensions(entries: readonly Bytes[]): readonly Ext[] {
+  return splitExtension(mergedRevokeTags, toList(entries))
+}
+
+/** Sorts and joins entries. Repeated ones, and the slots of whole invites, are left out. */
+export function toList(entries: readonly Bytes[]): Bytes {
   const sorted = entries.toSorted(compare)
   const all = concat(sorted)
   const isNeeded = (entry: Bytes, index: number): boolean =>
     !equal(entry, sorted[index + 1] ?? all.subarray(0, 0)) &&
     (slotOf(entry) === wholeInvite || !has(all, toEntry(entry, wholeInvite)))
-  const list = concat(sorted.filter(isNeeded))
-  return mergedRevokeTags
-    .map((tag, index) => ({ tag, bytes: list.slice(index * partBytes, (index + 1) * partBytes) }))
-    .filter(({ bytes }) => bytes.byteLength > 0)
+  return concat(sorted.filter(isNeeded))
+}
+
+export function splitList(list: Bytes): readonly Bytes[] {
+  const length = Math.floor(list.byteLength / entryBytes)
+  return Array.from({ length }, (_, index) => entryAt(list, index))
+}
+
+/** What an invite's key and its entries have in common, in hex. */
+export function invitePrefixOf(keyOrEntry: Bytes): string {
+  return toHex(keyOrEntry.subarray(0, prefixBytes))
+}
+
+/** The field `slots` of a revoke that has these entries of one invite. */
+export function slotsOfEntries(entries: readonly Bytes[]): readonly number[] {
+  const slots = entries.map(slotOf)
+  return slots.includes(wholeInvite) ? [] : slots
 }
 
 /** Every invite and slot that a statement revokes. */
@@ -55,23 +71,27 @@ export function entriesOf({ invite, slots, ext }: Revoked): readonly Bytes[] {
   const own = slots.length === 0 ? [wholeInvite] : slots.filter((slot) => slot !== wholeInvite)
   return [
     ...own.map((slot) => toEntry(invite, slot)).filter((entry) => !has(list, entry)),
-    ...Array.from({ length: list.byteLength / entryBytes }, (_, index) => entryAt(list, index))
+    ...splitList(list)
   ]
 }
 
 export function revokesSlot(body: Revoked, invite: Bytes, slot: number): boolean {
   if (equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot)))
     return true
-  return isMerged(body) && lists(listOf(body.ext), toEntry(invite, slot))
+  return isMerged(body) && isListed(listOf(body.ext), toEntry(invite, slot))
 }
 
 /** The slots of an invite that a statement revokes; null for all. */
 export function slotsRevokedBy(body: Revoked, invite: Bytes): readonly number[] | null {
   const isOwn = equal(body.invite, invite)
   if (isOwn && body.slots.length === 0) return null
-  const slots = isOwn ? [...body.slots] : []
-  if (!isMerged(body)) return slots
-  const list = listOf(body.ext)
+  const listed = isMerged(body) ? slotsListed(listOf(body.ext), invite) : []
+  return listed && [...(isOwn ? body.slots : []), ...listed]
+}
+
+/** The slots of an invite that a list has; null for all. */
+export function slotsListed(list: Bytes, invite: Bytes): readonly number[] | null {
+  const slots: number[] = []
   if (has(list, toEntry(invite, wholeInvite))) return null
   const end = indexOf(list, toEntry(invite, wholeInvite))
   for (let index = indexOf(list, toEntry(invite, 0)); index < end; index++)
@@ -92,10 +112,11 @@ function covers({ body, signers }: KnownRevoke, other: KnownRevoke): boolean {
   if (!isMerged(body) || revokedClaimsOf(other.body).length > 0) return false
   if (!other.signers.every((key) => signers.some((own) => equal(own, key)))) return false
   const list = listOf(body.ext)
-  return entriesOf(other.body).every((entry) => lists(list, entry))
+  return entriesOf(other.body).every((entry) => isListed(list, entry))
 }
 
-function lists(list: Bytes, entry: Bytes): boolean {
+/** Whether the list has the entry, or its whole invite. */
+export function isListed(list: Bytes, entry: Bytes): boolean {
   return has(list, entry) || has(list, toEntry(entry, wholeInvite))
 }
 
@@ -106,7 +127,7 @@ function has(list: Bytes, entry: Bytes): boolean {
 
 /** The first index whose entry is not below `entry`. */
 function indexOf(list: Bytes, entry: Bytes): number {
-  let [low, high] = [0, list.byteLength / entryBytes]
+  let [low, high] = [0, Math.floor(list.byteLength / entryBytes)]
   while (low < high) {
     const middle = (low + high) >> 1
     if (compareAt(list, middle, entry) < 0) low = middle + 1
@@ -128,7 +149,7 @@ function entryAt(list: Bytes, index: number): Bytes {
   return list.subarray(index * entryBytes, (index + 1) * entryBytes)
 }
 
-function toEntry(invite: Bytes, slot: number): Bytes {
+export function toEntry(invite: Bytes, slot: number): Bytes {
   const entry = new Uint8Array(entryBytes)
   entry.set(invite.subarray(0, prefixBytes))
   entry.set([slot >> 8, slot & 0xff], prefixBytes)

@@ -1,13 +1,14 @@
 /** Decides which invites, slots and certificates have ended. */
 import { concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { rotatedKeysOf, type KeptInvite } from '../records/authority/kept-invites.ts'
+import { keptRevocationsOf } from '../records/authority/kept-revocations.ts'
 import type { Invite } from '../records/authority/membership.ts'
 import { revokedClaimsOf, type SlotClaim } from '../records/authority/revoked-claims.ts'
 import type { Trust } from '../records/authority/trust.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 import { hasKey } from './state/quorum.ts'
 import type { TrustState } from './state/trust-state.ts'
-import { revokesSlot, slotsRevokedBy } from './merged-revokes.ts'
+import { isListed, revokesSlot, slotsListed, slotsRevokedBy, toEntry } from './merged-revokes.ts'
 import { memoize } from '../base/memoize.ts'
 import { hash } from './hash.ts'
 
@@ -48,15 +49,22 @@ export function revokedAtMs(state: Revocations, subject: Subject): number | null
   const revoke = findRevoke(state, subject)
   if (revoke !== undefined) return revoke.body.head.issuedMs
   const trust = state.trust?.body
-  const kept = keptInvitesOf(trust).find(({ invite }) => equal(invite, subject.invite))
-  if (trust === undefined || kept === undefined) return null
-  const isRevoked = kept.revoked.includes(subject.slot) || isAmong(kept.claims, subject)
-  return isRevoked ? trust.issuedMs : null
+  return trust !== undefined && isRevokedByTrust(trust, subject) ? trust.issuedMs : null
+}
+
+/** Whether the trust keeps a former enrol key's revocation of the subject. */
+function isRevokedByTrust(trust: Trust, subject: Subject): boolean {
+  const { invite, slot } = subject
+  const { entries, claims } = keptRevocationsOf(trust)
+  if (isListed(entries, toEntry(invite, slot)) || isAmong(claims, subject)) return true
+  const kept = keptInvitesOf(trust).find((entry) => equal(entry.invite, invite))
+  return kept !== undefined && (kept.revoked.includes(slot) || isAmong(kept.claims, subject))
 }
 
 /** The revoked slots of an invite; null if all of it is revoked. */
 export function revokedSlotsOf({ revokes, trust }: Revocations, invite: Bytes): number[] | null {
   const lists = revokes.map(({ body }) => slotsRevokedBy(body, invite))
+  if (trust !== null) lists.push(slotsListed(keptRevocationsOf(trust.body).entries, invite))
   if (lists.includes(null)) return null
   const kept = keptInvitesOf(trust?.body).find((entry) => equal(entry.invite, invite))
   return [...new Set([...(kept?.revoked ?? []), ...lists.flatMap((slots) => slots ?? [])])]

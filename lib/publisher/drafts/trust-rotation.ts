@@ -19,6 +19,7 @@ import { hasKey, roleMembers, trustKeys } from '../../core/trust/state/quorum.ts
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawSignerOf, memberOf, withPrivacy } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
+import { keepRevocations, removedEnrolKeys, withoutRevokesOf } from './kept-revocations.ts'
 import { keepChanges } from './kept-variables.ts'
 import { nextDrawNumber } from './release.ts'
 import { feedsMax } from '../../core/base/limits.ts'
@@ -54,6 +55,8 @@ export interface Rotation {
   readonly cards?: readonly Card[]
   /** Without it, the invites of a removed enrol key end. */
   readonly keep?: KeptInvites
+  /** Ends the revocations of the enrol keys that it removes. */
+  readonly dropsRevocations?: boolean
   readonly expiresMs: number
   readonly allowSplit: boolean
   readonly nowMs: number
@@ -83,8 +86,10 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
   }
   checkThresholds(trust, rotation.allowSplit, before)
   const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
+  const dropped = rotation.dropsRevocations === true ? removedEnrolKeys(before, trust) : []
+  const believed = withoutRevokesOf(trustState, dropped)
   const next = withPrivacy(
-    keepChanges(trustState, keepInvites(trustState, trust, rotation.keep ?? null)),
+    keepChanges(trustState, keepInvites(believed, trust, rotation.keep ?? null)),
     rotation.isPrivate === true,
     cards
   )
@@ -94,7 +99,8 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
       hint: '--card takes what "keys card" writes for an external signer of a private network'
     })
   }
-  return createDraft(trustState.network, { tag: 'trust', trust: withFeedOwners(next, cards) })
+  const complete = keepRevocations(trustState, withFeedOwners(next, cards), dropped)
+  return createDraft(trustState.network, { tag: 'trust', trust: complete })
 }
 
 /**

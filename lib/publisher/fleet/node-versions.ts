@@ -46,10 +46,16 @@ export async function countOlderNodes(
   return (await findOlderNodes(...args))?.length ?? null
 }
 
-async function findOlderNodes(
+/** Their names. A null `channel` stands for all channels. */
+export async function findOlderNodes(
   { signal }: Operation,
-  { publisher: { clock }, authority, peer, network }: PeerSession,
-  channel: string,
+  {
+    publisher: { clock },
+    authority,
+    peer,
+    network
+  }: Pick<PeerSession, 'publisher' | 'authority' | 'peer' | 'network'>,
+  channel: string | null,
   version: string
 ): Promise<readonly string[] | null> {
   const { trustState } = authority
@@ -61,7 +67,9 @@ async function findOlderNodes(
   for (;;) {
     const { nodes: all, sample, peers } = poller.read()
     // Peers list a server for a week after it is gone.
-    const nodes = all.filter((node) => (node.channel ?? channel) === channel && node.ageMs < DAY)
+    const nodes = all.filter(
+      (node) => (channel === null || (node.channel ?? channel) === channel) && node.ageMs < DAY
+    )
     const reports = peer.gossip?.names.list() ?? []
     const newer = reports.filter(({ report }) => isNewEnough(trustState, report, version))
     const keys = new Set(newer.map(({ key }) => toZ32(key)))

@@ -15,6 +15,13 @@ import {
 } from '../drafts/orphaned-releases.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
 import { warnOfEnrolChanges } from './enrol-warnings.ts'
+import {
+  checkOlderNodes,
+  publishRepeats,
+  removeRepeats,
+  requireRevocationsKept,
+  trustChangeOf
+} from './repeat-revocations.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
@@ -132,12 +139,19 @@ export async function commitWithPeer(
   const bytes = encodeStatement({ ...draft.statement, entries: normaliseEntries(entries) })
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
   await checkAgain(operation, { publisher, authority, peer }, commit)
+  const change = trustChangeOf(publisher, authority.trustState, draft)
+  // A remaining key's revokes precede the trust, so that older nodes never lack them.
+  if (change !== null) await publishRepeats(change, authority)
   // Releases must follow the trust that authorises their new signers. They are stored in the same
   // batch, because older nodes pass signatures on only while their digests differ.
   const [, updated] = await Promise.all([
     authority.intake(bytes, 'commit').then((verdict) => requireAdmitted(draft, verdict)),
     addReleaseSignatures(operation, authority, commit)
   ])
+  if (change !== null) {
+    await publishRepeats(change, authority)
+    await removeRepeats(change)
+  }
   const feeds = await peer.append(bytes, SETTLE_MS)
   for (const release of updated) await peer.append(release, 0)
   for (const warning of limitWarnings(authority.trustState)) operation.out.warn(warning)
@@ -206,6 +220,11 @@ async function checkAgain(
     if (commit.isAlone !== true) throw outdatedError(draft, reason)
     operation.out.warn(outdatedError(draft, reason).message)
   }
+  const change = trustChangeOf(publisher, trustState, draft)
+  if (change !== null) {
+    await requireRevocationsKept(change)
+    await checkOlderNodes(operation, home, change)
+  }
   if (signingSlots(draft.network, draft.body).length === 0) return
   if (draft.body.tag !== 'trust') warnOfExpiry(operation, publisher, trustState)
   // Committing offline declares the home up to date; it may never have peers to ask.
@@ -247,6 +266,8 @@ async function validateCommit(
     throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network`)
   }
   checkAgainstHome(publisher, trustState, commit)
+  const change = trustChangeOf(publisher, trustState, draft)
+  if (change !== null) await requireRevocationsKept(change)
   if (draft.body.tag === 'trust' && isReviewed !== true)
     warnOfTrustChange(operation, trustState, draft.body.trust)
 }

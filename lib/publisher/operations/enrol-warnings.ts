@@ -1,13 +1,14 @@
 import { equal } from '../../core/base/bytes.ts'
-import { escapeText } from '../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../core/base/format-text.ts'
 import { keptInvitesSince, rotatedKeysOf } from '../../core/records/authority/kept-invites.ts'
+import { keptRevocationsOf } from '../../core/records/authority/kept-revocations.ts'
 import type { Member } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { listedInvites } from '../../core/trust/private/current-group.ts'
 import { isInviteOf } from '../../core/trust/revocations.ts'
 import { hasKey, roleMembers } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import { lapsingMergedRevokes, lapsingRevokes } from '../drafts/revoke.ts'
+import { contentOf, countOf, without, withoutRevokesOf } from '../drafts/kept-revocations.ts'
 import type { Operation } from '../context.ts'
 import { nameInvites, replaceInviteSteps } from '../private/record-warnings.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
@@ -22,21 +23,34 @@ export function warnOfEnrolChanges(operation: Out, trustState: TrustState, next:
   for (const member of removed) {
     warnOfEndedInvites(operation, trustState, next, member)
     if (isPrivateNetwork(trustState)) warnOfReading(operation, trustState, next, member)
+    warnOfRevocations(operation, trustState, next, member)
   }
-  const merged = lapsingMergedRevokes(trustState, next)
-  for (const id of merged.map((one) => operation.out.id(one))) {
-    operation.out.warn(
-      `the revocations in ${id} end with the key that signed them; to keep them, run: ota-publish sign ${id} --key OTHER --append`
+}
+
+function warnOfRevocations(
+  { out }: Out,
+  trustState: TrustState,
+  next: Trust,
+  member: Member
+): void {
+  const own = trustState.revokes.filter(({ signers }) =>
+    signers.some((key) => equal(key, member.key))
+  )
+  const others = withoutRevokesOf(trustState, [member.key]).revokes
+  const revoked = without(
+    contentOf(own.map(({ body }) => body)),
+    contentOf(others.map(({ body }) => body))
+  )
+  if (countOf(revoked) === 0) return
+  const what = `${pluralize(countOf(revoked), 'revocation')} by "${escapeText(member.label)}"`
+  if (keptRevocationsOf(next).dropped.some((key) => equal(key, member.key)))
+    out.warn(
+      `this trust ends ${what}, so those nodes and invites are valid again: to keep one, another enroller first runs: ota-publish revoke INVITE:SLOT --key OTHER`,
+      ['revoke']
     )
-  }
-  const lapsing = lapsingRevokes(trustState, next)
-  if (lapsing.length > 0)
-    operation.out.warn(
-      `revocations end with the key that signed them; to keep them, run: ota-publish revoke ${lapsing.join(' ')} --key OTHER`
-    )
-  if (merged.length + lapsing.length > 0 && isPrivateNetwork(trustState))
-    operation.out.warn(
-      'repeat these revocations before this change is committed, or the next rekey lets the revoked nodes read the releases and variables published so far'
+  else
+    out.note(
+      `${what} will stay in force; if a thief has signed any, draft the trust with --drop-revocations`
     )
 }
 

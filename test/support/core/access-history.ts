@@ -1,9 +1,10 @@
 /**
- * Plays a random history of a private network through the command line, and checks who can read.
+ * Plays a random history of a private network through the command line, and checks who can read,
+ * and whom old and new nodes take for a member.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { equal, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { unlockKey } from '../../../lib/publisher/keys/key-store.ts'
 import { readerPairOf } from '../../../lib/publisher/keys/reader-key.ts'
 import { openContext } from '../../../lib/publisher/open-context.ts'
@@ -37,6 +38,11 @@ import { channelKeysOf } from '../../../lib/core/records/authority/channel-keys.
 import { channelPair } from '../../../lib/core/trust/private/channel-boxes.ts'
 import { openValues } from '../../../lib/core/trust/private/variable-values.ts'
 import { allChanges } from '../../../lib/core/trust/state/variable-changes.ts'
+import { encodeEntry } from '../../../lib/core/records/authority/signature-entries.ts'
+import { encodeStatement } from '../../../lib/core/records/authority/statement.ts'
+import { roleMembers } from '../../../lib/core/trust/state/quorum.ts'
+import { createDraft } from '../../../lib/publisher/drafts/request.ts'
+import { AccessNode, currentCode, type NodeCode } from './access-nodes.ts'
 
 const slots = 8
 const channels = ['stable', 'staging']
@@ -76,6 +82,9 @@ export class AccessHistory {
   readonly reached = new Set<string>()
   readonly #team: PrivateTeam
   readonly #random: SeededRandom
+  readonly #versions: readonly NodeCode[]
+  /** One of each version, which follows the whole history. */
+  readonly #nodes: readonly AccessNode[]
   readonly #records = new Map<string, KeyRecord>()
   /** Releases and changes of variables, in their order. */
   readonly #releases: { readonly group: string; readonly isWarned: boolean }[] = []
@@ -92,7 +101,9 @@ export class AccessHistory {
   #count = 0
   #state!: TrustState
 
-  constructor(team: PrivateTeam, seed: number) {
+  constructor(team: PrivateTeam, seed: number, versions: readonly NodeCode[] = [currentCode]) {
+    this.#versions = versions
+    this.#nodes = versions.map((code) => new AccessNode(code))
     this.#team = team
     this.#random = new SeededRandom(seed)
     this.#variablesRandom = new SeededRandom(seed + 2 ** 30)
@@ -109,6 +120,7 @@ export class AccessHistory {
       replace: () => this.#replace(),
       addEnroller: () => this.#addEnroller(),
       removeEnroller: () => this.#removeEnroller(),
+      steal: () => this.#steal(),
       rotate: () => this.#rotate(),
       rekey: () => this.#rekey(),
       release: () => this.#release(),
@@ -119,13 +131,15 @@ export class AccessHistory {
     const all = Object.keys(steps) as Name[]
     const mix: Name[] = [...all, ...all.filter(() => this.#random.next() < 0.5), 'enrol', 'release']
     const start: Name[] = ['invite', 'enrol', 'enrol', 'release']
-    if (this.#random.next() < 0.5) start.push('addEnroller')
+    if (this.#random.next() < 0.5) start.push('addEnroller', 'revoke')
     const drawn = Array.from({ length }, () => this.#pick(mix)!)
     for (const name of [...start, ...drawn, 'release'] as const) {
       await steps[name]()
       if (!this.#isStale && this.#variablesRandom.next() < 0.3) await this.#setVariable()
       this.#check()
+      await this.#checkNodes(this.#nodes)
     }
+    await this.#checkNodes(this.#versions.map((code) => new AccessNode(code)))
   }
 
   async #invite(): Promise<Invite> {
@@ -198,16 +212,78 @@ export class AccessHistory {
     const label = this.#pick(this.#enrollers.slice(1))
     if (label === undefined) return
     if (this.#isStale) await this.#rekey()
-    const said = await this.#changeTrust(['revoke', label], [], label)
-    this.#enrollers = this.#enrollers.filter((other) => other !== label)
-    this.#deleteKey(label)
-    this.#signer(label).outAt = this.#releases.length
+    const said = await this.#remove(label)
     for (const machine of this.#members().filter(({ invite }) => invite.signer === label)) {
       check(/until they join with a new invite/.test(said), 'nothing said that an invite ends')
       machine.outAt = this.#releases.length
     }
     this.#invites = this.#invites.filter(({ signer }) => signer !== label)
     this.reached.add('enroller removed')
+  }
+
+  /** A thief revokes a member, and the removal of the stolen key undoes that. */
+  async #steal(): Promise<void> {
+    const machine = this.#pick(this.#members())
+    if (machine === undefined) return
+    await this.#addEnroller()
+    const label = this.#enrollers.at(-1)!
+    const target = `${machine.invite.path}:${machine.slotKeys.slot}`
+    await this.#run('revoke', target, '--key', label, '--alone')
+    await this.#syncNodes()
+    await this.#remove(label, '--drop-revocations')
+    await this.#rekey()
+    this.reached.add('stolen enrol key')
+  }
+
+  /** In one step or with files. The key then backdates the revocation of every invite. */
+  async #remove(label: string, ...flags: string[]): Promise<string> {
+    const { id: trustId, body } = this.#state.trust!
+    const args = ['revoke', label, ...flags]
+    if (flags.length === 0) this.#noteRevocationsOf(label)
+    const said =
+      this.#random.next() < 0.5
+        ? await this.#run('trust', ...args, '-o', 'file:t.req', '--alone')
+        : await this.#changeTrust(args, [])
+    this.#isStale = true
+    await this.#syncNodes()
+    const key = await this.#unlock(label)
+    const head = { trustVersion: body.version, trustId, issuedMs: body.issuedMs }
+    for (const { file } of this.#invites) {
+      const revoke = { head, invite: file.invite.invite, slots: [], ext: [] }
+      const { statement } = createDraft(this.#state.network, { tag: 'revoke', revoke })
+      const signature = await key.sign(statement.canonical)
+      const entries = [encodeEntry({ key: key.key, signature, proof: null })]
+      for (const node of this.#nodes) await node.receive(encodeStatement({ ...statement, entries }))
+    }
+    this.#enrollers = this.#enrollers.filter((other) => other !== label)
+    this.#deleteKey(label)
+    this.#signer(label).outAt = this.#releases.length
+    return said
+  }
+
+  #noteRevocationsOf(leaving: string): void {
+    const { key } = roleMembers(this.#state.trust!.body, 'enrol').find(
+      ({ label }) => label === leaving
+    )!
+    if (this.#state.revokes.some(({ signers }) => signers.every((one) => equal(one, key))))
+      this.reached.add('a revocation outlasts its key')
+  }
+
+  async #syncNodes(nodes = this.#nodes): Promise<void> {
+    for (const node of nodes)
+      check(await node.sync(this.#state), `the ${node.name} node does not reach the same digest`)
+  }
+
+  async #checkNodes(nodes: readonly AccessNode[]): Promise<void> {
+    await this.#syncNodes(nodes)
+    for (const node of nodes) {
+      for (const { name, outAt, membership } of this.#machines) {
+        const isMember = node.accepts(membership)
+        const text = `${name} ${isMember ? 'is still' : 'is not'} a member for the ${node.name} node`
+        check(isMember === (outAt === null), text)
+      }
+      if (this.#random.next() < 0.15) node.restart()
+    }
   }
 
   async #rotate(): Promise<void> {
@@ -218,10 +294,8 @@ export class AccessHistory {
     if (isPlanned) args.push('--planned')
     const isOneStep = !this.#isStale && this.#random.next() < 0.5
     const oneStep = ['trust', ...args, '-o', 'file:t.req', '--alone']
-    if (isOneStep) await this.#repeatRevocations(await this.#run(...oneStep, '--dry-run'), old)
-    const said = isOneStep
-      ? await this.#run(...oneStep)
-      : await this.#changeTrust(args, [label], old)
+    this.#noteRevocationsOf(old)
+    const said = isOneStep ? await this.#run(...oneStep) : await this.#changeTrust(args, [label])
     if (this.#invites.length > 0)
       check(/can read later releases/.test(said), 'nothing said that the old key still reads')
     if (!isPlanned) this.#signer(old).outAt = this.#releases.length
@@ -234,21 +308,9 @@ export class AccessHistory {
     this.reached.add(isPlanned ? 'planned rotation' : 'rotation')
   }
 
-  /** Does what the warning about revocations that end with their key says. */
-  async #repeatRevocations(said: string, leaving: string): Promise<void> {
-    const targets = /ota-publish revoke (.+) --home \S+ --key OTHER/.exec(said)?.[1]?.split(' ')
-    if (targets === undefined) return
-    check(said.includes('before this change is committed'), 'nothing said when to repeat them')
-    const other = this.#pick(this.#enrollers.filter((label) => label !== leaving))
-    check(other !== undefined, 'no other key can repeat the revocations')
-    if (this.#isStale) await this.#rekey()
-    await this.#run('revoke', ...targets, '--key', other!, '--alone')
-  }
-
   /** Returns what was printed before the first signature. */
-  async #changeTrust(args: string[], added: string[], leaving = ''): Promise<string> {
+  async #changeTrust(args: string[], added: string[]): Promise<string> {
     const said = await this.#run('trust', ...args, '-o', 'file:t.req')
-    await this.#repeatRevocations(said, leaving)
     const jobs = [this.#enrollers[0]!, ...added].map((label) => ['file:t.req', label] as const)
     const releases = added.length > 0 ? this.#state.releases.map(({ id }) => toZ32(id)) : []
     const answers: string[] = []
@@ -418,11 +480,15 @@ export class AccessHistory {
   }
 
   async #addSigner(label: string): Promise<void> {
-    const { home, passphrase } = this.#team.person('a')
-    const key = await unlockKey(openContext(home, {}), label, fromText(passphrase))
+    const key = await this.#unlock(label)
     const party = newParty(label)
     learn(party, await readerPairOf(this.#state.trust!.body, key))
     this.#signers.push(party)
+  }
+
+  async #unlock(label: string) {
+    const { home, passphrase } = this.#team.person('a')
+    return await unlockKey(openContext(home, {}), label, fromText(passphrase))
   }
 
   #deleteKey(label: string): void {

@@ -1,5 +1,9 @@
 import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { draftRevoke, type RevokeTarget } from '../../../publisher/drafts/revoke.ts'
+import {
+  draftRevoke,
+  singleRevokesMax,
+  type RevokeTarget
+} from '../../../publisher/drafts/revoke.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { signDraft } from '../../../publisher/drafts/sign.ts'
 import { escapeText, listFirst } from '../../../core/base/format-text.ts'
@@ -30,9 +34,6 @@ import { draftMergedRevokes } from '../../../publisher/drafts/merge-revokes.ts'
 import { revokedSlotsOf } from '../../../core/trust/revocations.ts'
 import { readKnownNodes } from '../../../publisher/members/known-nodes.ts'
 import { revokeWarnings } from '../../../publisher/members/majority-warnings.ts'
-
-/** Each is committed by itself, so more than these are published only in merged form. */
-const singlesMax = 256
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
@@ -90,7 +91,8 @@ async function revokeTargets(
   const keyInfo = chosen ?? (await selectRoleKey(context, publisher, trust, 'enrol'))
   const { label } = keyInfo
   const merged = draftMergedRevokes(trustState, keyInfo.key, { nowMs, inService, planned })
-  const drafts = merged.length > 0 && planned.length > singlesMax ? merged : [...planned, ...merged]
+  const drafts =
+    merged.length > 0 && planned.length > singleRevokesMax ? merged : [...planned, ...merged]
   if (merged.length > 0) warnOfFirstMerge(context, trustState)
   const names = listFirst(
     targets.map((item) => formatTarget(context, item)),

@@ -4,8 +4,14 @@ import { attempt, isOtaError, orNull, OtaError } from '../../../core/base/errors
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { encodeAnswer } from '../../../core/records/signer-exchange.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
+import { wipeKey, type SigningKey } from '../../../publisher/keys/key-store.ts'
 import { draftName, readAnswers, type Answers } from '../../../publisher/drafts/request.ts'
-import { isEligibleSigner, selectSigningKeys } from '../../../publisher/drafts/sign.ts'
+import {
+  isEligibleSigner,
+  isNamedDrawSigner,
+  selectSigningKeys,
+  signDraft
+} from '../../../publisher/drafts/sign.ts'
 import {
   neededSigners,
   quorumOfSigner,
@@ -31,7 +37,7 @@ import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview, type ReviewInput } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
-import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
+import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 import { once } from '../../../core/base/once.ts'
 import type { SyncedView } from '../synced-view.ts'
@@ -145,20 +151,28 @@ async function signAll(
 ): Promise<readonly Entry[]> {
   const { publisher, draft } = loaded
   const entries: Entry[] = [...draft.statement.entries]
+  const opened: SigningKey[] = []
   const passphrases = new Passphrases(context)
   try {
     for (const [index, info] of keys.entries()) {
       const path = files[index] ?? ''
-      const entry = await signWithKey(loaded, info, (draws) =>
-        openKey(context, publisher, info, { passphrases, draws })
-      )
+      const draws = isNamedDrawSigner(draft, info.key)
+      const key = await openKey(context, publisher, info, { passphrases, draws })
+      opened.push(key)
+      const entry = await signDraft(publisher, draft, { key, trust: loaded.named })
       entries.push(entry)
       const answer = encodeAnswer({ statement: draft.id, entry })
       await writeLine(context, publisher, { path, bytes: answer })
       reportSignature(context, loaded, { entries, beside, info, path })
     }
+    if (draft.body.tag !== 'trust') return entries
+    // Imported lazily because it loads the network stack.
+    const { repeatRevocations, sendRepeats } = await import('../keep-revocations.ts')
+    await repeatRevocations(context, loaded, { opened, passphrases })
+    await sendRepeats(context, loaded, null)
     return entries
   } finally {
+    for (const key of opened) wipeKey(key)
     passphrases.wipe()
   }
 }

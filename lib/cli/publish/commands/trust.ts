@@ -15,6 +15,8 @@ import {
   rotateFeeds,
   type Rotation
 } from '../../../publisher/drafts/trust-rotation.ts'
+import { withoutRevokesOf } from '../../../publisher/drafts/kept-revocations.ts'
+import { roleMembers } from '../../../core/trust/state/quorum.ts'
 import { knownInvites } from '../../../publisher/members/known-invites.ts'
 import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 import { readCard } from '../../../publisher/keys/card.ts'
@@ -91,7 +93,14 @@ export async function trustRotate(context: CommandContext): Promise<CommandResul
   const card = await readCard(publisher, context.flags.required('add'))
   const feeds =
     readFeeds(context) ?? rotateFeeds(body, label, card, await knownOwners(context, publisher))
-  const invites = await knownInvites(publisher, authority.trustState)
+  const stolen = context.flags.has('drop-revocations')
+    ? roleMembers(body, 'enrol').filter((member) => member.label === label)
+    : []
+  const believed = withoutRevokesOf(
+    authority.trustState,
+    stolen.map(({ key }) => key)
+  )
+  const invites = await knownInvites(publisher, believed)
   const keep = { invites, isPlanned: context.flags.has('planned') }
   return await writeTrustDraft(context, home, {
     ...replaceSigner(body, label, card),
@@ -125,6 +134,7 @@ async function writeTrustDraft(
     number: flags.count('number', 1, Number.MAX_SAFE_INTEGER),
     signed: (await highestSigned(publisher, trustState.network, { tag: 'trust' })) ?? 0,
     raiseEpoch: flags.has('raise-epoch'),
+    dropsRevocations: flags.has('drop-revocations'),
     protocol: flags.count('protocol', 1, 255),
     expiresMs: flags.duration('expires') ?? trustLifetimeMs,
     allowSplit: flags.has('allow-split'),

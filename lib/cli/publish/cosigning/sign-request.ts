@@ -27,6 +27,7 @@ import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { draftName } from '../../../publisher/drafts/request.ts'
 import { olderNodesCheck } from '../../../publisher/fleet/node-versions.ts'
 import { requireKeys, wipeKey, type SigningKey } from '../../../publisher/keys/key-store.ts'
+import { sendRepeats } from '../keep-revocations.ts'
 import { warnOfEndings } from '../../../publisher/operations/commit.ts'
 import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
@@ -213,6 +214,7 @@ async function signReviewed(
     await writeLine(context, publisher, { path, bytes: encodeAnswer(own) })
     out.note(wroteMessage(context, path))
   }
+  await sendRepeats(context, reviewed, view)
   const stored = await deliver(view, found, answers)
   if (stored === null)
     return out.conclude(

@@ -33,6 +33,9 @@ const nextTrustFlags = {
   'raise-epoch': toggle(
     'invalidate all earlier releases and restart their numbering, after release keys were stolen'
   ),
+  'drop-revocations': toggle(
+    'end the revocations that a removed enrol key has signed, after that key was stolen'
+  ),
   protocol: option('N', 'minimum gossip version; older nodes stop updating'),
   number: option(
     'N',
@@ -240,7 +243,9 @@ given.`,
     synopsis: ['[INVITE...]'],
     description: `Updates who can read a private network's releases, with one enrol key. Run this
 command after you add or remove a signer; "invite" and "revoke" update the readers by themselves.
-If you have just made the network private, pass every invite file that is in use.`,
+If you have just made the network private, pass every invite file that is in use.
+
+In any network, it also repeats the revocations of removed keys for older nodes.`,
     flags: {
       alone: toggle('stay offline; "seed" or "release" publishes it later'),
       ...keyFlags,

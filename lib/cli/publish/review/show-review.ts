@@ -28,6 +28,7 @@ import {
   acceptsErrorOutput
 } from '../../../core/records/authority/control.ts'
 import { isPrivate, privacySince } from '../../../core/records/authority/privacy.ts'
+import { repeatTag } from '../../../core/records/authority/kept-revocations.ts'
 import type { Revoke } from '../../../core/records/authority/revoke.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { formatShare } from '../../../core/base/quantities.ts'
@@ -412,7 +413,7 @@ function revokeLines(out: Output, { invite, slots, ext }: Revoke): string[] {
           `  also repeats ${pluralize(entriesOf({ invite, slots, ext }).length, 'revocation')}, which cannot be shown`
         ]
       : []),
-    ...extLines(ext, inServiceTag, revokedClaimsTag, ...mergedRevokeTags)
+    ...extLines(ext, inServiceTag, revokedClaimsTag, repeatTag, ...mergedRevokeTags)
   ]
 }
 

@@ -19,6 +19,11 @@ import {
   privacyTag
 } from '../../../core/records/authority/privacy.ts'
 import { keptChangesOf, keptChangesTags } from '../../../core/records/authority/kept-changes.ts'
+import {
+  keptRevocationsOf,
+  keptRevocationsTags
+} from '../../../core/records/authority/kept-revocations.ts'
+import { countOf, listedIn } from '../../../publisher/drafts/kept-revocations.ts'
 import { feedOwnersTag } from '../../../core/records/authority/feed-owners.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
@@ -72,6 +77,7 @@ export function trustLines(out: Output, trust: Trust, isFull = true): string[] {
       privacyTag,
       feedOwnersTag,
       ...keptChangesTags,
+      ...keptRevocationsTags,
       ...(rotatedKeysOf(trust).length > 0 ? keptInvitesTags : [])
     )
   ]
@@ -151,13 +157,21 @@ function readerLines(out: Output, trust: Trust): string[] {
 }
 
 function keptLines(out: Output, trust: Trust): string[] {
-  return rotatedKeysOf(trust).map(({ enrol, isPlanned, invites }) => {
+  const invitesLines = rotatedKeysOf(trust).map(({ enrol, isPlanned, invites }) => {
     const kept = invites.map(({ invite, revoked }) =>
       revoked.length === 0 ? out.id(invite) : `${out.id(invite)} (${revoked.length} revoked)`
     )
     const key = `former key ${out.id(enrol)}${isPlanned ? ', rotated as planned' : ''}`
     return `keeps the invites of ${key}: ${kept.join(', ') || 'none'}`
   })
+  const count = countOf(listedIn(trust))
+  return [
+    ...invitesLines,
+    ...(count > 0 ? [`keeps ${pluralize(count, 'revocation')} that former keys signed`] : []),
+    ...keptRevocationsOf(trust).dropped.map(
+      (key) => `ends the revocations of former key ${out.id(key)}`
+    )
+  ]
 }
 
 function memberChanges(out: Output, before: Trust, next: Trust): string[] {

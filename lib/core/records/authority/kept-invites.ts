@@ -1,18 +1,17 @@
 /** The extension in which a trust keeps the invites of enrol keys that were rotated. */
-import { concat } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { bool, key, u16 } from '../codec/primitives.ts'
 import { slotClaim } from './revoked-claims.ts'
+import { joinExtension, partBytes, splitExtension } from './split-extension.ts'
 import type { Trust } from './trust.ts'
 
 /** The first version that counts the members of a kept invite. */
 export const keptInvitesSince = '0.9.0'
 /** One value, cut into extensions. They are not critical, so older nodes still follow the trust. */
 export const keptInvitesTags = Array.from({ length: 12 }, (_, index) => 144 + index)
-const partBytes = 1_024
 const bytesMax = partBytes * keptInvitesTags.length
 
 /** An invite with its revocations, whose statements end with the key that signed them. */
@@ -43,15 +42,11 @@ export function withRotatedKeys(trust: Trust, keys: readonly RotatedKey[]): Trus
   if (keys.length === 0) return { ...trust, ext: others }
   const whole = encodeWhole(rotatedKeys, keys, 'kept invites')
   if (whole.byteLength > bytesMax) return null
-  const parts = keptInvitesTags
-    .map((tag, index) => ({ tag, bytes: whole.slice(index * partBytes, (index + 1) * partBytes) }))
-    .filter(({ bytes }) => bytes.byteLength > 0)
-  return { ...trust, ext: [...others, ...parts] }
+  return { ...trust, ext: [...others, ...splitExtension(keptInvitesTags, whole)] }
 }
 
 const decode = memoize((ext: readonly Ext[]): readonly RotatedKey[] => {
-  const parts = keptInvitesTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
-  if (parts.length === 0) return []
-  const options = { what: 'kept invites', bytesMax }
-  return orNull(() => decodeWhole(rotatedKeys, concat(parts), options)) ?? []
+  const whole = joinExtension(keptInvitesTags, ext)
+  if (whole.byteLength === 0) return []
+  return orNull(() => decodeWhole(rotatedKeys, whole, { what: 'kept invites', bytesMax })) ?? []
 })

@@ -79,22 +79,6 @@ test('a rotation keeps invites and revocations, and the old key can add none', s
   t.absent(isMember(state, backdated, 0), 'a backdated invite of the old key')
 })
 
-test('the removal of an enrol key says when to repeat its revocations', slow, async (t) => {
-  for (const isPrivate of [true, false]) {
-    const team = await PrivateTeam.create(t)
-    const kind = isPrivate ? ['--private'] : []
-    await team.must('a', 'init', '--name', 'demo', '--solo', ...kind, ...loopback)
-    await team.must('a', 'invite', '--slots', '8', '-o', 'file:web.invite', '--alone')
-    await team.must('a', 'keys', 'new', '--label', 'next', '-o', 'file:next.card')
-    const add = ['--add', 'enrol=file:next.card', '-o', 'file:t2.req']
-    await team.must('a', 'trust', 'propose', ...add, '--alone')
-    await team.must('a', 'revoke', 'file:web.invite:3', '--key', 'next', '--alone')
-    const warnings = await said(team, 'trust', 'revoke', 'next', '-o', 'file:t3.req')
-    t.ok(warnings.includes('revocations end with the key that signed them'), warnings)
-    t.is(warnings.includes('repeat these revocations before this change is committed'), isPrivate)
-  }
-})
-
 test('without the old key, an invite file restores invite and releases', slow, async (t) => {
   const team = await PrivateTeam.create(t)
   await team.initSolo()

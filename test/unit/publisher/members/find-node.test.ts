@@ -1,7 +1,7 @@
 // Tests that a node can neither get another revoked nor escape by renaming itself.
 import test from 'brittle'
 import { DAY } from '../../../../lib/core/base/units.ts'
-import { lapsingRevokes, draftRevoke } from '../../../../lib/publisher/drafts/revoke.ts'
+import { draftRevoke } from '../../../../lib/publisher/drafts/revoke.ts'
 import { findNode, slotsToRevoke } from '../../../../lib/publisher/members/find-node.ts'
 import { mergeNodes, type KnownNode } from '../../../../lib/publisher/members/known-nodes.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
@@ -13,7 +13,6 @@ import {
   keyOf,
   makeMembership,
   makeRevoke,
-  makeTrust,
   nodePair,
   signRevoke,
   testNowMs
@@ -121,11 +120,9 @@ test('all slots of a node are revoked, but never one that another node claims', 
   )
 })
 
-test('a revocation that would end with its key is named, and another key can repeat it', (t) => {
-  t.alike(lapsingRevokes(slotOneRevoked, network.trust), [])
-  const next = makeTrust({ roles: { enrol: { members: [5], threshold: 1 } } })
-  t.alike(lapsingRevokes(slotOneRevoked, next), [`${toZ32(invite)}:1`])
-  const repeat = (signer: number) =>
+test('another key can repeat a revocation', (t) => {
+  const refusals = [4, 5].map((signer) =>
     refusalOf(() => draftRevoke(slotOneRevoked, { invite, slots: [1] }, testNowMs, keyOf(signer)))
-  t.alike([repeat(4), repeat(5)], ['NOTHING_TO_DO', null])
+  )
+  t.alike(refusals, ['NOTHING_TO_DO', null])
 })
