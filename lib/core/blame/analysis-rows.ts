@@ -45,6 +45,10 @@ export interface AnalysisFacts {
   readonly isRollback: boolean
   /** The release has a release command, which may have changed a database that both versions use. */
   readonly hasReleaseCommand: boolean
+  /** The old version showed the same finding before the release began on any node. */
+  readonly predatesRelease: boolean
+  /** The rollout is complete, or the signers have widened it to all nodes. */
+  readonly isWidened: boolean
   /** A follower has only its own readings against a release that the members have completed. */
   readonly isUnconfirmedOnFollower: boolean
   /** A replaced worker is still running, and may hold a lock or a port of the new worker. */
@@ -55,7 +59,7 @@ export interface AnalysisFacts {
 
 export interface AnalysisRow extends Row<
   AnalysisFacts,
-  'roll-back' | 'test-previous' | 'retry' | 'ask' | 'wait' | 'continue'
+  'roll-back' | 'test-previous' | 'retry' | 'new-baseline' | 'ask' | 'wait' | 'continue'
 > {
   readonly fault: Fault
 }
@@ -103,6 +107,29 @@ const withOldVersion: readonly AnalysisRow[] = [
     fault: 'outage',
     explanation:
       'The previous version measures worse too, so the node assumes an outage and waits for its end.'
+  },
+  // Otherwise the release may have caused the change, and would pass against what it has broken.
+  {
+    name: 'change-before-release',
+    when: { oldVersion: 'fails', symptom: 'lasting', isLastAttempt: false, predatesRelease: true },
+    action: 'new-baseline',
+    fault: 'outage',
+    explanation:
+      'The previous version has measured worse since before the rollout, so the node compares the release with that version as it is now.'
+  },
+  {
+    name: 'change-after-widening',
+    when: {
+      oldVersion: 'fails',
+      symptom: 'lasting',
+      isLastAttempt: false,
+      predatesRelease: false,
+      isWidened: true
+    },
+    action: 'new-baseline',
+    fault: 'outage',
+    explanation:
+      'The previous version keeps measuring worse, and the release is for all nodes, so the node compares it with that version as it is now.'
   },
   // The old version has no `verify` command, so its failure does not prove an outage.
   {

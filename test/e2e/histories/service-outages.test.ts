@@ -103,6 +103,19 @@ test('a reboot does not hide what the release command has broken', slow, async (
     t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
 })
 
+test('a bad release does not pass against an old version that it has broken', slow, async (t) => {
+  for (const seed of [417, 916]) {
+    const { violation, trace } = await playIncident(drawIncidentHistory(seed))
+    t.alike([violation, trace.some((line) => line.endsWith('analysis regressed'))], [null, true])
+  }
+})
+
+test('a canary that doubts its pass during an outage holds the next stage', slow, async (t) => {
+  const staged = { ...incident, servers: 5, rollout: 'staged' } as const
+  const { violation, trace } = await playIncident({ ...staged, afterMs: 3 * MINUTE })
+  t.alike([violation, trace.some((line) => line.endsWith('analysis outage'))], [null, true])
+})
+
 test('a finding undoes no rollback, and blocks only one in stages', slow, async (t) => {
   const broken = { ...incident, migration: 'breaks-old', forMs: 0, stepsFrom: 'handover' } as const
   for (const action of ['rollback', 'staged-rollback'] as const) {

@@ -13,6 +13,7 @@ import {
 import type { Activity } from '../../../lib/core/rollout/analysis/activity.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { isCheckingWorkers } from '../../../lib/core/rollout/analysis/early-result.ts'
+import { keepBaseline } from '../../../lib/core/rollout/analysis/kept-baseline.ts'
 import { defaultContext, type AnalysisContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
 import type { Usage } from '../../../lib/core/rollout/analysis/resources.ts'
@@ -89,8 +90,15 @@ export class AnalysedNode {
       running: newRelease,
       upgrade,
       returnsTo: this.returnsTo,
+      isWidened: this.context?.isWidened === true,
       precedent: () => ({ isFirstStage, isFirstNode })
     })
+  }
+
+  /** The release begins, here or on another node. */
+  begin(): this {
+    this.canary = keepBaseline(this.canary, { release: newRelease, previous: 'old' })
+    return this
   }
 
   rollBack(running = 'old'): this {

@@ -1,10 +1,13 @@
 /**
  * The rules for an incident. They are judged from what the nodes run, and use none of the rollout code.
  *
- * - `command`: a command ends each wait that a node has chosen, within 30 seconds.
+ * - `command`: a command ends each wait that a node has chosen, within 30 seconds. A rollback
+ *   without stages then reaches every node.
  * - `rollback`: no measurement undoes a rollback, and a route or a speed is no finding against it.
  * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more. A
  *   canary that was replaced during an absence may boot with the release, but then leaves it.
+ * - `excuse`: a release that measures badly never passes, whatever the old version does. And no further
+ *   node begins while a canary has rolled back after its pass. `widen --all` overrides both.
  * - `recovery`: three minutes after an outage, each canary of a good release serves a version that works.
  * - `answers`: where versions overlap, a canary whose probes fail keeps answering, as other nodes do.
  * - `verdict`: a good release completes, and a bad one fails.
@@ -43,8 +46,10 @@ const recoveryMs = 3 * MINUTE
 const handoverMs = 15 * SECOND
 /** A resumed plan begins anew, so its next canary first confirms its turn with its peers. */
 const resumeMs = 30 * SECOND
-/** The nodes of a rollback first download it, and then take turns of 20 seconds. */
-const turnsMs = 40 * SECOND
+/** The members of a rollback take their turns in up to three groups, and then the followers. */
+const turnsMs = 30 * SECOND
+/** A report reaches every node within this time. */
+const gossipMs = 10 * SECOND
 /** The default plan spreads its rollbacks over this time for each node. */
 const spreadMs = 10 * SECOND
 /** The staged plan is that of a large fleet. */
@@ -77,8 +82,9 @@ export class IncidentChecker {
   readonly #firstHandoverMs = new Map<Server, number>()
   readonly #returnedMs = new Map<Server, number>()
   readonly #answeredMs = new Map<Server, number>()
-  /** The nodes on which a bad release measures no worse than an old version that is broken too. */
-  readonly #noWorse = new Set<Server>()
+  readonly #passed = new Set<Server>()
+  /** Since when each member has doubted the release that it had passed. */
+  readonly #doubtedMs = new Map<Server, number>()
   #expected: Expectation[] = []
   #lastActionMs = 0
   #isProven = false
@@ -92,6 +98,7 @@ export class IncidentChecker {
   onEvent(node: Server, seq: number, event: string, facts: Readonly<Record<string, unknown>>) {
     const isHandover = seq === 2 && event === 'edge' && facts['state'] === 'cutover'
     if (isHandover && !this.tried.includes(node)) {
+      this.#checkDoubts(node)
       this.tried.push(node)
       for (const other of this.#returnedMs.keys()) {
         const staysCanary = this.#isProven && this.#world.seqOf(other.runs) === 2
@@ -99,8 +106,7 @@ export class IncidentChecker {
       }
       this.#firstHandoverMs.set(node, this.#world.network.nowMs)
     }
-    if (seq === 2 && event === 'analysis' && facts['state'] === 'passed' && this.#world.isOldBroken)
-      this.#noWorse.add(node)
+    if (seq === 2 && event === 'analysis') this.#onAnalysis(node, String(facts['state']))
     if (seq === 2 && event === 'report' && facts['result'] === 'failed') this.#failed.add(node)
     if (seq === 3 && event === 'analysis' && facts['state'] === 'regressed' && !this.#mayOldFail)
       this.#fail('rollback', `${node.name} finds ${String(facts['text'])}`)
@@ -121,7 +127,8 @@ export class IncidentChecker {
       })
     this.#done.add(action)
     if (action === 'absence' || action === 'slow-reboot') this.#onReturn(node)
-    if (action === 'resume') this.#failed.clear()
+    if (action === 'resume')
+      for (const known of [this.#failed, this.#passed, this.#doubtedMs]) known.clear()
     if (action === 'apply-now') this.#applied.add(node)
     else if (action !== 'widen-all') this.#expected = []
     const isHalted = (): boolean => second!.isHalted
@@ -136,8 +143,13 @@ export class IncidentChecker {
     if (action === 'resume' && changes.rollout !== 'staged')
       expect('no node tries it', commandMs + resumeMs, () => nodes.some((one) => hasBegun(one)))
     if (action === 'rollback' && rollback !== undefined)
-      expect('no node begins', commandMs + turnsMs, () =>
-        nodes.some((one) => hasBegun(one, rollback.name))
+      expect('no node begins', commandMs, () => nodes.some((one) => hasBegun(one, rollback.name)))
+    // The nodes wait for each other if the old files do not run.
+    for (const one of action === 'rollback' && rollback?.isImmediate === true ? nodes : [])
+      expect(
+        `${one.name} does not begin`,
+        commandMs + turnsMs,
+        () => this.#cannotRunOld || hasBegun(one, rollback!.name)
       )
     for (const one of action === 'abort' ? nodes : [])
       expect(
@@ -186,6 +198,28 @@ export class IncidentChecker {
     const left = nodes.find((node) => this.#world.seqOf(node.runs) === 2)
     if (isImmediate === true && !this.#cannotRunOld && left !== undefined)
       this.#fail('rollback', `${left.name} is left on the rejected version`)
+  }
+
+  #onAnalysis(node: Server, state: string): void {
+    const { changes, network } = this.#world
+    if (state === 'regressed' && this.#passed.delete(node)) this.#doubtedMs.set(node, network.nowMs)
+    if (state !== 'passed' && state !== 'not-measured') return
+    if (!(node instanceof Follower)) this.#passed.add(node)
+    this.#doubtedMs.delete(node)
+    const measuresBadly = changes.web === 'requests' || changes.worker === 'error-lines'
+    if (!this.#isGood && measuresBadly && !this.#isWidened)
+      this.#fail('excuse', `${node.name} passes a bad release`)
+  }
+
+  #checkDoubts(node: Server): void {
+    if (this.#isWidened || this.#applied.has(node)) return
+    for (const [{ name }, sinceMs] of this.#doubtedMs)
+      if (this.#world.network.nowMs > sinceMs + gossipMs)
+        this.#fail('excuse', `${node.name} begins while ${name} doubts the release`)
+  }
+
+  get #isWidened(): boolean {
+    return this.#done.has('widen-all') || this.#world.isCompleted
   }
 
   #onReturn(node: Server): void {
@@ -242,7 +276,7 @@ export class IncidentChecker {
     const isProof = (node: Server): boolean =>
       !(node instanceof Follower) &&
       network.nowMs - this.#serving.get(node)!.sinceMs >= leastMs &&
-      (isHotfix || this.#isGood || this.#noWorse.has(node))
+      (isHotfix || this.#isGood)
     this.#isProven ||= serving.some(isProof)
     if (!this.#isProven && exposed.length > 1 && !exposed.some(isRejoining))
       this.#fail('exposure', `${exposed.map(({ name }) => name).join(' and ')} run it, unproven`)

@@ -60,6 +60,10 @@ export interface Analysis extends Precedent {
    * start does not explain it, so the next attempt only has to rule out a coincidence.
    */
   readonly lastingSignal: string | null
+  /** The signal and route of the regression that this attempt has to confirm or rule out. */
+  readonly repeats: { readonly signal: string; readonly route: string | null } | null
+  /** The signals in which the old version was already worse than usual before the release began. */
+  readonly earlierFaults: readonly string[]
   /** How much longer a version that has its result is watched for a late regression. */
   readonly watchMs: number
   /** Windows with data: of this attempt or watch, and after a regression of `recent`. */

@@ -2,7 +2,7 @@
  * Follows a regression until it is attributed. It tells the table of blame how the old version
  * fares, and carries out the answer.
  */
-import type { AnalysisFacts } from '../../blame/analysis-rows.ts'
+import { analysisRows, type AnalysisFacts, type AnalysisRow } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
 import { blameFor, blameSignalOf, defaultContext, type AnalysisContext } from './finding.ts'
@@ -12,7 +12,7 @@ import { compareWithBaseline, isMeasurable } from './measuring.ts'
 export type Recovery = 'recovered' | 'affected' | null
 
 export const attemptsMax = 5
-/** An outage that lasts this many periods becomes the baseline. */
+/** The node waits this many periods for the old version to recover. */
 const outagePeriods = 4
 /** If the versions take turns instead, this many attempts last at least as long. */
 const attemptsPerOutage = 24
@@ -37,7 +37,12 @@ export function retryAtOnce(analysis: Analysis, decidedBy = byCommand): Analysis
   return { ...enter(analysis, 'retrying'), uncountedAttempts, decidedBy }
 }
 
-/** Call it after each window. Gives the new version its turn in an outage, if the table says so. */
+/** Whether the next attempt is compared with the old version as it is now. */
+export function hasNewBaseline({ decidedBy }: Analysis): boolean {
+  return analysisRows.some(({ name, action }) => name === decidedBy && action === 'new-baseline')
+}
+
+/** Call it after each window. Ends the wait in an outage, or gives the new version its turn. */
 export function followOutage(
   analysis: Analysis,
   settings: AnalysisSettings,
@@ -45,12 +50,13 @@ export function followOutage(
 ): Analysis {
   const { state, elapsedMs, attempt, verification } = analysis
   if (state !== 'outage' || elapsedMs < turnWindows * settings.windowMs) return analysis
+  if (elapsedMs >= outagePeriods * settings.periodMs) return endWait(analysis, settings, context)
   const oldVersion = verification?.isAmbiguous === true ? 'unclear' : 'fails'
   const seen = { of: 'old-version', oldVersion, symptom: 'present', isLastAttempt: false } as const
   const { name, action } = blameFor(blameSignalOf(analysis), seen, context)
   if (action !== 'retry') return analysis
   return attempt % attemptsPerOutage === 0
-    ? acceptOutage(analysis, settings)
+    ? endWait(analysis, settings, context)
     : retryAtOnce(analysis, name)
 }
 
@@ -79,15 +85,23 @@ export function attribute(
     if (recovery === 'affected') return applyBlame({ ...analysis, confirmations: 0 }, 'fails')
     return elapsedMs < settings.periodMs ? analysis : applyBlame(analysis, 'unclear', 'lasting')
   }
-  if (recovery === 'recovered') return applyBlame(analysis, 'fails', 'ended')
-  return elapsedMs < outagePeriods * settings.periodMs ? analysis : acceptOutage(analysis, settings)
+  return recovery === 'recovered' ? applyBlame(analysis, 'fails', 'ended') : analysis
 }
 
-/** The next attempt is compared with the old version as it is now. */
-function acceptOutage(analysis: Analysis, settings: AnalysisSettings): Analysis {
-  const { control } = analysis
-  const baseline = isMeasurable(control, settings) ? control : analysis.baseline
-  return applyBlame({ ...analysis, baseline, outputs: [] }, 'fails', 'lasting')
+/** The old version has not recovered in the time that it was given. */
+function endWait(before: Analysis, settings: AnalysisSettings, context: AnalysisContext): Analysis {
+  const { control, signal, earlierFaults } = before
+  const seen = {
+    of: 'lasting-outage',
+    isLastAttempt: countedAttempts(before) >= attemptsMax,
+    predatesRelease: signal !== null && earlierFaults.includes(signal)
+  } as const
+  const row = blameFor(blameSignalOf(before), seen, context)
+  // Output that never ends is no noise of a start, which the next attempt might repeat.
+  const outputs = before.outputs.map((check) => ({ ...check, noisyStart: null }))
+  if (row.action !== 'new-baseline') return carryOut({ ...before, outputs }, row)
+  const baseline = isMeasurable(control, settings) ? control : before.baseline
+  return carryOut({ ...before, baseline, outputs: [] }, row)
 }
 
 function confirm(analysis: Analysis): Analysis {
@@ -104,7 +118,10 @@ export function applyBlame(
 ): Analysis {
   const isLastAttempt = countedAttempts(before) >= attemptsMax
   const seen = { of: 'old-version', oldVersion, symptom, isLastAttempt } as const
-  const { name, action, fault } = blameFor(blameSignalOf(before), seen, defaultContext)
+  return carryOut(before, blameFor(blameSignalOf(before), seen, defaultContext))
+}
+
+function carryOut(before: Analysis, { name, action, fault }: AnalysisRow): Analysis {
   const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')
   if (action === 'roll-back') return enter(analysis, 'inconclusive')

@@ -24,15 +24,10 @@ import {
   attribute,
   attributeWithoutRollback,
   countedAttempts,
-  followOutage
+  followOutage,
+  hasNewBaseline
 } from './attribution.ts'
-import {
-  baselineOf,
-  recordSample,
-  samplesOf,
-  withoutLaterRoutes,
-  type History
-} from './baseline.ts'
+import { baselineOf, recordSample, samplesOf, withoutLaterRoutes } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
 import { beginDeclared, hasOpenPause, type Declaration } from './declared/checks.ts'
 import { noMovements, withMovements, type Movements } from './declared/movement.ts'
@@ -51,6 +46,12 @@ import {
   restartedWorkers,
   type ActivityCheck
 } from './idle-workers.ts'
+import {
+  comparedHistories,
+  earlierFaultsOf,
+  type Histories,
+  type KeptBaseline
+} from './kept-baseline.ts'
 import { compareWithBaseline, measure, watch } from './measuring.ts'
 import { attributeProcessFinding, checkProcesses } from './process-findings.ts'
 import { observeOldVersion, observeWithoutRollback } from './request-recovery.ts'
@@ -79,10 +80,9 @@ export interface Attempt extends Upgrade {
 }
 
 /** All that a node keeps for its analyses. */
-export interface Canary {
-  readonly history: History
-  readonly usage: History<Usage>
-  readonly activities: History<Activities>
+export interface Canary extends Histories {
+  /** Absent until a later release than the running one has begun. */
+  readonly kept?: KeptBaseline
   /** Absent until the app has offered a reading. */
   readonly movements?: Movements
   readonly attempt: Attempt | null
@@ -102,6 +102,8 @@ export interface Installation {
   readonly declaration?: Declaration | null
   /** If the upgrade is a rollback, the earlier releases that had its files. */
   readonly returnsTo?: readonly string[]
+  /** The rollout is complete or widened to all, so the old version counts as it is now. */
+  readonly isWidened?: boolean
   /** Asked when an attempt begins. */
   readonly precedent: (release: string) => Precedent
 }
@@ -138,33 +140,8 @@ export function followInstallation(canary: Canary, installation: Installation): 
   const { running, upgrade, verifies = false, declaration = null } = installation
   const last = attempt?.release === upgrade?.release ? attempt : null
   const isCompared = upgrade?.settings.policy !== 'off'
-  if (upgrade !== null && isNewAttempt(upgrade, last) && (isCompared || verifies || declaration)) {
-    const { settings, ...identity } = upgrade
-    const past = isCompared ? canary : emptyCanary
-    const earlier = (installation.returnsTo ?? []).flatMap((one) => samplesOf(past.history, one))
-    const baseline = withoutLaterRoutes(baselineOf(past.history, upgrade.previous), earlier)
-    const resources = beginResourceCheck(past.usage, upgrade.previous, settings)
-    const worked = samplesOf(past.activities, upgrade.previous)
-    const isUnmeasured = userOutcomes(baseline).good < minRequests
-    const retried = last?.analysis.state === 'retrying' ? last.analysis.declared : null
-    const old = {
-      blocks: samplesOf(canary.history, upgrade.previous),
-      movements: canary.movements ?? noMovements,
-      checks: attempt?.release === upgrade.previous ? attempt.analysis.declared : null
-    }
-    const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings, {
-      ...installation.precedent(upgrade.release),
-      verifies,
-      declared: declaration && beginDeclared(declaration, old, retried, settings),
-      resources,
-      oldWorkers: beginOldWorkerCheck(worked),
-      activity: beginActivityCheck(worked, settings),
-      outputs: resources
-        ? beginOutputChecks(samplesOf(canary.usage, upgrade.previous), isUnmeasured)
-        : []
-    })
-    return { ...identity, analysis: withCoverage(analysis, worked, settings) }
-  }
+  if (upgrade !== null && isNewAttempt(upgrade, last) && (isCompared || verifies || declaration))
+    return beginAttempt(canary, installation, upgrade)
   if (attempt === null || running === attempt.release) return attempt
   const { analysis } = attempt
   // A crash, a halt, an operator or the next release ended the attempt.
@@ -172,6 +149,46 @@ export function followInstallation(canary: Canary, installation: Installation): 
   if (analysis.state === 'regressed') return { ...attempt, analysis: afterRollback(analysis) }
   if (!isWatching(analysis)) return attempt
   return { ...attempt, analysis: { ...analysis, ...endedChecks, watchMs: 0 } }
+}
+
+function beginAttempt(
+  canary: Canary,
+  installation: Installation,
+  upgrade: NonNullable<Installation['upgrade']>
+): Attempt {
+  const { attempt } = canary
+  const { verifies = false, declaration = null, returnsTo = [] } = installation
+  const { settings, ...identity } = upgrade
+  const last = attempt?.release === upgrade.release ? attempt.analysis : null
+  const precedent = installation.precedent(upgrade.release)
+  const usesRecent = installation.isWidened === true || (last !== null && hasNewBaseline(last))
+  const measured = usesRecent ? canary : comparedHistories(canary, upgrade, precedent.isFirstNode)
+  const isCompared = settings.policy !== 'off'
+  const past = isCompared ? measured : emptyCanary
+  const earlier = isCompared ? returnsTo.flatMap((one) => samplesOf(canary.history, one)) : []
+  const baseline = withoutLaterRoutes(baselineOf(past.history, upgrade.previous), earlier)
+  const resources = beginResourceCheck(past.usage, upgrade.previous, settings)
+  const worked = samplesOf(past.activities, upgrade.previous)
+  const isUnmeasured = userOutcomes(baseline).good < minRequests
+  const retried = last?.state === 'retrying' ? last.declared : null
+  const old = {
+    blocks: samplesOf(measured.history, upgrade.previous),
+    movements: canary.movements ?? noMovements,
+    checks: attempt?.release === upgrade.previous ? attempt.analysis.declared : null
+  }
+  const analysis = beginAnalysis(last, baseline, settings, {
+    ...precedent,
+    verifies,
+    declared: declaration && beginDeclared(declaration, old, retried, settings),
+    earlierFaults: earlierFaultsOf(canary, upgrade),
+    resources,
+    oldWorkers: beginOldWorkerCheck(worked),
+    activity: beginActivityCheck(worked, settings),
+    outputs: resources
+      ? beginOutputChecks(samplesOf(past.usage, upgrade.previous), isUnmeasured)
+      : []
+  })
+  return { ...identity, analysis: withCoverage(analysis, worked, settings) }
 }
 
 /** Ids repeat after a lost journal, so an upgrade that follows a rollback is new whatever its id. */
@@ -377,7 +394,10 @@ export function beginAnalysis(
   settings: AnalysisSettings,
   start: Partial<
     Precedent &
-      Pick<Analysis, 'resources' | 'outputs' | 'activity' | 'oldWorkers' | 'declared'> & {
+      Pick<
+        Analysis,
+        'resources' | 'outputs' | 'activity' | 'oldWorkers' | 'declared' | 'earlierFaults'
+      > & {
         verifies: boolean
       }
   > = {}
@@ -398,6 +418,8 @@ export function beginAnalysis(
     elapsedMs: 0,
     warmedUpMs: null,
     lastingSignal: retried !== null && retried.confirmations > 0 ? retried.lastingSignal : null,
+    repeats: retried?.signal ? { signal: retried.signal, route: retried.route } : null,
+    earlierFaults: retried?.earlierFaults ?? start.earlierFaults ?? [],
     watchMs: 0,
     windows: 0,
     baseline: retried?.baseline ?? baseline,

@@ -134,6 +134,13 @@ function limitOf(check: OutputCheck, comparisonMs = check.durationMs): number {
   return errorLineLimit(check, comparisonMs, load)
 }
 
+/** Whether a block of the history exceeds the check's limit by this factor. */
+export function exceedsLimit(check: OutputCheck, usage: Usage, factor: number): boolean {
+  const block = add({ ...check, ...noCounts }, usage)
+  const durationMs = Math.max(block.durationMs, MINUTE)
+  return block.lines / durationMs > factor * limitOf(block, durationMs)
+}
+
 function rateOf({ lines, durationMs }: OutputCheck): number {
   return lines / durationMs
 }

@@ -18,7 +18,7 @@ import { verifySignal } from './verification.ts'
 /** What the caller knows besides its measurements. */
 export interface AnalysisContext extends Pick<
   AnalysisFacts,
-  'isHotfix' | 'isRollback' | 'hasReleaseCommand'
+  'isHotfix' | 'isRollback' | 'hasReleaseCommand' | 'isWidened'
 > {
   readonly canRollBack: boolean
   /** Whether the members have completed the release's rollout. */
@@ -36,6 +36,7 @@ export interface AnalysisContext extends Pick<
 export const defaultContext: AnalysisContext = {
   canRollBack: true,
   isCompleted: false,
+  isWidened: false,
   isOutageFix: false,
   widenAgeMs: Infinity,
   failsOnOldNodes: false,
@@ -83,6 +84,8 @@ export type Observation =
       AnalysisFacts,
       'oldVersion' | 'symptom' | 'isLastAttempt'
     >)
+  /** The old version has not recovered in the time that it was given. */
+  | ({ readonly of: 'lasting-outage' } & Pick<AnalysisFacts, 'isLastAttempt' | 'predatesRelease'>)
   /** With new variables, which are judged only once the finding has lasted. */
   | ({ readonly of: 'variables' } & Pick<AnalysisFacts, 'oldVersion'>)
 
@@ -98,16 +101,20 @@ export function blameFor(
 function analysisFacts(
   signal: BlameSignal,
   seen: Observation,
-  { canRollBack, isCompleted, accepted, isHotfix, isRollback, hasReleaseCommand }: AnalysisContext
+  context: AnalysisContext
 ): AnalysisFacts {
+  const { canRollBack, isCompleted, accepted, isHotfix, isRollback, hasReleaseCommand } = context
   const untested = canRollBack ? 'untested' : 'untestable'
+  const isShared = seen.of === 'old-nodes-too' || seen.of === 'lasting-outage'
+  const isLasting = seen.of === 'variables' || seen.of === 'lasting-outage'
   return {
     signal,
     change: seen.of === 'variables' ? 'variables' : 'release',
-    oldVersion:
-      'oldVersion' in seen ? seen.oldVersion : seen.of === 'old-nodes-too' ? 'fails' : untested,
-    symptom: 'symptom' in seen ? seen.symptom : seen.of === 'variables' ? 'lasting' : 'present',
-    isLastAttempt: seen.of === 'old-version' && seen.isLastAttempt,
+    oldVersion: 'oldVersion' in seen ? seen.oldVersion : isShared ? 'fails' : untested,
+    symptom: 'symptom' in seen ? seen.symptom : isLasting ? 'lasting' : 'present',
+    isLastAttempt: 'isLastAttempt' in seen && seen.isLastAttempt,
+    predatesRelease: seen.of === 'lasting-outage' && seen.predatesRelease,
+    isWidened: context.isWidened,
     isHotfix,
     isRollback,
     hasReleaseCommand,

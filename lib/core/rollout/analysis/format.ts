@@ -167,6 +167,16 @@ const question = json.struct({
   limitMs: json.nullable(json.number)
 })
 
+const regression = json.struct({ signal: json.string, route: json.nullable(json.string) })
+
+const keptBaseline = json.struct({
+  release: json.string,
+  previous: json.string,
+  history: history(sample),
+  usage: history(usage),
+  activities: history(map(activity))
+})
+
 /** Versions before 0.30.0 read and write only the first check of output. */
 interface StoredAnalysis extends Omit<Analysis, 'outputs'> {
   readonly firstOutput: OutputCheck | null
@@ -184,6 +194,8 @@ const storedAnalysis = json.object<StoredAnalysis>({
   elapsedMs: ['elapsedMs', json.number],
   warmedUpMs: ['warmedUpMs', json.withDefault(json.nullable(json.number), null)],
   lastingSignal: ['lastingSignal', json.withDefault(json.nullable(json.string), null)],
+  repeats: ['repeats', json.withDefault(json.nullable(regression), null)],
+  earlierFaults: ['earlierFaults', json.withDefault(json.array(json.string), [])],
   watchMs: ['watchMs', json.withDefault(json.number, 0)],
   windows: ['windows', json.count],
   baseline: ['baseline', sample],
@@ -256,6 +268,7 @@ export function canaryFormat(names: { attempt: string; id: string }): json.Forma
       history: ['history', history(sample)],
       usage: ['usage', json.withDefault(history(usage), [])],
       activities: ['activities', json.withDefault(history(map(activity)), [])],
+      kept: ['kept', json.optional(keptBaseline)],
       movements: ['movements', json.optional(map(movementFormat))],
       testers: [
         'testers',

@@ -248,9 +248,9 @@ function conclude(
   if (awaitsPeers(analysis) || awaitsReadings(analysis, settings)) return analysis
   if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const isLater = hasPassedElsewhere(analysis, settings)
-  const looksWorse = signals.some((signal) =>
-    exceedsLimit(signal, overall(signal, analysis), isLater)
-  )
+  const looksWorse =
+    signals.some((signal) => exceedsLimit(signal, overall(signal, analysis), isLater)) ||
+    sharesFailures(analysis, settings)
   // A share of the traffic may be too little for proof, which all of it then gives.
   if (looksWorse && analysis.method === 'split' && elapsedMs >= maxSplitMs(settings))
     return compareWithBaseline(analysis, settings)
@@ -272,7 +272,18 @@ function conclude(
     return isOver ? compareWithBaseline(analysis, settings) : analysis
   const mayGiveUp =
     settings.policy !== 'require' && (isOver || mayEndUnmeasured(analysis, settings))
-  return mayGiveUp ? accept(analysis, 'not-measured', settings) : analysis
+  // A regression is ruled out only by a measurement, however long the traffic takes to return.
+  const isOwed = signals.some(({ name }) => name === analysis.repeats?.signal)
+  return mayGiveUp && !isOwed ? accept(analysis, 'not-measured', settings) : analysis
+}
+
+/** Under a split, failures of both versions are no regression, but the release must not pass with them. */
+function sharesFailures(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { method, baseline, canary, earlierFaults } = analysis
+  if (method !== 'split') return false
+  return signalsFor(baseline, settings)
+    .filter(({ name, duringWarmUp }) => duringWarmUp === 'gross' && !earlierFaults.includes(name))
+    .some((signal) => exceedsLimit(signal, signal.observe(canary), true))
 }
 
 function isRepair({ baseline, canary }: Analysis): boolean {

@@ -47,6 +47,15 @@ export function hasUnexplainedFailure({ input: { node }, facts }: RolloutContext
   return node.unexplained !== undefined && equal(node.unexplained.release, facts.id)
 }
 
+/** Whether the release has measured worse here, and has neither passed again nor been blamed. */
+function hasOpenRegression({ input: { node }, facts }: RolloutContext): boolean {
+  const { release, state } = node.analysis ?? {}
+  if (release === undefined || !equal(release, facts.id)) return false
+  return (
+    state === 'regressed' || state === 'verifying' || state === 'outage' || state === 'retrying'
+  )
+}
+
 /**
  * Whether a canary must block the rollout until its failure is explained. The other nodes would
  * otherwise go on, because the canary has reported a success or its report is almost overdue.
@@ -56,7 +65,10 @@ export function blocksForFailure(
   run: Run,
   { seq, enrolMs }: OwnEnrolment
 ): boolean {
-  if (!hasUnexplainedFailure(context) || !isUnderWay(run) || run.failedTries > 0) return false
+  if (!isUnderWay(run) || run.failedTries > 0) return false
+  // A later block would leave no number for the report of a failure after it.
+  if (seq === reportSeq.success && hasOpenRegression(context)) return true
+  if (!hasUnexplainedFailure(context)) return false
   const marginMs = context.facts.rollout.policy.time.reportMs / 2
   return (
     seq >= reportSeq.success ||

@@ -17,6 +17,7 @@ import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.t
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
+import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
@@ -53,6 +54,7 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
   return {
     canRollBack: sources.canRollBack,
     isCompleted: sources.isCompleted === true,
+    isWidened: isWidened(sources.trustState, attempt.release, sources.isCompleted === true),
     isOutageFix: sources.isOutageFix === true,
     widenAgeMs: sources.nowMs - Math.max(...widens.map(({ head }) => head.issuedMs)),
     failsOnOldNodes: attempt.analysis.state === 'regressed' && failsOnOldNodes(attempt, sources),
@@ -61,6 +63,11 @@ export function analysisContext(attempt: Attempt, sources: Sources): AnalysisCon
     isRollback: known !== null && isRollbackRelease(sources.trustState, known),
     hasReleaseCommand: policy !== undefined && runsReleaseCommand(policy)
   }
+}
+
+/** Whether no measurement of this node can widen the release's rollout any further. */
+export function isWidened(trustState: TrustState, release: string, isCompleted: boolean): boolean {
+  return isCompleted || widenedToAllMs(trustState, fromZ32(release)) > 0
 }
 
 function controlsOf({ release }: Attempt, { trustState }: Sources): readonly Control[] {

@@ -18,7 +18,6 @@ import {
   retryAtOnce
 } from '../../../core/rollout/analysis/attribution.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
-import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem } from '../../../core/rollout/analysis/declared/text.ts'
 import {
   followInstallation,
@@ -34,9 +33,9 @@ import {
   blameSignalOf,
   defaultContext,
   lastingAction,
-  quotedErrors,
   type AnalysisContext
 } from '../../../core/rollout/analysis/finding.ts'
+import { hasKeptBaseline, keepBaseline } from '../../../core/rollout/analysis/kept-baseline.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import { maxSplitMs } from '../../../core/rollout/analysis/split.ts'
 import {
@@ -47,13 +46,11 @@ import { awaitedEvidence, recentRequestRate } from '../../../core/rollout/analys
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { NodePace } from '../../../core/records/node-pace.ts'
 import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
-import { verifySignal } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView, describeQuestion } from '../../../core/rollout/analysis/view.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
-import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
 import type { TrialOutcome } from '../../../core/variables/trial-analysis.ts'
 import type { Trial } from '../../../core/variables/trial.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
@@ -61,10 +58,17 @@ import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
-import { analysisContext } from './analysis-context.ts'
-import { analysisFacts, findRollback, rollbackFault, rollbackTargets } from './analysis-facts.ts'
+import { analysisContext, isWidened } from './analysis-context.ts'
+import {
+  analysisFacts,
+  findRollback,
+  milestoneOf,
+  rollbackFault,
+  rollbackTargets
+} from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
-import { saveLastRegression } from './last-regression.ts'
+import { findBegunRelease } from './begun-release.ts'
+import { recordFinding } from './finding-record.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
 import { VerifyRunner } from './verify-runner.ts'
@@ -225,6 +229,7 @@ export class AnalysisController {
     const { executor } = this.#deps
     if (!this.#isOpen || executor.state.op?.state === 'back') return
     await this.#updateBaseline()
+    await this.#keepBaseline()
     await this.#followInstallation()
     const left = this.releaseToRetry
     if (left !== null && isRejected(executor.state, left)) await this.#update(null)
@@ -336,6 +341,22 @@ export class AnalysisController {
     if (isNew && this.#sampler.workers !== undefined) this.#armTimer()
   }
 
+  async #keepBaseline(): Promise<void> {
+    const { executor, services, options } = this.#deps
+    const { authority, pool } = services
+    const { state, persisted } = executor
+    const previous = state.pointer?.release
+    const sources = { trustState: authority.trustState, pool, persisted, nodeKey: options.pair.key }
+    const begun = previous === undefined ? null : findBegunRelease(previous, sources)
+    if (previous === undefined || begun === null) return
+    const versions = { release: begun.release, previous }
+    if (hasKeptBaseline(this.#store.canary, versions)) return
+    // The news of another canary may be late, so only the node's own start includes the last window.
+    if (begun.isHere && !this.isJudging && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
+    this.#store.canary = keepBaseline(this.#store.canary, versions)
+    await this.#store.save()
+  }
+
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
   async #canRollBack(): Promise<boolean> {
     const { executor, services, ports } = this.#deps
@@ -386,6 +407,7 @@ export class AnalysisController {
 
   #installation(): Installation {
     const { executor, services } = this.#deps
+    const { trustState } = services.authority
     const { ownUpgrade, attempts } = executor.persisted
     const { pointer, op } = executor.state
     const release = pointer?.release ?? null
@@ -400,7 +422,8 @@ export class AnalysisController {
     return {
       running: release,
       verifies,
-      returnsTo: isUpgrade ? rollbackTargets(services.authority.trustState, release) : [],
+      isWidened: isUpgrade && isWidened(trustState, release, this.#deps.isCompleted(release)),
+      returnsTo: isUpgrade ? rollbackTargets(trustState, release) : [],
       upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
       precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
     }
@@ -454,7 +477,7 @@ export class AnalysisController {
   }
 
   async #update(next: Attempt | null): Promise<void> {
-    const { executor, events, onChange } = this.#deps
+    const { executor, events, onChange, ports, services } = this.#deps
     const before = this.#store.canary.attempt
     const hasChanged = milestoneOf(before) !== milestoneOf(next)
     const state = next?.analysis.state
@@ -479,47 +502,11 @@ export class AnalysisController {
     if (view === null) return
     const isServing = view.release === executor.state.pointer?.release
     const wasBlocking = isServing && before?.release === view.release && !!holdOf(before.analysis)
-    if (next !== null) await this.#recordFinding(next, view, wasBlocking)
+    const recorder = { ...ports, traffic: this.#traffic, home: services.deployer.home.path }
+    if (next !== null) await recordFinding(recorder, next, view, wasBlocking)
     const { release, attempt, text, decidedBy: row } = view
     events.publish('analysis', { release, state: view.state, attempt, text, ...(row && { row }) })
     onChange()
-  }
-
-  /**
-   * Runs before the rollback, which discards the output. A retry that passes removes the record,
-   * and so does the end of a block.
-   */
-  async #recordFinding(
-    { release, analysis }: Attempt,
-    view: AnalysisView,
-    wasBlocking: boolean
-  ): Promise<void> {
-    const { ports, services } = this.#deps
-    // The host records a failure of the `verify` command, with that command's output.
-    if (analysis.signal === verifySignal) return
-    const message = analysis.state === 'regressed' ? (view.finding ?? view.text) : holdOf(analysis)
-    const isRetracted = wasBlocking || (analysis.state === 'passed' && analysis.attempt > 1)
-    if (message === null && !isRetracted) return
-    const failure =
-      message === null
-        ? null
-        : {
-            release: fromZ32(release),
-            atMs: Math.floor(ports.clock.wallMs()),
-            source: 'traffic',
-            message,
-            probe: null,
-            fault: null,
-            routes: failingRoutes(analysis),
-            output: (await this.#traffic.lastOutput?.(release, quotedErrors(analysis))) ?? ''
-          }
-    const code = await saveLastRegression(
-      ports.disk,
-      services.deployer.home.path,
-      'traffic',
-      failure
-    )
-    if (code !== null) ports.log('analysis-not-saved', { code })
   }
 
   #readingFault(): Pick<NodeFaults, 'finding'> {
@@ -574,24 +561,6 @@ export class AnalysisController {
   #verifies(policy: Policy): boolean {
     return this.#verifier.isAvailable && hasVerify(policy)
   }
-}
-
-/** Differs whenever a change must be saved, logged and acted on. */
-function milestoneOf(attempt: Attempt | null): string {
-  if (attempt === null) return ''
-  const { state, verification } = attempt.analysis
-  return [
-    attempt.release,
-    attempt.id,
-    state,
-    verification?.result,
-    attempt.analysis.declared?.peers?.state,
-    delaysHotfix(attempt.analysis),
-    declaredProblem(attempt.analysis)?.state,
-    attempt.analysis.declared?.standstill,
-    holdOf(attempt.analysis) !== null,
-    attempt.analysis.question !== null
-  ].join()
 }
 
 /** During a rollback, the pointer names the previous release while the failing one still serves. */

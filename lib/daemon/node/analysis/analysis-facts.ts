@@ -3,7 +3,7 @@ import { planRules } from '../../../core/evidence/modes.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
 import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
-import { standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
+import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
@@ -65,6 +65,24 @@ export function rollbackFault(
   const text = findingOf(attempt)
   if (text === null || findRollback(trustState, running) === null) return {}
   return { finding: { state: 'regressed', text } }
+}
+
+/** Differs whenever a change must be saved, logged and acted on. */
+export function milestoneOf(attempt: Attempt | null): string {
+  if (attempt === null) return ''
+  const { state, verification } = attempt.analysis
+  return [
+    attempt.release,
+    attempt.id,
+    state,
+    verification?.result,
+    attempt.analysis.declared?.peers?.state,
+    delaysHotfix(attempt.analysis),
+    declaredProblem(attempt.analysis)?.state,
+    attempt.analysis.declared?.standstill,
+    holdOf(attempt.analysis) !== null,
+    attempt.analysis.question !== null
+  ].join()
 }
 
 function findingOf({ release, analysis }: Attempt): string | null {

@@ -56,6 +56,14 @@ function stateAfter(...args: Parameters<typeof after>): string {
   return hold ? 'blocked' : state
 }
 
+/** The result of the second attempt, if both versions have failed requests for an hour. */
+function afterLastingChange(isEarlier: boolean, context: Partial<AnalysisContext> = {}): string {
+  const node = Object.assign(new AnalysedNode({ isPaced: true }), { context })
+  node.serve(site(0), 20 * MINUTE, false).serve(site(isEarlier ? 30 : 0), MINUTE, false)
+  node.begin().upgrade().serve(site(30)).rollBack().serve(site(30)).serve(site(30))
+  return node.analysis.state === 'retrying' ? node.upgrade().serve(site(30)).analysis.state : ''
+}
+
 const outage = [failing, failing, busy]
 const noRollback = { canRollBack: false }
 const neverPassed = {
@@ -102,6 +110,8 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   ],
   'finding-in-rollback': ['blocked', () => stateAfter([busy, failing], { isRollback: true })],
   'both-measure-worse': ['outage', () => stateAfter([busy, failing, failing])],
+  'change-before-release': ['passed', () => afterLastingChange(true)],
+  'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],
   'verify-never-passed': ['failed', () => runVerifyHistory(neverPassed).analysis.state],
   'never-attributed': [
     'inconclusive',

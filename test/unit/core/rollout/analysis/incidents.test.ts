@@ -77,9 +77,12 @@ test('a bad release with a release command fails after the outage', (t) => {
   t.is(node.analysis.state, 'failed')
 })
 
-test('the versions stop taking turns if the outage becomes the normal state', (t) => {
+test('an outage becomes the normal state only once the rollout is widened', (t) => {
   const node = upgraded(true)
   const worse: Behaviour = { routes: { 'GET /cart': route(70, 40, { failures: 30 }) } }
+  play(node, { old: worse, new: worse }, 4 * HOUR)
+  t.not(node.analysis.state, 'passed')
+  node.context = { ...node.context, isWidened: true }
   play(node, { old: worse, new: worse }, 4 * HOUR)
   t.is(node.analysis.state, 'passed')
 })

@@ -143,22 +143,6 @@ test('outages never blame the release, and retries end', (t) => {
   }
 })
 
-test('a lasting change on both versions becomes the baseline', (t) => {
-  const node = start()
-  const worse = http(100, 10)
-  t.alike(
-    [
-      node.serve(worse),
-      node.rollBack(),
-      node.serveOld(worse),
-      node.serveOld(worse),
-      node.retry(),
-      node.serve(worse)
-    ],
-    ['regressed', 'verifying', 'outage', 'retrying', 'measuring', 'passed']
-  )
-})
-
 test('without a rollback, only a lasting regression fails', (t) => {
   const node = start()
   const states = [failing, normal, failing, failing].map((sample) => node.serve(sample))
@@ -179,7 +163,10 @@ test('a split needs no baseline, ignores outages, and falls back without a contr
   t.is(start(emptySample, plan).serve(http(100, 1, 200), normal), 'regressed')
   const node = start(undefined, plan)
   node.serve(normal, normal, 30)
-  t.is(node.serve(http(100, 50, 900), http(100, 50, 900)), 'passed')
+  t.is(node.serve(http(100, 1, 900), http(100, 1, 900)), 'passed')
+  const inOutage = start(undefined, plan)
+  t.is(inOutage.serve(failing, failing, 100), 'measuring', 'shared failures are no pass')
+  t.is(inOutage.serve(normal, normal), 'passed')
   t.is(start(undefined, plan).serve(failing), 'regressed')
 })
 
