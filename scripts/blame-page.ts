@@ -53,6 +53,7 @@ export function blamePage(describe: Describe): Row {
           'runs the previous version under the same check, usually by rolling back'
         ],
         ['retry', 'gives the new version another attempt'],
+        ['new-baseline', 'does so too, and compares it with the previous version as that is now'],
         [
           'ask',
           'blocks the rollout and switches no version, until the symptom ends or the signers answer'

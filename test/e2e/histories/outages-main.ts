@@ -27,8 +27,11 @@ const hashOf = values.hashes ? hashDecisions() : null
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
   if (!values.events) return await playOutage(drawOutageHistory(seed, quality))
-  const { violation, hash } = playRandomEvents(seed)
-  return { violation: violation && `seed ${seed}: ${violation}`, trace: [hash] }
+  try {
+    return { violation: null, trace: [playRandomEvents(seed)] }
+  } catch (error) {
+    return { violation: `seed ${seed}: ${String(error)}`, trace: [] }
+  }
 }
 
 let wrong = 0

@@ -2,7 +2,7 @@
  * The rules for an incident. They are judged from what the nodes run, and use none of the rollout code.
  *
  * - `command`: a command ends each wait that a node has chosen, within 30 seconds. A rollback
- *   without stages then reaches every node.
+ *   without stages begins within 40 seconds, and on every node within 70.
  * - `rollback`: no measurement undoes a rollback, and a route or a speed is no finding against it.
  * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more. A
  *   canary that was replaced during an absence may boot with the release, but then leaves it.
@@ -46,6 +46,8 @@ const recoveryMs = 3 * MINUTE
 const handoverMs = 15 * SECOND
 /** A resumed plan begins anew, so its next canary first confirms its turn with its peers. */
 const resumeMs = 30 * SECOND
+/** A rollback is a release, which its first node downloads and confirms with its peers. */
+const firstTurnMs = 40 * SECOND
 /** The members of a rollback take their turns in up to three groups, and then the followers. */
 const turnsMs = 30 * SECOND
 /** A report reaches every node within this time. */
@@ -143,12 +145,12 @@ export class IncidentChecker {
     if (action === 'resume' && changes.rollout !== 'staged')
       expect('no node tries it', commandMs + resumeMs, () => nodes.some((one) => hasBegun(one)))
     if (action === 'rollback' && rollback !== undefined)
-      expect('no node begins', commandMs, () => nodes.some((one) => hasBegun(one, rollback.name)))
+      expect('no node begins', firstTurnMs, () => nodes.some((one) => hasBegun(one, rollback.name)))
     // The nodes wait for each other if the old files do not run.
     for (const one of action === 'rollback' && rollback?.isImmediate === true ? nodes : [])
       expect(
         `${one.name} does not begin`,
-        commandMs + turnsMs,
+        firstTurnMs + turnsMs,
         () => this.#cannotRunOld || hasBegun(one, rollback!.name)
       )
     for (const one of action === 'abort' ? nodes : [])

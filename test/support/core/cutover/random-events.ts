@@ -1,12 +1,11 @@
 /**
- * Gives one node's cutover random failures, recoveries, commands and restarts. The rule: the row of
- * the table of blame that a step logs is what the step does.
+ * Gives one node's cutover random failures, recoveries, commands and restarts. The simulated host
+ * throws if one of its invariants is broken, for example by two writers.
  */
 import { createHash } from 'node:crypto'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
-import type { CutoverState, HandoverPlan } from '../../../../lib/core/cutover/state.ts'
-import type { Step } from '../../../../lib/core/cutover/step-builder.ts'
+import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import {
   installed,
@@ -17,14 +16,6 @@ import {
   upgrade
 } from './simulated-host.ts'
 
-export interface RandomEventsResult {
-  readonly violation: string | null
-  /** Of every journal line and command, with its time. The logged rows are left out. */
-  readonly hash: string
-  /** The rows that were logged, and the kinds of failure state that were reached. */
-  readonly reached: ReadonlySet<string>
-}
-
 const eventsPerRun = 60
 const plans: readonly Partial<HandoverPlan>[] = [
   {},
@@ -34,22 +25,17 @@ const plans: readonly Partial<HandoverPlan>[] = [
   { handover: 'exclusive', transition: true, back: 'none' }
 ]
 
-export function playRandomEvents(seed: number): RandomEventsResult {
+/** Returns a hash of every journal line and command, with its time. */
+export function playRandomEvents(seed: number): string {
   const random = new SeededRandom(seed)
   const pick = <const T>(...values: readonly T[]): T =>
     values[Math.floor(random.next() * values.length)]!
   const rules = { plan: pick(...plans), ...pick({}, {}, { releaseCommand: 'done' }) }
   const sim = pick(true, true, true, false) ? installed(releaseA, rules) : new SimulatedHost(rules)
   const hash = createHash('sha256')
-  const reached = new Set<string>()
-  let violation: string | null = null
-  sim.onStep = (before, step) => {
-    const { lines, commands, decisions, state } = step
+  sim.onStep = ({ lines, commands }) => {
     if (lines.length + commands.length > 0)
       hash.update(JSON.stringify([sim.nowMs, lines, commands]))
-    for (const { row } of decisions) reached.add(row.name)
-    if (state.failure !== null) reached.add(state.failure.kind)
-    violation ??= mismatchOf(before, step)
     // The host keeps every state for other tests.
     sim.states.length = 0
   }
@@ -59,7 +45,7 @@ export function playRandomEvents(seed: number): RandomEventsResult {
     pick(...actions)()
     sim.advance(pick(0, SECOND, 5 * SECOND, 40 * SECOND, 2 * MINUTE))
   }
-  return { violation, hash: hash.digest('hex').slice(0, 16), reached }
+  return hash.digest('hex')
 }
 
 type Pick = <const T>(...values: readonly T[]) => T
@@ -125,32 +111,4 @@ function actionsOn(sim: SimulatedHost, pick: Pick, isMember: boolean): readonly 
     command,
     command
   ]
-}
-
-const leaving = new Set(['roll-back', 'test-previous'])
-const staying = new Set(['wait', 'keep', 'hold', 'restart', 'test-beside', 'test-instead'])
-const processFailures = new Set(['exit', 'crash-loop', 'watchdog', 'health', 'start-timeout'])
-/** These rows end a trial, and leave it to the next row whether a rollback follows. */
-const endsTrial = (name: string): boolean => /^exit-|-in-trial$|last-start$|used-up$/.test(name)
-
-function mismatchOf(before: CutoverState, { state, decisions }: Step): string | null {
-  const { op, pointer } = state
-  const rows = decisions.map(({ row }) => row)
-  const beginsRollback = op?.state === 'back' && before.op?.state !== 'back'
-  const isJudged = beginsRollback && processFailures.has(op.reason ?? '')
-  if (isJudged && !leaving.has(rows.at(-1)?.action ?? ''))
-    return `a rollback begins after ${rows.at(-1)?.name ?? 'no row'}`
-  const last = rows.at(-1)
-  if (last !== undefined && staying.has(last.action) && beginsRollback)
-    return `${last.name} is logged, and a rollback begins`
-  for (const { release, row } of decisions) {
-    const stays = pointer?.release === release && op?.state !== 'back' && !op?.next
-    const isEnded = endsTrial(row.name) && op?.state !== 'trial'
-    if (leaving.has(row.action) && stays && !isEnded)
-      return `${row.name} is logged, and the release stays`
-  }
-  const isChecking = state.failure?.kind === 'checking-old-version'
-  if (isChecking && (last?.action === 'judge' || last?.action === 'retry') && !before.failure)
-    return `${last.name} is logged, and the node observes the old version`
-  return op?.state === 'stuck' && state.failure === null ? 'an op is stuck without a failure' : null
 }

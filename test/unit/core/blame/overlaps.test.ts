@@ -52,28 +52,34 @@ const permitted: Readonly<Record<string, string>> = {
   'worker-connection-error': 'brief-worker-crashes still-serving',
   'brief-worker-crashes': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
-  accepted: `lost-with-rollback migration-or-outage finding-in-rollback
+  accepted: `change-before-release change-after-widening
+    lost-with-rollback migration-or-outage finding-in-rollback
     variables-regressed variables-stopped-jobs
     regression-returned second-attempt empty-queue both-measure-worse verify-never-passed
     never-attributed attempt-after-outage symptom-ended follower-readings old-worker-running
     resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'lost-with-rollback': `variables-regressed migration-or-outage finding-in-rollback
+  'lost-with-rollback': `change-before-release change-after-widening
+    variables-regressed migration-or-outage finding-in-rollback
     variables-stopped-jobs regression-returned second-attempt empty-queue
     both-measure-worse never-attributed attempt-after-outage symptom-ended old-worker-running
     guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'variables-regressed': `finding-in-rollback second-attempt verify-never-passed never-attributed
+  'variables-regressed': `change-before-release change-after-widening
+    finding-in-rollback second-attempt verify-never-passed never-attributed
     attempt-after-outage old-worker-running guess-in-hotfix output-without-rollback
     lasting-without-rollback regression`,
   'variables-stopped-jobs': `regression-returned second-attempt symptom-ended old-worker-running
     guess-in-hotfix guess`,
   'regression-returned': 'second-attempt old-worker-running resource-use guess-in-hotfix',
   'second-attempt': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'empty-queue': `migration-or-outage both-measure-worse never-attributed attempt-after-outage symptom-ended
+  'empty-queue': `change-before-release change-after-widening
+    migration-or-outage both-measure-worse never-attributed attempt-after-outage symptom-ended
     old-worker-running guess-in-hotfix guess`,
   'migration-or-outage': `both-measure-worse never-attributed attempt-after-outage
     old-worker-running resource-use guess-in-hotfix guess`,
   'both-measure-worse': `verify-never-passed never-attributed attempt-after-outage
     old-worker-running resource-use guess-in-hotfix guess`,
+  'change-before-release': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
+  'change-after-widening': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
   'verify-never-passed': 'never-attributed attempt-after-outage symptom-ended',
   'never-attributed': `attempt-after-outage symptom-ended old-worker-running resource-use
     guess-in-hotfix guess`,

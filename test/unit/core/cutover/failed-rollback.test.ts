@@ -186,3 +186,12 @@ test('a daemon that dies while the old version is tried leaves the answering rel
     t.alike([sim.serving, stops], [releaseB, []], `kill point ${point}`)
   }
 })
+
+test('a new daemon starts no second copy of a release that has exited in the other slot', (t) => {
+  const sim = upgraded(exclusive, {})
+  sim.procs.b = sim.procs[sim.state.live]
+  sim.procs.a = { ...sim.procs.b!, role: 'down' }
+  sim.routed = 'b'
+  sim.restart(true)
+  t.alike([sim.serving, sim.commands('start')], [releaseB, []])
+})
