@@ -1,23 +1,47 @@
 /** The checks of `ota.json` that cannot run on a node, and so judge no release there. */
 import type { BrokenCheck } from '../records/node-faults.ts'
+import type { NodeFacts } from './facts.ts'
 import { showFailure, type Subject } from './remedies.ts'
 import type { Problem } from './types.ts'
 
-export function describeBrokenCheck({ kind, names, cause }: BrokenCheck): string {
+/** Behind NAT, a node often cannot reach its own public address either, so that proves no mistake. */
+export const failedPeerTestText =
+  'no member passes verify.peer.run against the node, probably because of NAT or a firewall, unless the command itself is at fault'
+
+function isFailedPeerTest({ kind, names }: BrokenCheck): boolean {
+  return kind === 'verify.peer' && names.includes('run')
+}
+
+export function isTestedByPeers({ checks = [] }: Pick<NodeFacts, 'checks'>): boolean {
+  return checks.some((one) => one.checks.includes('peers'))
+}
+
+export function describeBrokenCheck(check: BrokenCheck): string {
+  const { kind, names, cause } = check
+  if (isFailedPeerTest(check)) return failedPeerTestText
   if (kind !== 'metric') return `${[kind, ...names].join('.')} ${cause}`
   return `${names.length === 1 ? 'metric' : 'metrics'} ${names.join(', ')} cannot be read: ${cause}`
 }
 
 export function checkProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
   const { release, faults: { brokenChecks = [], app } = {} } = subject.node
+  const mistakes = brokenChecks.filter((check) => !isFailedPeerTest(check))
+  // A test that passes against other nodes is sound.
+  const isInDoubt =
+    brokenChecks.some(isFailedPeerTest) && !subject.channel.nodes.some(isTestedByPeers)
   // An app that is down explains its checks, and is listed itself.
-  if (brokenChecks.length === 0 || app !== undefined) return null
+  if ((mistakes.length === 0 && !isInDoubt) || app !== undefined) return null
+  const texts = [
+    mistakes.length > 0 &&
+      `a check in ota.json judges no release: ${mistakes.map(describeBrokenCheck).join('; ')}`,
+    isInDoubt && failedPeerTestText
+  ]
   const tryIt = { purpose: "to try the release's checks", command: 'ota-publish try DIR' }
   return {
     kind: 'check',
     severity: 'warning',
     release,
-    text: `a check in ota.json judges no release: ${brokenChecks.map(describeBrokenCheck).join('; ')}`,
+    text: texts.filter((text) => text !== false).join('; '),
     figure: null,
     remedies: [showFailure(subject), ...(subject.isLocal ? [] : [tryIt])]
   }

@@ -8,6 +8,7 @@ import { admittedReleases } from '../trust/state/release-order.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { isRollbackRelease } from '../rollout/plan/rollback-release.ts'
+import type { ProcessChecks } from '../records/process-checks.ts'
 import type { NodeGroup } from '../records/node-group.ts'
 
 /** How long a node may take to start its app or to catch up, before that is a problem. */
@@ -33,6 +34,7 @@ export interface NodeFacts {
   /** Absent if the node has none, or is too old to report them. */
   readonly faults?: NodeFaults
   readonly group?: NodeGroup
+  readonly checks?: readonly ProcessChecks[]
   readonly withholdsFailures?: true
 }
 

@@ -49,6 +49,11 @@ export type NodeFaults = {
   }
   readonly parts?: readonly PartFault[]
   readonly brokenChecks?: readonly BrokenCheck[]
+  /** Members have not tested the running release on this node. That is normal, and no problem. */
+  readonly peerTest?: {
+    /** `unreachable` if they cannot connect to its app, and else `untested`. */
+    readonly state: string
+  }
   /** The system clock is wrong by this much. Not sent: a reader compares it with its own clock. */
   readonly clock?: { readonly aheadMs: number }
   /** The node has no healthy app. */
@@ -133,6 +138,9 @@ export type NodeFaults = {
     readonly finding: string
   }
 }
+
+export const unreachableText =
+  'other members cannot reach the app, probably because of NAT or a firewall'
 
 /** Begins the recorded failure of an app that has missed its start timeout. */
 export const startTimeoutPrefix = 'not healthy within'

@@ -211,6 +211,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   outage: [189, struct({ release: clipped(52), error: clipped(64) })],
   parts: [148, parts],
   brokenChecks: [197, firstOf(brokenChecksMax, brokenCheck)],
+  peerTest: [213, struct({ state: clipped(16) })],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
 }
@@ -309,7 +310,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.responsibility !== undefined)
     flags.push({ tag: responsibilityTag, bytes: encodeWhole(u8, value.responsibility, 'status') })
   // The causes of an outage and of broken checks are only shown, so they must not displace a field that other nodes act on.
-  const { outage, brokenChecks, ...faults }: NodeFaults = value.faults ?? {}
+  const { outage, brokenChecks, peerTest, ...faults }: NodeFaults = value.faults ?? {}
   flags.push(...faultNames.flatMap((name) => encodeFault(name, (faults as NodeFaults)[name])))
   if (value.group !== undefined)
     flags.push({ tag: groupTag, bytes: encodeWhole(nodeGroup, value.group, 'status') })
@@ -323,6 +324,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   const optional = [
     encodeFault('outage', outage),
     brokenCheckFields(brokenChecks),
+    encodeFault('peerTest', peerTest),
     [...runningFields(value)],
     checksFields(value)
   ]

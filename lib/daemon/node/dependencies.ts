@@ -81,7 +81,10 @@ export interface NodeDeps {
   readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly describeDiskShortfall?: (release: string) => Promise<string>
-  readonly processFaults?: () => Pick<NodeFaults, 'processes' | 'command' | 'brokenChecks'>
+  readonly processFaults?: () => Pick<
+    NodeFaults,
+    'processes' | 'command' | 'brokenChecks' | 'peerTest'
+  >
   /** The failed connection that the app has recently printed, or null. */
   readonly findServiceError?: () => Promise<Omit<
     NonNullable<NodeFaults['outage']>,

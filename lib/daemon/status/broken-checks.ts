@@ -14,7 +14,7 @@ export function checksFault(
   { traffic, folders }: Sources,
   trustState: TrustState,
   running: string | null
-): Pick<NodeFaults, 'brokenChecks'> {
+): Pick<NodeFaults, 'brokenChecks' | 'peerTest'> {
   if (running === null) return {}
   const lasting = traffic.faults.of(running).filter(({ isLasting }) => isLasting)
   const policy = lasting.length > 0 && findHeldRelease(trustState, fromZ32(running))?.body.policy
@@ -25,12 +25,15 @@ export function checksFault(
     names: faults.filter((fault) => fault.cause === cause).map(({ name }) => name),
     cause
   }))
-  const { broken } = folders.peerCommands.record
+  const { broken, unreached } = folders.peerCommands.record
   const peers = broken
     ? [{ kind: 'verify.peer', names: [broken.command], cause: broken.cause }]
     : []
   const brokenChecks = [...peers, ...readings]
-  return brokenChecks.length === 0 ? {} : { brokenChecks }
+  return {
+    ...(brokenChecks.length > 0 && { brokenChecks }),
+    ...(unreached && !broken && { peerTest: { state: 'unreachable' } })
+  }
 }
 
 /** The last failure of each reading and of each command of `verify.peer`, with its output. */

@@ -205,8 +205,14 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
           .map((ref) => fromHex(ref.slice(0, 16)))
       }
     }),
-    ...(Object.keys(status.faults ?? {}).length > 0 && { faults: status.faults })
+    ...faultsField(status)
   }
+}
+
+function faultsField({ faults, analysis, running }: StatusView): Pick<StatusReport, 'faults'> {
+  const isUntested = analysis?.peerTest === 'untested' && analysis.release === running?.release
+  const all = { ...(isUntested && { peerTest: { state: 'untested' } }), ...faults }
+  return Object.keys(all).length === 0 ? {} : { faults: all }
 }
 
 /** The arguments may be the cause. Their values can be secrets, so they stay on the node. */

@@ -1,6 +1,7 @@
 /** Decides what an observer can truthfully say about a rollout. */
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
+import { isTestedByPeers } from '../../core/problems/check-problem.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -390,9 +391,11 @@ function describeCaveats({ nodes, release, view }: ObservedRollout): string {
     const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
     return `; on ${first.name}${more}, ${text}`
   }
-  return (
-    describe(analysisCodes.hold) + describe(analysisCodes.unmeasured) + describe(analysisCodes.gaps)
-  )
+  const upgraded = nodes.filter((node) => node.release === release)
+  const isUntested =
+    upgraded.some(({ faults }) => faults?.peerTest !== undefined) && !upgraded.some(isTestedByPeers)
+  const codes = [analysisCodes.hold, analysisCodes.unmeasured, analysisCodes.gaps]
+  return (isUntested ? '; no peer has tested it' : '') + codes.map(describe).join('')
 }
 
 function describeFailures(rollout: ObservedRollout): string | null {

@@ -3,12 +3,13 @@ import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
-import { describeBrokenCheck } from '../../core/problems/check-problem.ts'
+import { describeBrokenCheck, isTestedByPeers } from '../../core/problems/check-problem.ts'
 import {
   hasVerify,
   withWorkChecks,
   workChecksOf
 } from '../../core/records/authority/pace-extension.ts'
+import { unreachableText } from '../../core/records/node-faults.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
@@ -105,21 +106,20 @@ function unlessBroken(
     ({ member, state, release }) =>
       (member || subject.isOpen) && release !== null && state !== 'offline' && state !== 'unknown'
   )
-  const faults = nodes.flatMap(({ faults: { brokenChecks = [], app } = {} }) => {
+  const faults = nodes.flatMap(({ faults: { brokenChecks = [], app, peerTest: own } = {} }) => {
     const found = brokenChecks.find(
       (one) => one.kind === kind && (kind !== 'metric' || one.names.includes(name))
     )
-    return (app === undefined && found) || []
+    if (app !== undefined) return []
+    if (found) return describeBrokenCheck(kind === 'metric' ? { ...found, names: [name] } : found)
+    return kind === 'verify.peer' && own?.state === 'unreachable' ? unreachableText : []
   })
-  const [first] = faults
-  if (first === undefined) return { ...none, active: [label] }
+  const [cause] = faults
+  if (cause === undefined) return { ...none, active: [label] }
   // Only the nodes that had testers to ask know whether the peer test works.
   const working =
-    kind === 'metric'
-      ? nodes.length - faults.length
-      : nodes.filter(({ checks }) => checks?.some((one) => one.checks.includes('peers'))).length
+    kind === 'metric' ? nodes.length - faults.length : nodes.filter(isTestedByPeers).length
   const isCounted = working > faults.length
-  const cause = describeBrokenCheck(kind === 'metric' ? { ...first, names: [name] } : first)
   const gap = `${isCounted ? '' : `${notCounted}${label}: `}on ${faults.length} of ${pluralize(nodes.length, 'node')}, ${cause}`
   return { active: isCounted ? [label] : [], gaps: [gap] }
 }

@@ -4,6 +4,7 @@
  */
 import { equal, toHex } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
+import { sleep } from '../../../lib/core/base/sleep.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { openMember } from '../../../lib/core/evidence/membership/pool-member.ts'
 import type { PeerAnswer, PeerRequest } from '../../../lib/core/records/frames/peer-test.ts'
@@ -33,7 +34,7 @@ import type { KeyPair } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { PeerChecks } from '../../../lib/daemon/node/peers/peer-checks.ts'
 import type { PeerPort } from '../../../lib/daemon/node/peers/peer-port.ts'
-import type { BrokenPeerTest } from '../../../lib/host/deploy/health/peer-test-record.ts'
+import type { BrokenPeerTest, Unreached } from '../../../lib/host/deploy/health/peer-test-record.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../clocks.ts'
 import { pairOf } from '../net/test-network.ts'
@@ -83,6 +84,8 @@ export interface World {
   /** `ms` is the time since the rollout began. Null: the app does not offer the reading. */
   readonly reading?: (node: Member, ms: number) => number | null
   readonly passes?: (tester: Member, canary: Member, ms: number) => boolean
+  /** How long a test takes to fail. */
+  readonly failsAfterMs?: number
   /** Why the old or the new version gives no reading. */
   readonly unread?: (isNew: boolean) => readonly UnreadMetric[]
   readonly hasAddress?: (node: Member) => boolean
@@ -105,7 +108,10 @@ export class Member {
   readonly record = {
     broken: null as BrokenPeerTest | null,
     setBroken: async (broken: BrokenPeerTest | null): Promise<void> =>
-      void (this.record.broken = broken)
+      void (this.record.broken = broken),
+    unreached: null as Unreached | null,
+    setUnreached: async (unreached: Unreached | null): Promise<void> =>
+      void (this.record.unreached = unreached)
   }
   isNew = false
   /** The time since its app started. */
@@ -165,7 +171,7 @@ export class Member {
 
   #port(): PeerPort {
     const fleet = this.#fleet
-    const { keys, newKeys = keys, passes, hasAddress, declines } = fleet.world
+    const { keys, newKeys = keys, passes, hasAddress, declines, failsAfterMs = 0 } = fleet.world
     const exchange: PeerPort['exchange'] = {
       serveAs: (_, handle) => void (this.handle = handle),
       request: (request, receive) => fleet.send(request, receive),
@@ -178,10 +184,12 @@ export class Member {
         address: `peer.test:${this.index}`,
         failure: hasAddress?.(this) === false ? 'exited with code 1' : null
       }),
-      test: async (_, address) => {
+      test: async (_, address, signal) => {
         this.testsRun++
         const canary = fleet.members[Number(address.split(':')[1])]!
-        return { failure: passes?.(this, canary, fleet.ms) === false ? 'exited with code 1' : null }
+        if (passes?.(this, canary, fleet.ms) !== false) return { failure: null }
+        if (failsAfterMs > 0) await sleep(fleet.shared.clock, failsAfterMs, signal)
+        return signal.aborted ? null : { failure: 'exited with code 1' }
       }
     }
     return {

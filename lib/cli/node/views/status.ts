@@ -17,7 +17,11 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
-import { probeFault, startTimeoutPrefix } from '../../../core/records/node-faults.ts'
+import {
+  probeFault,
+  startTimeoutPrefix,
+  unreachableText
+} from '../../../core/records/node-faults.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
@@ -68,11 +72,11 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   rows.push(...rolloutRows(view))
   rows.push(...namedRows('analysis', view.analysis?.text.split('; ').map(escapeText) ?? []))
   rows.push(...namedRows('judged by', checkTexts(view)))
+  if (view.faults?.peerTest?.state === 'unreachable')
+    rows.push(['peer tests', `${unreachableText}; that is normal, and the node upgrades untested`])
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
-  const level = levelText(view)
-  if (level !== null) rows.push(['level', level])
-  if (view.awaitsApproval) rows.push(['approval', approvalText(view.awaitsApproval)])
+  rows.push(...levelRows(view))
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
   if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
   const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
@@ -102,6 +106,14 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code, view)}`])
   return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
+}
+
+function levelRows(view: StatusView): Row[] {
+  const level = levelText(view)
+  return [
+    ...namedRows('level', level === null ? [] : [level]),
+    ...namedRows('approval', view.awaitsApproval ? [approvalText(view.awaitsApproval)] : [])
+  ]
 }
 
 /** Null while every release is installed automatically. */

@@ -40,6 +40,8 @@ const answersMax = 4 * answersWanted
 const floodedMembersMax = 128
 /** Members that cannot reach this node are replaced by others, in up to so many rounds. */
 const selectionRounds = 3
+/** Tests that fail after longer than this have timed out. */
+const slowFailureMs = 15 * SECOND
 
 interface PeerAskerDeps extends Pick<NodePorts, 'clock' | 'log'> {
   readonly port: PeerPort
@@ -53,6 +55,11 @@ export interface Subject {
   readonly previous: string
   readonly running: string
   readonly signal: AbortSignal
+}
+
+export interface Selection extends PeerRound {
+  /** No tester has passed, and that took long. */
+  readonly isSlow?: boolean
 }
 
 interface Question extends Pick<PeerRequest, 'purpose'> {
@@ -71,8 +78,9 @@ export class PeerAsker {
   }
 
   /** Has members test the running version. Up to three of them are in `passed`. */
-  async findTesters(subject: Subject, { isUrgent = false } = {}): Promise<PeerRound> {
-    if (!networkRules(this.#deps.pool).knowsMembers) return emptyRound
+  async findTesters(subject: Subject, { isUrgent = false } = {}): Promise<Selection> {
+    const { clock, pool } = this.#deps
+    if (!networkRules(pool).knowsMembers) return emptyRound
     const replies = await this.#ask(subject, {
       purpose: 'find-testers',
       oneIn: this.#oneIn(subject),
@@ -81,8 +89,13 @@ export class PeerAsker {
     const candidates = this.#inRandomOrder([...replies.keys()])
     const testers: string[] = []
     const failures = new Set<string>()
-    for (let left = isUrgent ? 1 : selectionRounds; left > 0; left--) {
-      const asked = candidates.splice(0, testersMax)
+    const startMs = clock.steadyMs()
+    const isSlow = (): boolean => testers.length === 0 && clock.steadyMs() - startMs > slowFailureMs
+    for (let left = isUrgent ? 1 : selectionRounds; left > 0;) {
+      // Each further round would wait as long, so they run at once.
+      const rounds = isSlow() ? left : 1
+      left -= rounds
+      const asked = candidates.splice(0, rounds * testersMax)
       if (asked.length === 0 || testers.length >= testersMax) break
       const { passed, failed, addressFailure } = await this.test(subject, asked)
       if (addressFailure !== null) return { passed: testers, failed: [], addressFailure }
@@ -91,7 +104,8 @@ export class PeerAsker {
       // One tester can fail no release, so the others get another chance.
       if (testers.length === 1) candidates.push(...asked.filter((key) => !passed.includes(key)))
     }
-    return { passed: testers.slice(0, testersMax), failed: [...failures], addressFailure: null }
+    const passed = testers.slice(0, testersMax)
+    return { passed, failed: [...failures], addressFailure: null, isSlow: isSlow() }
   }
 
   /** Each tester gets an address of its own, which can therefore name data that only this node has. */

@@ -94,7 +94,7 @@ export class PeerChecks {
   constructor(deps: PeerChecksDeps) {
     this.#deps = deps
     this.#asker = new PeerAsker(deps)
-    this.#health = new PeerTestHealth(deps)
+    this.#health = new PeerTestHealth({ ...deps, asker: this.#asker })
     this.#responder = new PeerResponder({
       ...deps,
       signal: this.#closing.signal,
@@ -133,7 +133,7 @@ export class PeerChecks {
       await store.save()
       return false
     }
-    if (this.#isRollback(release)) return false
+    if (this.#isRollback(release) || this.#health.skipsSelection) return false
     for (const name of [release, running])
       if ((await this.#declaredBy(name))?.peerTest === undefined) return false
     const selection = (this.#selection = { key, untilMs: null as number | null })
@@ -142,7 +142,7 @@ export class PeerChecks {
     const subject = { release, previous: running, running, signal: this.#closing.signal }
     const select = async (): Promise<readonly string[]> => {
       const round = await this.#asker.findTesters(subject, { isUrgent })
-      await this.#health.onSelection(running, round)
+      await this.#health.onSelection(subject, round)
       return round.passed
     }
     this.#inBackground(select(), [], (keys) => {
@@ -242,17 +242,13 @@ export class PeerChecks {
 
   /** Why checks could not run on the old version. */
   #faultsOf(previous: string): readonly CheckFault[] {
-    const { unread, commands } = this.#deps.port
-    const { broken } = commands.record ?? {}
+    const { unread } = this.#deps.port
     const readings = (unread?.(previous) ?? []).map(({ name, cause }) => ({
       signal: `metric ${name}`,
       cause: `on the old version, ${cause}`
     }))
-    if (broken?.release !== previous) return readings
-    return [
-      ...readings,
-      { signal: peerSignal, cause: `verify.peer.${broken.command} ${broken.cause}` }
-    ]
+    const cause = this.#health.whyUntested(previous)
+    return cause === null ? readings : [...readings, { signal: peerSignal, cause }]
   }
 
   /** An error on this machine counts as no answer. */

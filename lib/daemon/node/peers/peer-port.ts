@@ -10,7 +10,10 @@ export interface PeerPort {
   /** Null if the operator has declined to take part. */
   readonly exchange: Pick<PeerTestExchange, 'serveAs' | 'request' | 'answer'> | null
   readonly commands: Pick<PeerCommands, 'declaredBy' | 'address' | 'test'> & {
-    readonly record?: Pick<PeerCommands['record'], 'broken' | 'setBroken'>
+    readonly record?: Pick<
+      PeerCommands['record'],
+      'broken' | 'setBroken' | 'unreached' | 'setUnreached'
+    >
   }
   /** The readings that the latest process of a release does not give. */
   readonly unread?: (release: string) => readonly UnreadMetric[]

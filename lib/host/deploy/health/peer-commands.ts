@@ -62,7 +62,7 @@ export class PeerCommands {
     release: string,
     address: string,
     signal: AbortSignal,
-    target = 'another node'
+    target = 'another node, which NAT or a firewall may hide,'
   ): Promise<Outcome | null> {
     const outcome = await this.#run(release, 'run', { signal, variables: { OTA_PEER: address } })
     if (outcome === null || outcome.failure === null) return outcome && { failure: null }

@@ -8,6 +8,10 @@ import type { HomeContext } from '../spec/installation.ts'
 
 const command = json.oneOf('address', 'run')
 const brokenFormat = json.struct({ release: json.string, command, cause: json.string })
+const unreachedFormat = json.struct({
+  /** The testers failed only after a long wait, as when a firewall drops their packets. */
+  isSlow: json.boolean
+})
 const failureFormat = json.struct({
   release: json.string,
   command,
@@ -18,11 +22,14 @@ const failureFormat = json.struct({
 const fileFormat = json.struct({
   v: json.oneOf(1),
   broken: json.nullable(brokenFormat),
+  unreached: json.withDefault(json.nullable(unreachedFormat), null),
   failures: json.array(failureFormat)
 })
 
 /** Why members could not test this node while it ran `release`. `cause` has no output. */
 export type BrokenPeerTest = json.Infer<typeof brokenFormat>
+/** No tester passed against this node before its last upgrade. */
+export type Unreached = json.Infer<typeof unreachedFormat>
 type PeerCommandFailure = json.Infer<typeof failureFormat>
 
 /** A test also fails against every canary that a firewall hides, which must not be shown for ever. */
@@ -31,7 +38,7 @@ const shownForMs = 3 * DAY
 export class PeerTestRecord {
   readonly #context: HomeContext
   readonly #path: string
-  #stored: json.Infer<typeof fileFormat> = { v: 1, broken: null, failures: [] }
+  #stored: json.Infer<typeof fileFormat> = { v: 1, broken: null, unreached: null, failures: [] }
   #saving: Promise<unknown> = Promise.resolve()
 
   constructor(context: HomeContext) {
@@ -41,6 +48,10 @@ export class PeerTestRecord {
 
   get broken(): BrokenPeerTest | null {
     return this.#stored.broken
+  }
+
+  get unreached(): Unreached | null {
+    return this.#stored.unreached
   }
 
   /** The last failure of each command, with its last lines. */
@@ -57,6 +68,10 @@ export class PeerTestRecord {
 
   async setBroken(broken: BrokenPeerTest | null): Promise<void> {
     if (broken !== null || this.broken !== null) await this.#save({ broken })
+  }
+
+  async setUnreached(unreached: Unreached | null): Promise<void> {
+    if (unreached !== null || this.unreached !== null) await this.#save({ unreached })
   }
 
   async addFailure(failure: Omit<PeerCommandFailure, 'atMs'>): Promise<void> {

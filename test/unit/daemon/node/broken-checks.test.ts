@@ -1,7 +1,7 @@
 // A check that cannot run is named with its cause, and fails no release.
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { MINUTE } from '../../../../lib/core/base/units.ts'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { metric, PeerFleet, peerTest, type Member } from '../../../support/daemon/peer-fleet.ts'
 
 const notFound = { name: 'work', cause: 'GET /: HTTP 404, expected 200' }
@@ -70,11 +70,14 @@ test('a node lists its peer test as broken exactly while it cannot run', async (
       const outcome = await fleet.rollOut(1)
       await fleet.run(MINUTE)
       const { canary } = fleet
-      const cause =
-        old === 'address' ? 'address exited with code 1' : 'run failed before the upgrade'
+      const cause = {
+        address: 'verify.peer.address exited with code 1',
+        run: 'no member passes verify.peer.run',
+        none: 'other members cannot reach the app, probably because of NAT or a firewall'
+      }[old]
       const wasTested = old === 'none' && !isBehindFirewall
       const isTold = canary.text.includes(
-        wasTested ? 'verify.peer passed' : `not tested by peers (verify.peer.${cause}`
+        wasTested ? 'verify.peer passed' : `not tested by peers (${cause}`
       )
       // Testers have yet to try a `run` whose `address` failed.
       const listed = old === 'address' && next === 'run' ? 'none' : mistakeOf(canary)
@@ -96,6 +99,46 @@ test('a node lists its peer test as broken exactly while it cannot run', async (
     }
   )
   t.pass()
+})
+
+test('a member that others cannot reach waits for them once, until they can', async (t) => {
+  // Without hairpinning, its test of itself hangs too.
+  for (const reachesItself of [true, false]) {
+    const world = {
+      keys: peerTest,
+      members: 10,
+      failsAfterMs: 30 * SECOND,
+      passes: (tester: Member, canary: Member) => reachesItself && tester === canary
+    }
+    const first = new PeerFleet(world)
+    t.is(await first.rollOut(1), 'completed')
+    const { broken, unreached } = first.canary.record
+    t.alike([broken, unreached], [null, { isSlow: true }])
+    const times = first.requests.filter(({ purpose }) => purpose === 'test').slice(0, 9)
+    t.is(new Set(times.map(({ issuedMs }) => issuedMs)).size, 2, 'nine testers in two rounds')
+
+    const next = new PeerFleet({ ...world, passes: () => true })
+    next.canary.record.unreached = unreached
+    await next.rollOut(1)
+    t.ok(next.canary.text.includes('not tested by peers (other members cannot reach'))
+    await next.run(MINUTE)
+    t.is(next.canary.record.unreached, null, 'testers have got through after the upgrade')
+  }
+})
+
+test('the few members that do reach a node still test it, however slowly the others fail', async (t) => {
+  for (const seed of [1, 2, 3]) {
+    const fleet = new PeerFleet(
+      {
+        keys: peerTest,
+        members: 10,
+        failsAfterMs: 30 * SECOND,
+        passes: (tester, canary) => tester.index >= 7 && !canary.isNew
+      },
+      seed
+    )
+    t.is(await fleet.rollOut(1), 'halted')
+  }
 })
 
 test('one tester that fails does not make the test a problem', async (t) => {

@@ -44,7 +44,7 @@ const report: StatusReport = {
 
 const sent = (faults: NodeFaults) => decodeStatusReport(encodeStatusReport({ ...report, faults }))
 
-function problemsOf(faults: NodeFaults): readonly string[] {
+function problemsOf(faults: NodeFaults, other?: object): readonly string[] {
   const node = {
     ...report,
     ...sent(faults),
@@ -56,6 +56,7 @@ function problemsOf(faults: NodeFaults): readonly string[] {
   }
   const channel = { channel: 'stable', releases: [], rollout: null, inService: null }
   const nodes = [{ ...node, faults: node.faults ?? {}, group: undefined as never }]
+  if (other) nodes.push({ ...nodes[0]!, key: 'other', faults: {}, ...other })
   return listProblems({ channels: [{ ...channel, nodes }] }).map(
     ({ kind, text }) => `${kind}: ${text}`
   )
@@ -99,6 +100,26 @@ test('a reading is a problem once it has failed for 30 seconds, and until it is 
   )
   faults.onStart(release)
   t.alike(await after(5, notFound), [], 'a restart gets the time again')
+})
+
+test('a member that others cannot reach is no problem, and never a mistake in ota.json', (t) => {
+  const faultsOf = (record: object) =>
+    checksFault(
+      { traffic: { faults: { of: () => [] } }, folders: { peerCommands: { record } } } as never,
+      trustState,
+      release
+    )
+  const unreached = { isSlow: false }
+  const hidden = faultsOf({ broken: null, unreached })
+  t.alike([sent(hidden).faults, problemsOf(hidden)], [{ peerTest: { state: 'unreachable' } }, []])
+  const bytes = Buffer.from(encodeStatusReport({ ...report, faults: hidden })).toString('hex')
+  t.ok(bytes.endsWith('d50c0b756e726561636861626c65'), 'extension 213 keeps its bytes')
+
+  const inDoubt = faultsOf({ broken: { release, command: 'run', cause: 'failed' }, unreached })
+  const [text = ''] = problemsOf(inDoubt)
+  t.ok(text.includes('NAT or a firewall') && !text.includes('ota.json'), text)
+  const checks = [{ name: 'web', checks: ['peers' as const] }]
+  t.alike(problemsOf(inDoubt, { checks }), [], 'the test passes against another node')
 })
 
 test('broken checks never displace the rest of a status report', (t) => {
