@@ -153,7 +153,7 @@ async function upgrade(story: Story): Promise<void> {
   await community.untilRunning('1.1.0', [operator])
   await assertChain(operator, tip)
   assert.match(await cli(operator, 'getnetworkinfo'), /\(1\.1\.0\)/)
-  const archived = await operator.exec('tar', '-tzf', 'litecoin.tgz')
+  const archived = await operator.exec('sh', '-c', 'tar -tzf litecoin-*.tgz')
   assert.match(archived, /regtest\/blocks\/blk00000\.dat/)
   assert.doesNotMatch(archived, /litecoind\.pid/, 'the program had exited')
   assert.doesNotMatch(await operator.run('ota-node history'), /killed/)

@@ -132,6 +132,11 @@ export function productionDownloads(): string {
   return downloadsOf('production', wanted)
 }
 
+/** The same for `operatorScenario`. */
+export function operatorDownloads(): string {
+  return downloadsOf('operator', ['iproute2', 'libatomic1', 'litecoind', 'sudo'])
+}
+
 /** The same for `runFirewalls`. */
 export function firewallDownloads(): string {
   const wanted = ['busybox', 'iproute2', 'libatomic1', 'nftables', 'runc', 'slirp4netns', 'ufw']

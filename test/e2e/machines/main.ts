@@ -16,12 +16,14 @@ import {
   dailyDownloads,
   giteaProgram,
   installPrograms,
+  operatorDownloads,
   prepareContainers,
   productionDownloads,
   run,
   shopModules
 } from './debian.ts'
 import { monitorScenario } from './monitor-scenario.ts'
+import { operatorScenario } from './operator-scenario.ts'
 import { productionScenario } from './production-scenario.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
 import { seederScenario } from './seeder-scenario.ts'
@@ -35,6 +37,7 @@ const scenarios = {
   activate: activateScenario,
   seeder: seederScenario,
   monitor: monitorScenario,
+  operator: operatorScenario,
   daily: dailyScenario,
   production: productionScenario
 }
@@ -60,8 +63,9 @@ const packages = {
 /** Does everything that needs the network. */
 function prepare(): void {
   prepareContainers()
+  if (names.includes('operator')) operatorDownloads()
   // These cases run the working tree.
-  if (names.every((name) => ['activate', 'seeder', 'monitor'].includes(name))) return
+  if (names.every((name) => ['activate', 'seeder', 'monitor', 'operator'].includes(name))) return
   installPrograms()
   if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
   if (names.includes('production')) for (const fetch of [productionDownloads, shopModules]) fetch()

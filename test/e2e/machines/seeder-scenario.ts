@@ -16,7 +16,7 @@ const loopback = '--bootstrap none --host 127.0.0.1'
 const node = realpathSync(process.execPath)
 
 /** The working tree is mounted where the package is, and where nvm would install it for root. */
-const mounts = {
+export const workingTreeMounts = {
   '/usr/lib/upswell/tree': repoRoot,
   '/usr/lib/upswell/runtime/bin/node': node,
   '/root/.nvm/upswell': repoRoot,
@@ -24,12 +24,15 @@ const mounts = {
 }
 const fromRootsHome = '/root/.nvm/bin/node /root/.nvm/upswell/dist/bin/ota-node.js'
 
-const prepareMachine = `apt-get install --yes libatomic1
+export const installWorkingTree = `apt-get install --yes libatomic1
   for name in ota-node ota-publish; do
     printf '#!/bin/sh\\nexec /usr/lib/upswell/runtime/bin/node /usr/lib/upswell/tree/dist/bin/%s.js "$@"\\n' $name > /usr/bin/$name
     chmod +x /usr/bin/$name
   done
-  echo 'a passphrase for a test' > passphrase
+  ln -s /usr/lib/upswell/runtime/bin/node /usr/bin
+  echo 'a passphrase for a test' > passphrase`
+
+const prepareMachine = `${installWorkingTree}
   ota-publish init ${networkFlags('demo', 49_911).join(' ')} ${withKey}
   install -m 600 demo.invite /root`
 
@@ -131,7 +134,7 @@ export async function withWorkingTree(
   context: CaseContext,
   scenario: (machine: Container) => Promise<void>
 ): Promise<void> {
-  const machine = new Container(context, mounts)
+  const machine = new Container(context, workingTreeMounts)
   await writeTree(join(context.folder, 'app'), {
     'ota.json': JSON.stringify({
       ota: 1,
@@ -147,7 +150,7 @@ export async function withWorkingTree(
       .listen(process.env.PORT, '127.0.0.1')`
   })
   await machine.use(async () => {
-    await machine.sh(`${prepareMachine}; ln -s /usr/lib/upswell/runtime/bin/node /usr/bin`)
+    await machine.sh(prepareMachine)
     await scenario(machine)
   })
 }
