@@ -63,6 +63,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/daemon/node/era-signalling.test.ts',
   'test/unit/daemon/node/eras.test.ts',
   'test/unit/daemon/node/node.test.ts',
+  'test/unit/daemon/node/operator-changes.test.ts',
   'test/unit/daemon/node/operator-commands.test.ts',
   'test/unit/daemon/node/peer-checks.test.ts',
   'test/unit/daemon/node/verify.test.ts',
