@@ -118,7 +118,7 @@ function regressionFault(
   release: Bytes | null
 ): Pick<StatusReport, 'faults'> {
   if (!analysis || release === null || !equal(analysis.release, release)) return {}
-  const [state, attempt] = [analysis.state, 1]
+  const { state, attempt = 1 } = analysis
   if (!isRegressionOpen({ state, attempt })) return {}
   return { faults: { regression: { state, attempt, finding: '' } } }
 }

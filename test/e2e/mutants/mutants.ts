@@ -3,6 +3,7 @@ import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { HardStep } from '../../support/histories/hardships.ts'
 import { analysisMutants } from './analysis-mutants.ts'
 import { formatMutants } from './format-mutants.ts'
+import { groundMutants } from './ground-mutants.ts'
 import { incidentMutants } from './incident-mutants.ts'
 import type { Mutant, Selector } from './mutant.ts'
 import { outageMutants } from './outage-mutants.ts'
@@ -32,6 +33,7 @@ const state = 'core/rollout/state'
 
 export const mutants: Readonly<Record<string, Mutant>> = {
   ...analysisMutants,
+  ...groundMutants,
   ...networkMutants,
   ...paceMutants,
   ...updaterMutants,

@@ -1,4 +1,5 @@
 /** The seeded searches besides the histories of releases. Each returns the violation of a seed. */
+import { playDelays } from '../../support/core/rollout/delayed-fleet.ts'
 import { playWorker } from '../../support/core/workers.ts'
 import { playAnalysis } from '../../support/histories/analysis-history.ts'
 import { drawBusyHistory } from '../../support/histories/busy-history.ts'
@@ -16,6 +17,7 @@ import { play } from '../../support/histories/world.ts'
 export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
+  delays: async (seed: number) => playDelays(seed),
   followers: async (seed: number) => playFollowerSpread(seed),
   formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,

@@ -10,6 +10,7 @@ import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
+import { isRegressionOpen } from '../../../core/rollout/analysis/types.ts'
 import type { StatusView } from './views.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import { releaseFailingLikeOld, unexplainedFault } from '../app-health.ts'
@@ -128,13 +129,13 @@ export function regressionFault(
 ): Pick<NodeFaults, 'regression'> {
   if (analysis?.release !== (rollout?.release ?? target)) return {}
   const { state, attempt, finding } = analysis
-  const isOpen = ['regressed', 'verifying', 'outage', 'retrying'].includes(state)
-  const isRetry = state === 'measuring' && attempt > 1
   // While the versions take turns in an outage, each switch would otherwise be a new problem.
   const isSwitching =
     analysis.followsOutage === true && (state === 'regressed' || state === 'verifying')
   const shown = isSwitching || analysis.decidedBy === alternatingRow ? 'outage' : state
-  return isOpen || isRetry ? { regression: { state: shown, attempt, finding: finding ?? '' } } : {}
+  return isRegressionOpen(analysis)
+    ? { regression: { state: shown, attempt, finding: finding ?? '' } }
+    : {}
 }
 
 /** A node's state and reason are about its target, so they omit a finding on an older release. */

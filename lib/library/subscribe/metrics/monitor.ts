@@ -225,7 +225,11 @@ export class MetricMonitor {
     return {
       ...measured,
       quarantine: [...node.quarantine, ...skipped],
-      analysis: { release, state: isOverdue ? 'not-measured' : state }
+      analysis: {
+        release,
+        state: isOverdue ? 'not-measured' : state,
+        attempt: attempt.analysis.attempt
+      }
     }
   }
 

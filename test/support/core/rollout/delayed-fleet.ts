@@ -18,7 +18,11 @@ const delays: readonly ((node: SimulatedNode, release: Bytes) => () => void)[] =
   (node) => change(node, { self: { ...node.self, hold: true } }),
   (node, release) => change(node, { quarantine: [{ release, why: 'host', retryAtMs: null }] }),
   (node) => change(node, { health: { loopedMs: null, isBad: false, isUnprobed: true } }),
-  (node) => change(node, { off: true })
+  (node) => change(node, { off: true }),
+  (node, release) => {
+    node.self = { ...node.self, level: 'stage' }
+    return () => void (node.self = { ...node.self, applied: [release] })
+  }
 ]
 
 function change(node: SimulatedNode, changes: Partial<SimulatedNode>): () => void {
