@@ -1,5 +1,7 @@
+import { setMaxListeners } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
+import { stripVTControlCharacters } from 'node:util'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { sourcesOf } from '../../../core/records/ota-json/metrics-section.ts'
@@ -81,6 +83,8 @@ export class MetricScraper {
 
   constructor(options: ScraperOptions) {
     this.#options = options
+    // The commands of all readings run at once, and each waits for this signal.
+    setMaxListeners(0, this.#stopping.signal)
     this.#schedule()
   }
 
@@ -178,8 +182,10 @@ export class MetricScraper {
       const { end, output } = await this.#options.run(argv, bounds)
       if (end.exit !== 0 || end.timedOut)
         return { cause: `its command ${describeExit(end, commandTimeoutMs)}`, output }
-      const value = printed.length > printedMax ? null : parsePrintedNumber(printed)
-      const instead = printed.trim() === '' ? 'nothing' : 'something other than one number'
+      // `console.log` and `jq` print a number in colour if the environment asks for that.
+      const plain = stripVTControlCharacters(printed)
+      const value = printed.length > printedMax ? null : parsePrintedNumber(plain)
+      const instead = plain.trim() === '' ? 'nothing' : 'something other than one number'
       return value ?? { cause: `its command printed ${instead}`, output }
     } catch (error) {
       return { cause: 'its command could not be started', output: errorMessage(error) }

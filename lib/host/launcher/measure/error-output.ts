@@ -26,7 +26,7 @@ const grade = { none: 0, words: 1, definite: 2, stackTrace: 3 } as const
 const colours = /\u001B\[[\d;]*m/g
 /** Nearly all lines lack these, and need not be parsed. */
 export const errorKeyword =
-  /fail|err|eror|exception|retr[yi]|raised|threw|pani|pnc|discard|crashed|timed out|exceeded|attempted|reject|dead|false|unable|could not|cannot|fata|ftl|cri?t|severe|alert|emerg|stack|^[ef]\d{4} |^e\[|(?:l|name|severity)"?[:=] ?"?(?:[4-6]\d|[ef]\b)/i
+  /fail|err|eror|exception|retr[yi]|raised|threw|pani|pnc|discard|crashed|timed out|exceeded|attempted|reject|dead|false|unable|could not|cannot|fata|ftl|cri?t|severe|alert|emerg|stack|^[ef]\d{4} |^e\[|\t[ef] |\d [ef] +[a-z_-]+ +\[|\bfat\b|"s": ?"[ef]"|(?:l|name|severity)"?[:=] ?"?(?:[4-6]\d|[ef]\b)/i
 
 export const pythonTraceback = 'Traceback (most recent call last)'
 /** A frame of Node, Java or .NET; of Ruby, after any tags of Rails; of PHP; and Go's heading. */

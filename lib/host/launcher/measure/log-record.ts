@@ -27,16 +27,21 @@ const levelWords = [
   /(?:^|[[<.\t]|\d )(trace|debug|info|notice|warn(?:ing)?|error|fail|fatal|dpanic|crit|alert|emerg)(?: *\]|[>:\t])/i,
   // The formats of klog and of CometBFT.
   /^([IWEF])\d{4} \d\d:/,
-  /^([DIWE])\[\d{4}-\d\d-\d\d\|/
+  /^([DIWE])\[\d{4}-\d\d-\d\d\|/,
+  // Those of monerod, of MongoDB before 4.4, of Tor and of Nimbus.
+  /\d:\d\d\.\d{3}\t([TDIWEF]) /,
+  /\d:\d\d\.\d{3}(?:Z|[+-]\d{4}) ([DIWEF])\d? +[A-Z_-]+ +\[/,
+  /\d:\d\d\.\d{3} \[(err)\] /,
+  /^(FAT|NTC|NOT) \d{4}-\d\d-\d\d /
 ]
 /** Pino and Bunyan number their levels from 10 to 60, and Monolog from 100 to 600. */
 const levelNames: readonly (readonly [Level, RegExp])[] = [
   [
     'error',
-    /^(?:[ef]$|err|eror|fail|fata|ftl|cri?t|severe|d?pani|pnc|alert|emerg|[56]0$|[4-6]\d0$)/i
+    /^(?:[ef]$|err|eror|fail|fat(?:a|$)|ftl|cri?t|severe|d?pani|pnc|alert|emerg|[56]0$|[4-6]\d0$)/i
   ],
   ['warning', /^(?:w|40$|300$)/i],
-  ['debug', /^(?:d|tra?c|verbose|[12]0$|100$)/i]
+  ['debug', /^(?:d|t$|tra?c|verbose|[12]0$|100$)/i]
 ]
 
 /** A `key=value` pair. Quoted text, a job's data and other words are skipped. */
@@ -60,8 +65,14 @@ export function parseLogLine(line: string): LogRecord {
   if (/[a-z][:=]?\s*$/.test(prefix.message))
     return { ...prefix, fields: { ...fields, ...prefix.fields } }
   const message = textOf(fields, messageKey) ?? prefix.message
-  const level = prefix.level ?? levelOf(textOf(fields, levelKey))
+  const level = prefix.level ?? levelOf(textOf(fields, levelKey) ?? mongoSeverity(fields))
   return { level, message, wording: withoutData(message), fields }
+}
+
+/** The name `s` can mean anything in another app's record. */
+function mongoSeverity({ s, c, ctx }: Fields): string | null {
+  const isMongo = typeof s === 'string' && typeof c === 'string' && typeof ctx === 'string'
+  return isMongo && /^[DIWEF]\d?$/.test(s) ? s : null
 }
 
 function parseObject(text: string): Fields | null {

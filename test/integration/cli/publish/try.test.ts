@@ -66,7 +66,7 @@ const mark = (name: string) => shell(`touch $MARKS/${name}; sleep 600`)
 test('a right folder passes, and only its main process and checks run', async (t) => {
   const read = {
     peers: { gauge: 'peer_count', bad: 'down' },
-    sent: { counter: 'sent_total', bad: 'down' },
+    sent: { counter: 'sent_total', bad: 'down', progress: true },
     given: { gauge: ['printenv', 'FROM_SHELL'] }
   }
   const keys = {
@@ -86,14 +86,24 @@ test('a right folder passes, and only its main process and checks run', async (t
   t.alike(marks, ['pid'])
   for (const line of [
     /^ok +probe +GET \/ answered 200$/m,
-    /^ok +metric peers +7 \(bad: down\)$/m,
-    /^ok +metric sent +0 per second/m,
+    /^ok +metric peers +7 \(bad: down\); set "progress": true if it must keep rising/m,
+    /^ok +metric sent +0 per second \(bad: down, progress: true\)$/m,
     /^ok +metric given +5 \(without "bad"/m,
     /^ok +verify\.run +passed$/m,
     /^ok +verify\.peer\.run +passed/m,
     /^not run: the release command, process \w+, process \w+$/m
   ])
     t.ok(line.test(output), line.source)
+})
+
+test('sixteen commands are read without a warning, also if they print in colour', async (t) => {
+  const gauge = shell(String.raw`sleep 0.2; printf '\033[33m42\033[39m\n'`)
+  const read = Object.fromEntries(
+    Array.from({ length: 16 }, (_, index) => [`m${index}`, { gauge }])
+  )
+  const { exit, output } = await tryApp(t, { metrics: { read } })
+  t.alike([exit, output.match(/^ok +metric m\d+ +42 /gm)?.length], [0, 16], output)
+  t.absent(output.includes('Warning'))
 })
 
 test('every mistake is named in one run, with its output', async (t) => {

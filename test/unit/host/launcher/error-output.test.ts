@@ -38,6 +38,54 @@ test('an exception counts once with its stack trace, however the output is fragm
   }
 })
 
+const monerod = (level: string, text: string): string =>
+  `\u001B[0m\u001B[0;31m2027-01-02 06:41:04.048\t${level} \u001B[0;31m${text}`
+const mongo = (level: string, text: string): string =>
+  `{"t":{"$date":"2027-01-02T06:39:43.589+00:00"},"s":"${level}",  "c":"CONTROL",  "id":20557,   "ctx":"initandlisten","msg":"${text}"}`
+
+/** For each program: its line with a level and a text, the levels of an error, and others. */
+const shortLevels = {
+  monerod: [monerod, ['E', 'F'], ['I', 'W', 'D', 'T']],
+  MongoDB: [mongo, ['E', 'F'], ['I', 'W', 'D2']],
+  'MongoDB before 4.4': [
+    (level: string, text: string) =>
+      `2027-01-02T06:39:43.589+0000 ${level}  STORAGE  [conn1] ${text}`,
+    ['E', 'F'],
+    ['I', 'W', 'D1']
+  ],
+  Tor: [
+    (level: string, text: string) => `Jan 02 06:39:40.989 [${level}] ${text}`,
+    ['err'],
+    ['notice', 'warn']
+  ],
+  Nimbus: [
+    (level: string, text: string) => `${level} 2027-01-02 06:39:40.989+00:00 ${text}    slot=7`,
+    ['ERR', 'FAT'],
+    ['INF', 'NTC', 'NOT', 'WRN']
+  ],
+  'Nimbus as JSON': [
+    (level: string, text: string) => `{"lvl":"${level}","msg":"${text}"}`,
+    ['ERR', 'FAT'],
+    ['INF', 'NTC']
+  ]
+} as const
+
+test('a short level decides, whatever the words of its line are', (t) => {
+  for (const [name, [line, errors, others]] of Object.entries(shortLevels)) {
+    for (const level of errors)
+      t.alike(errorsIn(thrice(line(level, 'no'))), [3, 3, 0], `${name} ${level}`)
+    for (const level of others)
+      t.alike(errorsIn(line(level, 'dial failed')), [0, 0, 0], `${name} ${level}`)
+  }
+  for (const text of [
+    'mounted a FAT volume',
+    'FAT 32 found',
+    '{"s":"F","msg":"size"}',
+    'wrote [err] to a file'
+  ])
+    t.is(countsIn(text).errors, 0, text)
+})
+
 test('the level ERROR is a definite error', (t) => {
   for (const [name, text] of Object.entries(lines.errorLevels))
     t.alike(errorsIn(thrice(text)), [3, 3, 0], name)
