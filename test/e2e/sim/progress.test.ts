@@ -336,6 +336,31 @@ test('a slow start on the first node excuses no stall on a later one', async (t)
   t.alike([await fleet.rollOut(), fleet.members[1]!.hasPassed], ['halted', false])
 })
 
+/** The minutes for which the member `stalling` keeps a release that stalls, while node 3 claims a slow start. */
+async function minutesWithClaim(stalling: number): Promise<number> {
+  const fleet = fleetOf({
+    ...blocks(2, { follows: ({ index, isNew }) => !isNew || index !== stalling }),
+    members: 4
+  })
+  await fleet.rollOut(0)
+  const [liar, victim] = [fleet.members[3]!, fleet.members[stalling]!]
+  if (stalling > 0) await fleet.rollOut(1)
+  await liar.act()
+  await fleet.run(6 * MINUTE)
+  const attempt = liar.store.canary.attempt!
+  const checks = attempt.analysis.declared!
+  const progress = checks.progress.map((check) => Object.assign({}, check, { startMs: 10 * HOUR }))
+  const analysis = { ...attempt.analysis, declared: { ...checks, progress } }
+  liar.store.canary = { ...liar.store.canary, attempt: { ...attempt, analysis } }
+  while (!victim.isNew) await victim.act().then(() => fleet.run(10 * SECOND))
+  while (victim.analysis?.state === 'measuring') await fleet.run(10 * SECOND)
+  return victim.uptimeMs / MINUTE
+}
+
+test("one member's claim of a slow start delays neither the first node nor one that hears a second", async (t) => {
+  for (const stalling of [0, 1]) t.ok((await minutesWithClaim(stalling)) < 8, `node ${stalling}`)
+})
+
 test('a stall in the watch is a regression while other nodes advance', async (t) => {
   const fleet = fleetOf(blocks(12, { follows: ({ isNew }, ms) => !isNew || ms < 20 * MINUTE }))
   await fleet.rollOut(1)

@@ -70,6 +70,16 @@ for (const [members, seeds] of [
   })
 }
 
+test('no second attempt stops the chain before all nodes have seen it move', async (t) => {
+  for (const seed of [31, 35]) {
+    const { isRight, minutes, text } = await playValidators('casts-no-vote', 4, {
+      seed,
+      progress: undefined
+    })
+    t.ok(isRight && minutes <= 45, text)
+  }
+})
+
 async function widened(): Promise<string> {
   const fleet = fleetOf(pausing([[0, 200]]))
   await fleet.rollOutInQueue(30 * MINUTE)
@@ -220,5 +230,5 @@ test('a standstill of a reading that is only guessed to be progress holds nothin
 test('nodes that have passed also test the old version while the rollout is open', async (t) => {
   const fleet = fleetOf(voting(({ index, uptimeMs }) => index > 0 || uptimeMs < 5 * MINUTE))
   t.is(await fleet.rollOutInQueue(), 'halted')
-  t.alike([fleet.canary.hasPassed, fleet.canary.rollbacks > 0], [true, true])
+  t.alike([fleet.canary.hasPassed, fleet.canary.rollbacks], [true, 2])
 })

@@ -31,6 +31,40 @@ test('each form is accepted and removed', (t) => {
   }
 })
 
+const withReadings = (read: string, rest = '"ota": 1'): Uint8Array =>
+  fromText(
+    `{${rest}, "name": "a", "x-a": {"progress": 1}, "start": ["a", "progress"], "metrics": {"read": {${read}}}}`
+  )
+const height = '"gauge": ["a", "\\"progress\\":"], "bad": "down"'
+
+const read = (key: string): string =>
+  `"progress": {${height}, "${key}" : true, "x-b": {"progress": 1}}, "x-c": {"progress": 1}, "n": {"${key}": false, ${height}}`
+
+test('"progress" is published under a name that older nodes ignore, and nothing else is renamed', (t) => {
+  for (const rest of ['"ota": 1, "state": {"class": "none"}', '"health": "/" /* the short form */'])
+    for (const key of ['progress', 'progres\\u0073']) {
+      const published = plainOtaJson(withReadings(read(key), rest))
+      const expected = plainOtaJson(withReadings(read('x-upswell-progress'), rest))
+      t.is(toText(published), toText(expected))
+      t.is(plainOtaJson(published), published)
+      t.alike(
+        decodeOtaJson(published).metrics?.read.map(({ progress }) => progress),
+        [true, false]
+      )
+    }
+})
+
+test('only a reading that can keep rising is declared as progress', async (t) => {
+  for (const [reading, error] of [
+    ['"gauge": ["a"], "progress": true', /progress: needs "bad": "down"/],
+    ['"gauge": ["a"], "bad": "up", "progress": true', /needs "bad": "down"/],
+    ['"counter": ["a"], "per": ["b"], "bad": "down", "progress": true', /without "per"/],
+    [`${height}, "progress": "yes"`, /expected true or false/],
+    [`${height}, "progress": true, "x-upswell-progress": true`, /cannot be combined/]
+  ] as const)
+    await t.exception(() => decodeOtaJson(withReadings(`"h": {${reading}}`)), error)
+})
+
 test('a file without them keeps its bytes, and so its digest', (t) => {
   for (const text of [`{${fields}}`, `\ufeff{ \r\n\r\n${fields}}  `]) {
     const bytes = fromText(text)

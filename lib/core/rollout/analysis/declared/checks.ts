@@ -192,7 +192,7 @@ function repeatedProgress(
   const stop = {
     pauseMs: earlierPauseMs + oldVersionMs,
     oldVersionMs,
-    hasEnded: state === 'passed'
+    hasEnded: before.hasRisen
   }
   return {
     ...before,

@@ -56,6 +56,7 @@ const progress: json.Format<ProgressCheck> = json.struct({
     ),
     null
   ),
+  passFromMs: json.withDefault(json.number, 0),
   isTotal: json.boolean,
   state: json.oneOf(...progressStates),
   value: json.nullable(json.number),

@@ -109,7 +109,9 @@ export function compareProgress(
     const [theirPauseMs, pauseThenMs] = [lastMs - ageMs, wholePauseMs - ageMs]
     return pauseThenMs > 0 && theirPauseMs > Math.max(pauseThenMs / 2, recordedEveryMs)
   })
-  const neededPauseMs = recordedEveryMs + idleWindowMaxMs
+  // A node that watches a release has long windows, and records its last rise that much later.
+  const neededPauseMs =
+    recordedEveryMs + Math.max(idleWindowMaxMs, (spanMs / 2) * (isGauge ? 2 : 1))
   const valued = nodes.filter((node) => node.value !== null)
   const chance = chanceOfSameRises(nodes)
   return {

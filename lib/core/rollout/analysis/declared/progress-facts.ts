@@ -60,13 +60,15 @@ export interface ProgressFacts {
   readonly stoodBeforeUpgrades: boolean
   /** The standstill that ended the attempt before this one. */
   readonly lastStop: Stop | null
+  /** The earliest age of a pass. A second attempt must outlast the age at which the first stood still. */
+  readonly passFromMs: number
   /** The gauge is a total since the app's start, so its level says nothing. */
   readonly isTotal: boolean
   /** The last value, and the one that most other nodes have if they agree. */
   readonly value: number | null
   readonly othersValue: number | null
   readonly ageMs: number
-  /** The present pause of this version, and its longest. */
+  /** The present pause of this version, and its longest before `hasRisen`. */
   readonly pauseMs: number
   readonly longestPauseMs: number
   /** Rises up to this age belong to catching up; null until the first. */
@@ -153,6 +155,7 @@ export function beginFacts(
     stoodBeforeUpgrades:
       inheritedMs + earlierPauseMs - sinceUpgradesMs >= unusualPauseMs({ usual, spanMs }),
     lastStop: null,
+    passFromMs: 0,
     isTotal: isGauge && movement.resetFrom !== null,
     ...unobserved
   }
@@ -209,7 +212,7 @@ function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): 
     value: value ?? before.value,
     ageMs,
     pauseMs,
-    longestPauseMs: Math.max(before.longestPauseMs, pauseMs),
+    longestPauseMs: hasRisen ? before.longestPauseMs : Math.max(before.longestPauseMs, pauseMs),
     falls: before.falls + (change < 0 ? 1 : 0),
     hasRisen,
     stoodBeforeUpgrades: before.stoodBeforeUpgrades && !hasRisen,

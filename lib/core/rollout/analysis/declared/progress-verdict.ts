@@ -54,7 +54,8 @@ export function judgeProgress(
   const { usual, basis, ageMs, pauseMs, spanMs, graceMs, hasRisen, lag } = check
   if (others !== null && hasStalled(check, others, circumstances, settings)) return 'failed'
   if (usual.kind === 'constant' && lag === null) return 'passed'
-  if (hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)) return 'passed'
+  const isRising = hasRisen && lag === null && pauseMs < Math.max(spanMs, 3 * usual.gapMs)
+  if (isRising) return ageMs >= check.passFromMs ? 'passed' : 'pending'
   const isOver = check.state === 'unknown' || hasWaited(check, others, circumstances, settings)
   const isTooLong = wholePauseMs(check) >= standstillMs(check)
   if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || isOver)) {

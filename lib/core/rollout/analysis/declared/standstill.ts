@@ -11,6 +11,7 @@ import { enter, regress, type Analysis } from '../analysis.ts'
 import type { AnalysisContext } from '../finding.ts'
 import { signalOf, startSlack, type DeclaredChecks } from './checks.ts'
 import { wholePauseMs, type ProgressFacts } from './progress-facts.ts'
+import type { ProgressCheck } from './progress-verdict.ts'
 import { describeStandstill } from './text.ts'
 import { standstillMs } from './usual-progress.ts'
 
@@ -20,6 +21,8 @@ type Checked = Analysis & { readonly declared: DeclaredChecks }
 const resumeMinMs = 15 * MINUTE
 /** A second standstill must be this many times as long as the first, which a restart may have caused. */
 const secondStopSlack = 2
+/** Within so many spans, every node has noticed that progress has stopped or resumed. */
+const noticeSpans = 2
 
 /** Takes a window of the new version, in which no regression was found. */
 export function followStandstill(
@@ -42,7 +45,13 @@ export function followStandstill(
   const decided = { ...analysis, declared, ...(decidedBy !== undefined && { decidedBy }) }
   if (found?.row.action !== 'test-previous') return decided
   const finding = `it ${describeStandstill(found.check)}`
-  return regress({ ...decided, declared: { ...declared, finding } }, signalOf(found.check))
+  const progress = declared.progress.map((one) =>
+    one === found.check ? withLaterPass(one, settings) : one
+  )
+  return regress(
+    { ...decided, declared: { ...declared, progress, finding } },
+    signalOf(found.check)
+  )
 }
 
 function standstillFacts(
@@ -74,6 +83,18 @@ function resumeMs(facts: ProgressFacts, { periodMs }: AnalysisSettings): number 
   return Math.max(resumeMinMs, periodMs, standstillMs(facts))
 }
 
+/** A release may stop the chain only after a while, which its second attempt must outlast. */
+function withLaterPass(check: ProgressCheck, { periodMs }: AnalysisSettings): ProgressCheck {
+  const { hasRisen, ageMs, pauseMs, spanMs } = check
+  if (!hasRisen) return check
+  return { ...check, passFromMs: Math.min(periodMs, ageMs - pauseMs) + noticeSpans * spanMs }
+}
+
+/** The second attempt can stop the chain again, so all nodes must first have seen it move. */
+function isRetryDue({ hasRisen, ageMs, catchUpMs, spanMs }: ProgressFacts): boolean {
+  return !hasRisen || ageMs >= (catchUpMs ?? 0) + noticeSpans * spanMs
+}
+
 /**
  * Takes a window of the old version after a standstill. Null if the rollback had another reason, or
  * if the reading has failed on the old version, which is then an outage of this node alone.
@@ -91,12 +112,12 @@ export function attributeStandstill(
   const isEarly = longestPauseMs <= limitMs
   const [ended, open] = isEarly ? (['soon', 'not-yet'] as const) : (['late', 'never'] as const)
   const { name, action, fault } = decide(standstillTestRows, {
-    resumed: check.state === 'passed' ? ended : open,
+    resumed: check.hasRisen ? ended : open,
     isSecondStop: lastStop?.hasEnded === true,
     isCompleted
   })
   const decided = { ...analysis, decidedBy: name }
   if (fault === 'release') return enter({ ...decided, confirmations: 2 }, 'failed')
-  if (action === 'retry') return enter(decided, 'retrying')
+  if (action === 'retry') return isRetryDue(check) ? enter(decided, 'retrying') : decided
   return fault === 'outage' && analysis.state !== 'outage' ? enter(decided, 'outage') : decided
 }

@@ -33,6 +33,25 @@ for (const [nodes, stage] of [
   })
 }
 
+test('a standstill holds a rollout before any result, for as long as it lasts or until a widen', (t) => {
+  for (const [nodes, isWidened] of [
+    [4, false],
+    [4, true],
+    [60, false]
+  ] as const) {
+    const fleet = new MeasuringFleet({ nodes })
+    fleet.analyse = () => ({ state: 'measuring', hold: 'no block', hasStandstill: true })
+    t.ok(fleet.until('hold') < 30)
+    fleet.advance(10 * MINUTE)
+    const exposed = fleet.upgraded.length
+    fleet.advance(4 * HOUR)
+    t.is(fleet.upgraded.length, exposed)
+    if (isWidened) fleet.control(fleet.id, { action: 'widen', stage: 1 })
+    fleet.analyse = isWidened ? () => ({ state: 'not-measured' }) : passesInThreeMinutes
+    t.ok(fleet.until('completed') < 7 * 60, `${nodes} nodes`)
+  }
+})
+
 test('a hold ends when the rise goes away', (t) => {
   const fleet = new MeasuringFleet({ nodes: 10 })
   fleet.analyse = leaks
