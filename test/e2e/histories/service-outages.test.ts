@@ -1,5 +1,7 @@
 /** A sample of `npm run test:outages`, and the outages that hit several trials at once. */
 import test from 'brittle'
+import { toHex } from '../../../lib/core/base/bytes.ts'
+import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import {
   drawIncidentHistory,
@@ -9,6 +11,7 @@ import {
 import {
   drawOutageHistory,
   playOutage,
+  ServiceWorld,
   type OutageHistory
 } from '../../support/histories/outage-history.ts'
 
@@ -110,10 +113,15 @@ test('a bad release does not pass against an old version that it has broken', sl
   }
 })
 
-test('a canary that doubts its pass during an outage holds the next stage', slow, async (t) => {
-  const staged = { ...incident, servers: 5, rollout: 'staged' } as const
-  const { violation, trace } = await playIncident({ ...staged, afterMs: 3 * MINUTE })
-  t.alike([violation, trace.some((line) => line.endsWith('analysis outage'))], [null, true])
+test('a canary that doubts its pass holds the rollout until it passes again', slow, async (t) => {
+  const world = new ServiceWorld({ ...incident, afterMs: 130 * SECOND, forMs: 12 * MINUTE })
+  await world.beginRollout()
+  const hex = toHex(fromZ32(world.checker.releases[1]!.name))
+  const holders = (): number => world.online[0]!.process!.pool.aggregate(hex).held
+  await world.network.run(13 * MINUTE)
+  t.alike([world.isDown, holders()], [true, 1])
+  await world.network.run(15 * MINUTE)
+  t.alike([holders(), world.isCompleted, world.settledOn(2)], [0, true, 2])
 })
 
 test('a finding undoes no rollback, and blocks only one in stages', slow, async (t) => {

@@ -47,13 +47,9 @@ export function hasUnexplainedFailure({ input: { node }, facts }: RolloutContext
   return node.unexplained !== undefined && equal(node.unexplained.release, facts.id)
 }
 
-/** Whether the release has measured worse here, and has neither passed again nor been blamed. */
-function hasOpenRegression({ input: { node }, facts }: RolloutContext): boolean {
-  const { release, state } = node.analysis ?? {}
-  if (release === undefined || !equal(release, facts.id)) return false
-  return (
-    state === 'regressed' || state === 'verifying' || state === 'outage' || state === 'retrying'
-  )
+/** Whether the release has measured worse here, and so has the old version. */
+function isInOutage({ input: { node }, facts }: RolloutContext): boolean {
+  return node.analysis?.state === 'outage' && equal(node.analysis.release, facts.id)
 }
 
 /**
@@ -66,8 +62,7 @@ export function blocksForFailure(
   { seq, enrolMs }: OwnEnrolment
 ): boolean {
   if (!isUnderWay(run) || run.failedTries > 0) return false
-  // A later block would leave no number for the report of a failure after it.
-  if (seq === reportSeq.success && hasOpenRegression(context)) return true
+  if (seq >= reportSeq.success && isInOutage(context)) return true
   if (!hasUnexplainedFailure(context)) return false
   const marginMs = context.facts.rollout.policy.time.reportMs / 2
   return (

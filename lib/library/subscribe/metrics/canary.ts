@@ -35,6 +35,8 @@ interface CanaryInput extends Pick<Installation, 'precedent'> {
   readonly windows: readonly { release: string; atMs: number; sample: Sample }[]
   readonly settingsOf: (release: string) => AnalysisSettings | null
   readonly canRollBack: (attempt: Attempt) => boolean
+  /** Whether the release's rollout is complete, or widened to all. */
+  readonly isWidened: (release: string) => boolean
 }
 
 /** Only windows with readings advance the analysis, so it can span many short runs. */
@@ -47,7 +49,8 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   const settings = attempt && input.settingsOf(attempt.release)
   if (attempt !== null && settings !== null) {
     attempt = withoutSplit(attempt, settings)
-    const context = { ...defaultContext, canRollBack: input.canRollBack(attempt) }
+    const isWidened = attempt.analysis.state === 'outage' && input.isWidened(attempt.release)
+    const context = { ...defaultContext, canRollBack: input.canRollBack(attempt), isWidened }
     for (const { release, sample, atMs } of input.windows) {
       if (attempt.analysis.state === 'regressed' && context.canRollBack) break
       if (release !== observedRelease(attempt) || atMs < attempt.id) continue

@@ -20,6 +20,9 @@ import {
 } from '../../../core/rollout/plan/analysis-settings.ts'
 import { errorsMetric, metricsOf } from '../../../core/rollout/plan/gate-extensions.ts'
 import { isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
+import { outcomeOf, type FleetKnowledge } from '../../../core/rollout/outcome/outcome.ts'
+import { channelReleases } from '../../../core/rollout/state/release-facts.ts'
+import { widenedToAllMs } from '../../../core/trust/queries/release-permission.ts'
 import { precedentOf } from '../../../core/rollout/progress/pace.ts'
 import type { Decision } from '../../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../../core/rollout/state/input.ts'
@@ -134,7 +137,8 @@ export class MetricMonitor {
       windows,
       settingsOf: (id) => (comparesAcrossRuns(trustState, id) ? null : settingsOf(trustState, id)),
       precedent: (id) => precedentOf(pool, toHex(fromZ32(id))),
-      canRollBack: (attempt) => canRollBack(trustState, attempt)
+      canRollBack: (attempt) => canRollBack(trustState, attempt),
+      isWidened: (id) => isWidened({ trustState, pool, nowMs: windows.at(-1)?.atMs ?? 0 }, id)
     })
     for (const { release, atMs, readings } of windows) {
       this.#hasNewReadings = true
@@ -239,6 +243,16 @@ export class MetricMonitor {
       await this.#readings.cut(step.input.nowMs)
     }
   }
+}
+
+function isWidened(fleet: FleetKnowledge, release: string): boolean {
+  const known = findHeldRelease(fleet.trustState, fromZ32(release))
+  if (known === null) return false
+  const facts = channelReleases(fleet.trustState, known.body.channel).find(
+    ({ hex }) => hex === toHex(known.id)
+  )
+  const isCompleted = facts !== undefined && outcomeOf('known', fleet, facts) === 'completed'
+  return isCompleted || widenedToAllMs(fleet.trustState, known.id) > 0
 }
 
 function canRollBack(

@@ -270,7 +270,7 @@ export function attributeDeclared(
     return { ...analysis, elapsedMs: before.elapsedMs }
   if (result === 'passed' || elapsedMs < settings.periodMs || before.state !== 'outage')
     return attribute(analysis, result === 'shared' ? 'affected' : recoveryOf(result), settings)
-  const readings = declared.readings.flatMap((check) => withNewUsual(check, context) ?? [])
+  const readings = declared.readings.flatMap((check) => withNewUsual(check) ?? [])
   return applyBlame({ ...analysis, declared: { ...declared, readings } }, 'fails', 'lasting')
 }
 
@@ -325,10 +325,9 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
 }
 
 /** What the old version still shows a period after its restart is the value to compare with. */
-function withNewUsual(check: ReadingCheck, { isWidened }: AnalysisContext): ReadingCheck | null {
+function withNewUsual(check: ReadingCheck): ReadingCheck | null {
   const usual = recentValue(check)
   if (check.state === 'passed') return check
-  // A restart does not explain that the work has stopped, and the release may have caused that.
-  if (usual === null || (usual === 0 && check.bad === 'down')) return isWidened ? null : check
+  if (usual === null || (usual === 0 && check.bad === 'down')) return null
   return { ...check, usual, worst: usual }
 }
