@@ -6,7 +6,7 @@ import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { canariesOf, checkpointMs, type RolloutContext } from '../progress/context.ts'
-import { canaryEnrolment, keepsTurn } from '../progress/own-attempt.ts'
+import { canaryEnrolment, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import type { Run } from '../state/memory.ts'
 import { renewedFailures } from './open-hold.ts'
 
@@ -28,6 +28,8 @@ export function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean 
     run.staged.reservesActive === true ? planned.maxCanariesOnHold : planned.maxCanaries
   if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
   if (keepsTurn(context, run) && canaryEnrolment(run)?.stage === run.stage) return true
+  // A node that has withdrawn cannot enrol again, so the next one would not see it begin.
+  if (hasWithdrawn(run)) return false
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
   const openMs = last.receivedMs + checkpointMs(context, checkpoint.first)
