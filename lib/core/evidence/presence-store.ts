@@ -1,6 +1,6 @@
 /** Holds each member's latest presence record: which rollout it follows, or that it has left. */
 import { alloc, toChars, toHex, type Bytes } from '../base/bytes.ts'
-import { DAY, SECOND } from '../base/units.ts'
+import { DAY, MINUTE, SECOND } from '../base/units.ts'
 import { EVIDENCE, type Evidence, type Presence } from '../records/evidence/types.ts'
 import { evidenceId } from '../trust/ids.ts'
 import type { OfferResult, SetRef, SetView } from './gossip-interface.ts'
@@ -10,6 +10,8 @@ import { viewMember, setView } from './set-view-index.ts'
 const ref: SetRef = { type: EVIDENCE.presence, subject: alloc(8), a: 0, b: 0, c: 0 }
 const recordsMax = 1_024
 const retentionMs = DAY
+/** The longest interval between two records. A node that claims more is not awaited for longer. */
+export const slowIntervalMs = 10 * MINUTE
 
 export interface NodePresence {
   readonly hex: string
@@ -63,7 +65,7 @@ export class PresenceStore {
       running: toHex(body.presence.running),
       seq,
       heardMs: Math.min(nowMs, signedMs + maxClockSkewMs),
-      everyMs: evidence.ttlS * SECOND,
+      everyMs: Math.min(evidence.ttlS * SECOND, slowIntervalMs),
       signedMs,
       idHex,
       chars: toChars(evidence.wire)

@@ -33,7 +33,7 @@ const delays = {
   secondHalfMs: 15 * SECOND
 }
 /** A server repeats that it is trying a change, and others wait while they hear that. */
-const trying = { everyMs: 30 * SECOND, lastsMs: 150 * SECOND }
+const trying = { everyMs: 30 * SECOND, lastsMs: 150 * SECOND, oneServerMs: 60 * MINUTE }
 const retryBackoff = { leastMs: 5 * MINUTE, mostMs: DAY, factor: 4 }
 /** A release may need a variable that was set just before it, so its upgrade waits this long. */
 const upgradeWaitMs = 3 * MINUTE
@@ -158,7 +158,8 @@ function prepareFirstInstall(input: VariablesInput, before: VariablesState): Pro
   const waitMs = isServedElsewhere ? delays.syncMs : delays.emptySyncMs
   const isAwaited = (change: ChangeFacts): boolean =>
     nowMs <
-    (state.seenMs[change.ref] ?? nowMs) + (isTriedElsewhere(change, nowMs) ? upgradeWaitMs : waitMs)
+    (state.seenMs[change.ref] ?? nowMs) +
+      (isAnyRecent(triesElsewhere(change), nowMs) ? upgradeWaitMs : waitMs)
   if (open.some(isAwaited)) return { state, votes: [], phase: 'waiting' }
   const hasPassed = changes.some((change) => verdictOn(state, change) === 'passed')
   // An app that has never run without variables might start with unsafe defaults.
@@ -340,24 +341,29 @@ function isOwnTurn(input: VariablesInput, state: VariablesState, change: ChangeF
     (change.isFresh ? delays.freshMs : delays.syncMs) +
     change.position * delays.turnMs +
     (isUnsuited ? delays.unsuitedMs : 0)
+  const seenMs = state.seenMs[change.ref] ?? nowMs
+  const limitMs = seenMs + trying.oneServerMs
+  const tries = triesElsewhere(change).toSorted((a, b) => Math.abs(nowMs - a) - Math.abs(nowMs - b))
+  // One server could claim to be trying for ever, so after the limit it takes two to hold the others.
+  const passedOver = nowMs < limitMs ? [] : tries.splice(0, 1)
   // If the server that was trying has gone, the others take their turns from then on.
   const freeMs = Math.max(
-    state.seenMs[change.ref] ?? nowMs,
-    ...change.reports
-      .filter((report) => report !== change.ownReport && report.result === 'trying')
-      .map(({ signedMs }) => signedMs + trying.lastsMs)
-      .filter((ms) => ms <= nowMs)
+    seenMs,
+    ...passedOver.map((signedMs) => Math.min(signedMs + trying.lastsMs, limitMs)),
+    ...tries.map((signedMs) => signedMs + trying.lastsMs).filter((ms) => ms <= nowMs)
   )
-  return !isTriedElsewhere(change, nowMs) && nowMs >= freeMs + waitMs
+  return !isAnyRecent(tries, nowMs) && nowMs >= freeMs + waitMs
 }
 
-function isTriedElsewhere({ reports, ownReport }: ChangeFacts, nowMs: number): boolean {
-  return reports.some(
-    (report) =>
-      report !== ownReport &&
-      report.result === 'trying' &&
-      Math.abs(nowMs - report.signedMs) < trying.lastsMs
-  )
+/** When each other server last said that it is trying the change. */
+function triesElsewhere({ reports, ownReport }: ChangeFacts): readonly number[] {
+  return reports
+    .filter((report) => report !== ownReport && report.result === 'trying')
+    .map(({ signedMs }) => signedMs)
+}
+
+function isAnyRecent(tries: readonly number[], nowMs: number): boolean {
+  return tries.some((signedMs) => Math.abs(nowMs - signedMs) < trying.lastsMs)
 }
 
 function affectsApp({ own }: VariablesInput, from: VariableSet, to: VariableSet): boolean {

@@ -1,17 +1,17 @@
 /** Tells the fleet which rollout this node follows, that it is still there, and when it stops. */
 import { alloc, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Clock } from '../../core/base/ports.ts'
-import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
+import { HOUR, SECOND } from '../../core/base/units.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
 import type { Presence } from '../../core/records/evidence/types.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import { repeatsPresence, presenceIntervalMs } from '../../core/rollout/state/liveness.ts'
+import { slowIntervalMs } from '../../core/evidence/presence-store.ts'
 import { signEvidence } from '../../core/trust/sign.ts'
 import type { NodeDeps, NodeOptions } from './dependencies.ts'
 
 /** A rollout that is still open after this time probably waits for people, and can take days. */
 const slowAfterMs = 4 * HOUR
-const slowIntervalMs = 10 * MINUTE
 /** Peers keep a record for a day. */
 const idleRenewalMs = 12 * HOUR
 

@@ -23,7 +23,7 @@ import {
   keptRevocationsOf,
   keptRevocationsTags
 } from '../../../core/records/authority/kept-revocations.ts'
-import { countOf, listedIn } from '../../../publisher/drafts/kept-revocations.ts'
+import { splitList } from '../../../core/trust/merged-revokes.ts'
 import { feedOwnersTag } from '../../../core/records/authority/feed-owners.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
@@ -164,13 +164,12 @@ function keptLines(out: Output, trust: Trust): string[] {
     const key = `former key ${out.id(enrol)}${isPlanned ? ', rotated as planned' : ''}`
     return `keeps the invites of ${key}: ${kept.join(', ') || 'none'}`
   })
-  const count = countOf(listedIn(trust))
+  const { entries, claims, dropped } = keptRevocationsOf(trust)
+  const count = splitList(entries).length + claims.length
   return [
     ...invitesLines,
     ...(count > 0 ? [`keeps ${pluralize(count, 'revocation')} that former keys signed`] : []),
-    ...keptRevocationsOf(trust).dropped.map(
-      (key) => `ends the revocations of former key ${out.id(key)}`
-    )
+    ...dropped.map((key) => `ends the revocations of former key ${out.id(key)}`)
   ]
 }
 

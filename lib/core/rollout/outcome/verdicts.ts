@@ -61,7 +61,9 @@ function loneHalt(input: MembersInput, facts: ReleaseFacts): HaltVerdict | null 
   const { halted } = pool.finalVerdicts(facts.hex)
   if (halted.length === 0) return null
   const [first = null, second] = halted.filter((voter) => isMember(pool, voter))
-  return second === undefined && namedMs(input, facts, 'halted') === Infinity ? first : null
+  return second === undefined && namedMs(input.trustState.releases, facts, 'halted') === Infinity
+    ? first
+    : null
 }
 
 function expiredHalt(input: MembersInput, facts: ReleaseFacts): HaltVerdict | null {
@@ -74,28 +76,31 @@ function expiredHalt(input: MembersInput, facts: ReleaseFacts): HaltVerdict | nu
 
 /**
  * When the rollout had completed according to others than the signer of `halt`, or else Infinity.
- * One false completion must not end a real halt, so two members must have signed one.
+ * One false completion must not end a real halt, so it takes two members or the signers' record.
  */
 function completedMs(
   input: MembersInput,
   facts: ReleaseFacts,
   { completion }: HaltVerdict
 ): number {
-  const { pool } = input
-  const { hex, known, rollout } = facts
-  const others = pool.finalVerdicts(hex).completed.filter((voter) => isMember(pool, voter))
+  const { pool, trustState } = input
+  const { completed } = pool.finalVerdicts(facts.hex)
+  const { nodes } = facts.rollout.stagePlan
   const own = completion === null ? 0 : 1
-  const { nodes } = rollout.stagePlan
-  const dates = others.length + own >= Math.min(2, nodes) ? others.map((one) => one.signedMs) : []
+  const members = own + completed.filter((voter) => isMember(pool, voter)).length
   // Nobody can follow the halt of a fleet's only member, and its signers may have missed it.
-  if (own < nodes) dates.push(namedMs(input, facts, 'completed'))
-  return Math.max(known.body.head.issuedMs, Math.min(...dates))
+  const records = own < nodes ? [trustState.releases, trustState.revokes] : []
+  const recordedMs = Math.min(...records.map((list) => namedMs(list, facts, 'completed')))
+  if (members < Math.min(2, nodes) && recordedMs === Infinity) return Infinity
+  // The dates of revoked members count too, or their replacement would renew the period.
+  const firstMs = Math.min(recordedMs, ...completed.map(({ signedMs }) => signedMs))
+  return Math.max(facts.known.body.head.issuedMs, firstMs)
 }
 
-/** When a later release first named this outcome, or Infinity. It may mean the run before a resume. */
-function namedMs({ trustState }: MembersInput, facts: ReleaseFacts, outcome: Outcome): number {
+/** When a statement first named this outcome, or Infinity. It may mean the run before a resume. */
+function namedMs(statements: Statements, facts: ReleaseFacts, outcome: Outcome): number {
   if (facts.rollout.resume > 0) return Infinity
-  return namedIn(trustState.releases)[outcome].get(facts.hex) ?? Infinity
+  return namedIn(statements)[outcome].get(facts.hex) ?? Infinity
 }
 
 type Statements = TrustState['releases'] | TrustState['revokes']

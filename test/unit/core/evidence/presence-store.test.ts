@@ -9,9 +9,9 @@ import { nodePair, testNowMs } from '../../../support/core/statements.ts'
 const pair = nodePair(1)
 const valid = (): boolean => true
 
-function record(state: Presence['state'], seq: number, atMs = testNowMs) {
+function record(state: Presence['state'], seq: number, atMs = testNowMs, ttlS = 45) {
   const body = { tag: 'presence', presence: { state, running: alloc(8) } } as const
-  const draft = { subject: alloc(16), stage: 0, interval: 0, seq, ttlS: 45, body }
+  const draft = { subject: alloc(16), stage: 0, interval: 0, seq, ttlS, body }
   return signEvidence(alloc(32), pair, draft, Math.floor(atMs / SECOND))
 }
 
@@ -35,6 +35,12 @@ test('forged, replayed and old records do not keep a node present', (t) => {
   t.is(store.offer(first, laterMs, valid).answer, 'duplicate')
   t.is(store.offer(record('left', 2), laterMs, () => false).answer, 'rejected')
   t.is(store.all.get(toHex(pair.key))?.heardMs, testNowMs)
+})
+
+test('a node cannot announce an interval of more than ten minutes', (t) => {
+  const store = new PresenceStore()
+  store.offer(record('started', 1, testNowMs, 30 * 86_400), testNowMs, valid)
+  t.is(store.all.get(toHex(pair.key))?.everyMs, 600 * SECOND)
 })
 
 test('a heartbeat causes no decision, and a departure is sent at once', (t) => {

@@ -52,6 +52,25 @@ test('its failure with the change does not count against the change', (t) => {
   t.alike([votes.map(({ result }) => result), running.changes], [['skipped'], []])
 })
 
+/** The minute in which a healthy server begins, while this many others keep saying that they try. */
+function firstTry(others: number): number | null {
+  const app = { ...failing, blocksGroup: false, health: 'healthy' } as const
+  let state = installed
+  for (let minute = 0; minute < 240; minute++) {
+    const ms = nowMs + minute * 60_000
+    const reports = Array.from({ length: others }, () => ({ result: 'trying', signedMs: ms }))
+    const changes = [{ ...change, reports } as unknown as ChangeFacts]
+    const facts = { nowMs: ms, changes, isComplete: true, own: {}, isServedElsewhere: true }
+    state = decideVariables({ ...facts, app }, state).state
+    if (state.trial !== null) return minute
+  }
+  return null
+}
+
+test('one server that keeps trying a change holds the others for an hour', (t) => {
+  t.alike([0, 1, 2].map(firstTry), [1, 61, null])
+})
+
 /** The vote on the change, if the workers are in these states before and during its trial. */
 function voteWith(before: AppFacts['worker'], during: NonNullable<AppFacts['worker']>): string {
   const changes = [{ ...change, reports: [], position: 0 }]
