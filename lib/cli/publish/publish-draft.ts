@@ -88,7 +88,7 @@ const confirmationWaitMs = MINUTE
  * and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in the first case. The request
  * is written unless this command can publish the draft by itself and no script expects the file.
  */
-export async function decide(
+export async function publishDecision(
   context: CommandContext,
   publisher: PublisherContext,
   decision: Decision

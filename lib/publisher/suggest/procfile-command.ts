@@ -11,6 +11,8 @@ const portVariable = /\$PORT\b|\$\{PORT(?::?-(\d+))?\}/g
 /** Every address, for the port that only the node's proxy should reach. */
 const anyAddress =
   /(?:0\.0\.0\.0|\[::\]|(?<=(?:-b|--bind)[= ]))(?=:\$\{PORT\})|(?<=(?:^| )(?:-b|-H|--bind(?:ing)?|--host(?:name)?)[= ])0\.0\.0\.0(?= |$)/g
+/** Given `PORT` and no address, gunicorn listens on all of them. A config file may name one. */
+const unboundGunicorn = /(?<=(?:^|[ /])gunicorn)(?= )(?![^;&|]* (?:-[bc]|--bind|--config))/
 const word = /(?:[^\s"']|"[^"]*"|'[^']*')+/g
 /** Hosting platforms run a line with Bash. Debian's `sh` would fail on these, or misread them. */
 const bashSyntax = /(?:^|[;&|] *)source |\[\[ |&>|<\(|<<<|\bwait -n\b|\bpipefail\b|\btrap .* SIG/
@@ -76,6 +78,7 @@ export function findPort(line: string, isWeb: boolean): { command: string; port:
   const command = (literal === undefined ? line : line.replace(literalPort, '$PORT'))
     .replaceAll(portVariable, '${PORT}')
     .replaceAll(anyAddress, '127.0.0.1')
+    .replace(unboundGunicorn, () => (isWeb ? ' --bind 127.0.0.1:${PORT}' : ''))
   return { command, port: { tag: 'proxied', number, isHttp: isWeb } }
 }
 

@@ -75,7 +75,7 @@ export const controlCommands: readonly Command[] = [
 target, isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0,
 or the code of the most severe condition: app stopped by an era (40), operator action required
 (22), app unhealthy (20), a problem with the trust (12), no recent beacon (13), a problem with the
-disk (30), on hold or halted (17). On a server with several nodes, it shows all of them.`,
+disk (30), on hold or halted (17), new settings that a reload has refused (75). On a server with several nodes, it shows all of them.`,
     run: async (context) => (await import('../commands/control.ts')).status(context)
   },
   {

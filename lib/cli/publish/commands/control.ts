@@ -22,7 +22,7 @@ import { releaseName } from '../../../publisher/release/select.ts'
 import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
 import { findControlledRelease } from '../find-release.ts'
-import { decide, type Decision } from '../publish-draft.ts'
+import { publishDecision, type Decision } from '../publish-draft.ts'
 import { openHome, openSyncedHome } from '../home.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
 import { withSyncedView } from '../synced-view.ts'
@@ -108,7 +108,7 @@ export async function retireChannel(context: CommandContext): Promise<CommandRes
     `Upswell before ${retirementSince} keeps the channel: upgrade all nodes, seeders and publishers first`
   )
   const text = `${draftName(draft)} retires channel ${channel}: its nodes keep their app, and new ones install nothing`
-  return await decide(context, publisher, {
+  return await publishDecision(context, publisher, {
     draft,
     sync,
     file: `retire-${channel}.req`,
@@ -203,7 +203,7 @@ async function decideAndWait(
   release: KnownRelease,
   decision: Decision
 ): Promise<CommandResult> {
-  const { data } = await decide(context, publisher, decision)
+  const { data } = await publishDecision(context, publisher, decision)
   if (!context.flags.isGiven('wait') || context.dryRun) return { data }
   if (!data.published)
     throw new OtaError(

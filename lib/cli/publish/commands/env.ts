@@ -30,7 +30,7 @@ import { openHome } from '../home.ts'
 import { readUserFile } from '../io.ts'
 import { online } from '../network-options.ts'
 import { openKeyEarly } from '../open-key.ts'
-import { decide } from '../publish-draft.ts'
+import { publishDecision } from '../publish-draft.ts'
 import { withSyncedView } from '../synced-view.ts'
 import {
   channelServers,
@@ -153,7 +153,7 @@ async function change(
   const isEarly = !hasReleases && (servers === null || hasSeeder)
   const waits = flags.has('wait') && hasReleases && !context.dryRun
   let verdict: CommandResult | undefined
-  const result = await decide(context, publisher, {
+  const result = await publishDecision(context, publisher, {
     draft,
     file: `env-${channel}-${data.seq}.req`,
     subject: `change ${data.seq} of the variables of ${channel}`,

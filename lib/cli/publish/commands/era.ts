@@ -23,7 +23,7 @@ import { parseDateTime } from '../../../host/system/date-time.ts'
 import { createPublisherContext } from '../io.ts'
 import { eraData, eraRow } from '../review/era.ts'
 import type { Pool } from '../../../core/evidence/pool.ts'
-import { decide } from '../publish-draft.ts'
+import { publishDecision } from '../publish-draft.ts'
 import { openHome } from '../home.ts'
 import type { SyncRequest } from '../sync-request.ts'
 import { syncBeforeDecision } from '../publish-intent.ts'
@@ -149,7 +149,7 @@ async function writeEraDraft(
   const followers = countedFollowers()
   const data = { era: name, action, seq, bit, statement: draft.id, ...(followers && { followers }) }
   const change = `${action} ${escapeText(name)}`
-  return await decide(context, publisher, {
+  return await publishDecision(context, publisher, {
     draft,
     sync,
     file: `era-${name}-${seq}.req`,

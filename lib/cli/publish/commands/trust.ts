@@ -163,14 +163,14 @@ async function writeTrustDraft(
   if (missing !== null && edits.choosesFeeds === true) out.warn(warning)
   else if (missing !== null) out.warnOnStderr(warning)
   // Imported lazily because it loads the network stack.
-  const { decide } = await import('../publish-draft.ts')
+  const { publishDecision } = await import('../publish-draft.ts')
   if (
     readerKeys(before, signerRoles).some(
       (key) => !readerKeys(next, signerRoles).some((kept) => equal(kept, key))
     )
   )
     (await import('../variables/review.ts')).warnOfExposedVariables(out, trustState, null)
-  return await decide(context, publisher, {
+  return await publishDecision(context, publisher, {
     draft: request,
     sync,
     file: `t${next.version}.req`,

@@ -197,11 +197,13 @@ export async function offerAbort(
     nowMs: publisher.clock.wallMs()
   })
   const path = `abort-${out.id(release.id)}.req`
-  const { canSignAlone, decide } = await import('../publish-draft.ts')
+  const { canSignAlone, publishDecision } = await import('../publish-draft.ts')
   if (await canSignAlone(context, publisher, draft)) {
     const result = { tag: 'abort', data: {}, text: [] }
     const decision = { draft, file: path, subject: `the abort of ${subject}`, result }
-    const decided = await attempt(() => decide(context, publisher, { ...decision, sync: 'synced' }))
+    const decided = await attempt(() =>
+      publishDecision(context, publisher, { ...decision, sync: 'synced' })
+    )
     // Keep watching.
     if (isOtaError(decided)) out.warn(`${decided.message}; to try again: ${abortCommand(row)}`)
     return

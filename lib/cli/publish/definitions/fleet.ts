@@ -73,7 +73,7 @@ a script can read the state with --json.`,
   {
     name: 'nodes',
     description: `Lists each node's name, labels, version and state, when it was last seen, and why it
-waits or failed. Above 1,000 nodes the list is a random sample. Exits 75 if no peer answers.`,
+waits or failed. Above 1,024 nodes the list is a random sample. Exits 75 if no peer answers.`,
     flags: {
       state: option('S', 'only nodes in this state, such as failed, waiting or offline'),
       channel: option('C', 'only nodes of this channel'),

@@ -130,7 +130,7 @@ test('Django runs under its server, is migrated, and keeps its database and uplo
     'vendor/django/__init__.py': '',
     Procfile: 'web: gunicorn shop.wsgi\nrelease: python manage.py setup'
   })
-  t.is(found.start, 'python3|-m|gunicorn|shop.wsgi')
+  t.is(found.start, 'python3|-m|gunicorn|--bind|127.0.0.1:${PORT}|shop.wsgi')
   t.is(found.release, 'python3|manage.py|setup')
   t.alike(found.env, { PYTHONPATH: '{tree}/vendor' })
   t.alike(found.persist, { folders: ['media'], files: ['db.sqlite3'] })
