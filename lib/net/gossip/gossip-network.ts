@@ -398,11 +398,12 @@ export class GossipNetwork extends Resource {
 
   #createSwarm(peers: readonly StaticPeer[]): SwarmAdapter {
     const [options, { clock, random }] = [this.#options, this.#context]
+    const share = (stream: Connection): void => this.#connections.accept(stream)
+    if (options.swarm !== undefined) return new SharedSwarm(options.network, options.swarm, share)
     const accept = (stream: Connection): void => {
       this.#connections.accept(stream)
       stream.on('close', () => this.#tcp.connectionClosed(stream.remotePublicKey))
     }
-    if (options.swarm !== undefined) return new SharedSwarm(options.network, options.swarm, accept)
     const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
     const isFoundByAddress = learnsAddresses(options)
     const store = options.passive ?? noPeerStore
