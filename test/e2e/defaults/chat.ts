@@ -92,10 +92,21 @@ class ChatScenario {
       assert.equal(runs, '1.0.2')
       assert.deepEqual(unexpected, [])
     }
+    await this.#readFailure()
   }
 
   async close(): Promise<void> {
     await Promise.all([this.#shell.close(), ...this.#instances.map((one) => one.stop())])
+  }
+
+  async #readFailure(): Promise<void> {
+    const status = await readFile(join(this.#shell.folder, 'status-1.0.3.log'), 'utf8')
+    assert.doesNotMatch(status, /ota-node/, 'the advice suits a program')
+    const [, node = ''] = /ota-publish why (\w{8})/.exec(status) ?? []
+    const answer = JSON.stringify(
+      await this.#shell.run('ota-publish', 'why', node, '--passphrase-fd', '3')
+    )
+    assert.match(answer, /the mean of metric errors was 0\.0\d* .* and 0\.[45]\d* .* after it/)
   }
 
   /** The instances that have ever loaded this version. */

@@ -4,7 +4,7 @@ import { withGateExtensions } from '../../../lib/core/rollout/plan/gate-extensio
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { check } from '../../../lib/library/updater/open.ts'
 import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
-import { socketTimeout } from '../../support/library/subscription-helpers.ts'
+import { socketTimeout, subscribeTo } from '../../support/library/subscription-helpers.ts'
 import {
   appOptions,
   publishVersion,
@@ -36,6 +36,21 @@ test('one check is enough to take a turn under the default plan', socketTimeout,
   t.is((await ask('canary', { invite, slot: 0 })).status, 'available')
   const second = await ask('second', { invite, slot: 1 })
   t.is(second.status, 'not-your-turn', second.reason)
+})
+
+test('a follower gives known members time to enter the census', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  await publishVersion(publisher, 1)
+  // Its certificate is known, but it has published no census entry, since it runs no release yet.
+  const member = subscribeTo(t, publisher, {
+    invite: publisher.invite(),
+    folder: publisher.folder('m')
+  })
+  await member.once('turn')
+  await publishVersion(publisher, 2, null, compilePlan('small', { nodes: 3 }))
+  const { status, reason } = await check({ ...appOptions(publisher), version: '1.0.1' })
+  t.is(status, 'not-your-turn')
+  t.absent(reason.startsWith('no member can report'), reason)
 })
 
 for (const membership of ['open', 'enrolled'] as const) {

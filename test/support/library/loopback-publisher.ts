@@ -22,11 +22,15 @@ import {
   idOfStatement,
   makeControl,
   makeRelease,
+  person,
   signControl,
   signRelease,
   wire as bytesOf,
   type TestNetwork
 } from '../core/statements.ts'
+import type { ReportedFailure } from '../../../lib/core/records/failure-report.ts'
+import { boxPairOf } from '../../../lib/core/trust/private/box.ts'
+import { openFailures, requestFailures } from '../../../lib/publisher/fleet/fetch-failures.ts'
 import { testPolicy } from '../core/policy.ts'
 import type { Release as PackedRelease } from '../net/feed/releases.ts'
 import { inviteText } from './invite-text.ts'
@@ -185,6 +189,19 @@ export class LoopbackPublisher {
       const stop = this.#gossip.onChange(check)
       check()
     })
+  }
+
+  /** The status reports that it has received, with their nodes' keys. */
+  statuses(): ReturnType<GossipNetwork['status']['table']['list']> {
+    return this.#gossip.status.table.list()
+  }
+
+  /** Asks a node as a signer does. Null if the node refuses. */
+  async failuresOf(node: Bytes): Promise<readonly ReportedFailure[] | null> {
+    const query = { node, withinMs: 60_000, signal: new AbortController().signal }
+    const answer = await requestFailures(clock, { gossip: this.#gossip }, query)
+    if (answer === null) throw new Error('the node did not answer')
+    return answer.sealed && openFailures(node, answer.sealed, boxPairOf(person(1)))
   }
 
   async abort(release: Bytes): Promise<void> {

@@ -1,7 +1,5 @@
 /** Tests that open connections end with the membership that opened them. */
-import createTestnet from '@hyperswarm/testnet'
 import test, { type TestContext } from 'brittle'
-import Hyperswarm from 'hyperswarm'
 import { concat, equal, fromText, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, KIB } from '../../../../lib/core/base/units.ts'
 import { ROLE } from '../../../../lib/core/records/authority/roles.ts'
@@ -12,7 +10,8 @@ import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
 import { encodeProof } from '../../../../lib/core/records/frames/connection.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { sign } from '../../../../lib/core/trust/keys.ts'
-import { isOtaError } from '../../../../lib/core/base/errors.ts'
+import { attempt, isOtaError } from '../../../../lib/core/base/errors.ts'
+import { AppConnection, ManualSwarm, type PeerApp } from '../../../support/library/peer-app.ts'
 import { dialAsRogue, hello, type Rogue } from '../../../support/net/rogue-peer.ts'
 import {
   makeNetwork,
@@ -147,25 +146,36 @@ test('closing the gossip channel does not keep replication open', async (t) => {
   await waitFor('the cut', () => rogue.stream.destroyed)
 })
 
-test("a revoked peer stops replicating on an app's own swarm", async (t) => {
-  const testnet = await createTestnet(3)
-  t.teardown(() => testnet.destroy(), { order: 9 })
-  const { key: publicKey, secret: secretKey } = pairOf('app')
-  const swarm = new Hyperswarm({
-    dht: testnet.createNode() as object,
-    keyPair: { publicKey, secretKey },
-    maxPeers: 8,
-    maxClientConnections: 8,
-    backoffs: [100, 100, 100, 100]
-  })
-  t.teardown(() => swarm.destroy(), { order: 1 })
-  const app = await makeNode(t, network, { ...member(0), swarm })
-  const streams: { readonly destroyed: boolean }[] = []
-  // Cast: the library's streams are untyped.
-  app.gossip.onStream((stream) => streams.push(stream as { readonly destroyed: boolean }))
-  await makeNode(t, network, { ...member(1), bootstrap: testnet.bootstrap })
-  await waitFor('a member', () => readyPeers(app).length === 1)
-  await app.authority.intake(revokeOf(network, [1]), 'test')
-  t.is(readyPeers(app).length, 0)
-  await waitFor('the cut', () => streams.every(({ destroyed }) => destroyed))
+test("a revoked peer stops replicating on an app's connection, which stays open", async (t) => {
+  const keys: Bytes[] = []
+  const open = async (slot: number) => {
+    const swarm = new ManualSwarm()
+    const storeOptions = { stallMs: 500, ownCores: () => keys }
+    const node = await createStoreNode(t, network, { ...member(slot), swarm }, storeOptions)
+    return { node, app: { swarm } as PeerApp }
+  }
+  const [seed, revoked] = [await open(0), await open(1)]
+  const connection = await new AppConnection([seed.app, revoked.app], false).open()
+  t.teardown(() => connection.cut())
+  await waitFor('a member', () => isLinked(seed.node, revoked.node))
+  const fetchNew = async (bytes: number): Promise<boolean> => {
+    const artifact = await publishNoise(t, seed.node, bytes)
+    keys.push(artifact.tree.key)
+    const { store, folder } = revoked.node
+    await Promise.all([seed.node.store.openFeeds([]), store.openFeeds([])])
+    return !isOtaError(
+      await attempt(() => store.fetchTree(artifact, { into: `${folder}/${bytes}` }))
+    )
+  }
+  t.ok(await fetchNew(KIB), 'as a member')
+  await seed.node.authority.intake(revokeOf(network, [1]), 'test')
+  t.is(readyPeers(seed.node).length, 0)
+  await waitFor('its revocation', () => revoked.node.authority.trustState.revokes.length === 1)
+  await waitFor('the BYE', () => readyPeers(revoked.node).length === 0)
+  // It goes on asking for cores all the same.
+  revoked.node.store.replicate(connection.ends[1].stream)
+  t.absent(await fetchNew(2 * KIB), 'after its revocation')
+  connection.chat()
+  await waitFor('the chat', () => connection.hasDeliveredAll)
+  t.is(connection.damage, null)
 })

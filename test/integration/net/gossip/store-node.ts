@@ -44,9 +44,8 @@ export async function createStoreNode(
     // Cast: the library's streams are untyped.
     const list = info.isData ? data : swarm
     list.push(stream as DataStream)
-    const { isBehind, isData } = info
-    if (!isData) dials.push(() => info.data())
-    store.replicate(stream, { isBehind, isData, data: () => (mayDial ? info.data() : null) })
+    if (!info.isData) dials.push(() => info.data())
+    store.replicate(stream, { ...info, data: () => (mayDial ? info.data() : null) })
   })
   const dial = async (): Promise<void> => {
     await waitFor('a data connection', () => (dials[0]?.() ?? null) !== null)

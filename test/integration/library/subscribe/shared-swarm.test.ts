@@ -1,0 +1,78 @@
+/** An app shares its swarm and its store. `TEST_HISTORIES` and `--seed` play more histories. */
+import test, { type TestContext } from 'brittle'
+import type { Connection } from 'hyperswarm'
+import { EventEmitter } from 'node:events'
+import { alloc } from '../../../../lib/core/base/bytes.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { SharedSwarm } from '../../../../lib/net/gossip/discovery/shared-swarm.ts'
+import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
+import { AppConnection, PeerApp } from '../../../support/library/peer-app.ts'
+import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
+import { exchangeRelease, playSharedSwarm } from '../../../support/library/swarm-history.ts'
+import { until } from '../../../support/wait.ts'
+
+const firstSeed = Number(process.env['TEST_SEED'] ?? 1)
+const histories = Number(process.env['TEST_HISTORIES'] ?? 1)
+
+for (let seed = firstSeed; seed < firstSeed + histories; seed++) {
+  test(`apps open, close, connect and disconnect, seed ${seed}`, socketTimeout, async (t) => {
+    t.pass(`${await playSharedSwarm(t, seed)} pairs exchanged a release`)
+  })
+}
+
+function openApp(t: TestContext, publisher: LoopbackPublisher, name: string, more = {}): PeerApp {
+  const app = new PeerApp(publisher, name, { sharesStore: true, more })
+  t.teardown(() => app.close(), { order: 0 })
+  return app
+}
+
+test('a seeder answers an app that connected before it subscribed', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const { name } = await publisher.release(1, { 'index.html': 'one' })
+  const app = openApp(t, publisher, 'app')
+  app.swarm.on('connection', (connection: Connection) => app.store.replicate(connection))
+  const connection = await app.dialPublisher()
+  const handshakeBytes = connection.rawBytesRead
+  await until(() => connection.rawBytesRead > handshakeBytes)
+  const subscription = await app.subscribe()
+  await until(() => subscription.releases().length > 0)
+  await subscription.fetch(name, `${app.folder}/one`)
+  t.absent(connection.destroyed)
+})
+
+test('subscriptions leave no listener on a connection', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const [a, b] = [openApp(t, publisher, 'a'), openApp(t, publisher, 'b')]
+  const { ends } = await new AppConnection([a, b], false).open()
+  const stream: EventEmitter = ends[0].stream
+  const listeners = (): number[] =>
+    ['data', 'error', 'close'].map((one) => stream.listenerCount(one))
+  const before = listeners()
+  await Promise.all([a.subscribe(), b.subscribe()])
+  await exchangeRelease(publisher, 1, a, b)
+  await a.unsubscribe()
+  t.alike(listeners(), before)
+})
+
+test('a second subscription takes over the swarm from the first', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const [a, b] = [openApp(t, publisher, 'a'), openApp(t, publisher, 'b')]
+  const second = openApp(t, publisher, 'second', { swarm: b.swarm })
+  const connection = await new AppConnection([a, b], false).open()
+  for (const app of [a, b, second]) await app.subscribe()
+  await b.unsubscribe()
+  await exchangeRelease(publisher, 1, a, second)
+  t.is(connection.damage, null)
+})
+
+test('the peers that the app has joined stay joined, and no others', async (t) => {
+  const app = openApp(t, await LoopbackPublisher.create(t), 'app')
+  const [own, other] = [alloc(32).fill(1), alloc(32).fill(2)]
+  app.swarm.joinPeer(own)
+  const shared = new SharedSwarm(alloc(32), app.swarm, noop)
+  for (const key of [own, other]) shared.dial(key)
+  t.is(app.swarm.explicitPeers.size, 2)
+  shared.forget(own)
+  await shared.close()
+  t.alike([...app.swarm.explicitPeers], [{ publicKey: own }])
+})
