@@ -1,9 +1,20 @@
 import Hypercore, { type InnerCore, type Replicator } from 'hypercore'
-import Protomux from 'protomux'
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { CoreManager } from './core-manager.ts'
 
 const protocol = 'hypercore/alpha'
+
+/** The Protomux of a connection. */
+interface Mux {
+  pair(name: { protocol: string; id: Bytes }, notify: () => Promise<void>): void
+  unpair(name: { protocol: string; id: Bytes }): void
+}
+
+function muxOf(stream: object): Mux {
+  // Cast: hypercore's streams are untyped.
+  const opened = Hypercore.createProtocolStream(stream) as { noiseStream: { userData: Mux } }
+  return opened.noiseStream.userData
+}
 
 /** A core can stay in memory across subscriptions. It is hooked once, and tells the latest. */
 const detachListeners = new WeakMap<Replicator, (mux: object) => void>()
@@ -17,7 +28,7 @@ export class OwnCoreReplication {
   readonly #cores: CoreManager
   /** Discovery keys by their hex form. */
   readonly #own: Map<string, Bytes>
-  readonly #muxes = new Map<Protomux, { readonly isPassive: boolean }>()
+  readonly #muxes = new Map<Mux, { readonly isPassive: boolean }>()
 
   /** Fills `own`, which `cores` also reads. */
   constructor(cores: CoreManager, own: Map<string, Bytes>) {
@@ -47,7 +58,7 @@ export class OwnCoreReplication {
 
   /** On a passive stream, a core is opened only when the peer asks for it. */
   add(stream: object, isPassive: boolean): void {
-    const mux = Protomux.from(stream)
+    const mux = muxOf(stream)
     this.#muxes.set(mux, { isPassive })
     for (const id of this.#own.values()) {
       this.#serve(mux, id)
@@ -57,13 +68,16 @@ export class OwnCoreReplication {
 
   /** Ends the replication of these cores, and leaves the connection and its other channels open. */
   remove(stream: object): void {
-    const mux = Protomux.from(stream)
+    this.#remove(muxOf(stream))
+  }
+
+  #remove(mux: Mux): void {
     this.#muxes.delete(mux)
     for (const id of this.#own.values()) this.#withdraw(mux, id)
   }
 
   close(): void {
-    for (const mux of this.#muxes.keys()) this.remove(mux)
+    for (const mux of this.#muxes.keys()) this.#remove(mux)
   }
 
   #loaded(id: Bytes): InnerCore | null {
@@ -71,7 +85,7 @@ export class OwnCoreReplication {
   }
 
   /** An attached core answers the peer by itself. */
-  #serve(mux: Protomux, id: Bytes): void {
+  #serve(mux: Mux, id: Bytes): void {
     if (this.#loaded(id)?.replicator.attached(mux) === true) return
     mux.pair({ protocol, id }, async () => {
       await this.#cores.serve(mux, id)
@@ -79,14 +93,14 @@ export class OwnCoreReplication {
     })
   }
 
-  #attachIfWanted(mux: Protomux, id: Bytes): void {
+  #attachIfWanted(mux: Mux, id: Bytes): void {
     const core = this.#loaded(id)
     if (core === null || !core.opened) return
     const { replicator } = core
     if (replicator.downloading && !replicator.attached(mux)) replicator.attachTo(mux)
   }
 
-  #withdraw(mux: Protomux, id: Bytes): void {
+  #withdraw(mux: Mux, id: Bytes): void {
     const replicator = this.#loaded(id)?.replicator
     replicator?.detachFrom(mux)
     mux.unpair({ protocol, id })
@@ -98,7 +112,7 @@ export class OwnCoreReplication {
     const isHooked = detachListeners.has(replicator)
     // A core that detaches also removes the handler for its key.
     detachListeners.set(replicator, (mux) => {
-      if (this.#muxes.has(mux as Protomux)) this.#serve(mux as Protomux, discoveryKey)
+      if (this.#muxes.has(mux as Mux)) this.#serve(mux as Mux, discoveryKey)
     })
     if (isHooked) return
     const detachFrom = replicator.detachFrom.bind(replicator)

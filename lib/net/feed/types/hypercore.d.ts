@@ -114,7 +114,7 @@ declare module 'hypercore' {
   export default class Hypercore {
     static key(manifest: Manifest): Uint8Array
     static discoveryKey(key: Uint8Array): Uint8Array
-    static createProtocolStream(isInitiator: boolean): unknown
+    static createProtocolStream(isInitiatorOrStream: boolean | object): unknown
     static defaultStorage(folder: string, options: { writeBufferSize?: number }): object
     readonly key: Uint8Array
     readonly length: number
