@@ -129,6 +129,13 @@ interface End {
   chat: Message | null
 }
 
+const isIntact = (from: End, to: End): boolean =>
+  to.received.every((line, index) => line === from.sent[index])
+
+const close = async ({ stream }: End): Promise<void> => {
+  if (!stream.destroyed) await new Promise((resolve) => stream.once('close', resolve).destroy())
+}
+
 /** An encrypted connection between two apps. Data is delayed, so that messages cross. */
 export class AppConnection {
   readonly ends: readonly [End, End]
@@ -183,8 +190,6 @@ export class AppConnection {
   /** Null if the connection is as the apps have left it, and has delivered only what they sent. */
   get damage(): string | null {
     const [a, b] = this.ends
-    const isIntact = (from: End, to: End): boolean =>
-      to.received.every((line, index) => line === from.sent[index])
     if (!isIntact(a, b) || !isIntact(b, a)) return "the app's messages have changed"
     const hasEnded = this.ends.some(
       ({ stream }) => stream.destroyed || Reflect.get(stream, 'ending')
@@ -194,9 +199,6 @@ export class AppConnection {
 
   async cut(): Promise<void> {
     this.#isCut = true
-    const close = async ({ stream }: End): Promise<void> => {
-      if (!stream.destroyed) await new Promise((resolve) => stream.once('close', resolve).destroy())
-    }
     await Promise.all(this.ends.map(close))
   }
 }

@@ -1,7 +1,7 @@
 /** An app shares its swarm and its store. `TEST_HISTORIES` and `--seed` play more histories. */
 import test, { type TestContext } from 'brittle'
 import type { Connection } from 'hyperswarm'
-import { EventEmitter } from 'node:events'
+import type { EventEmitter } from 'node:events'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { SharedSwarm } from '../../../../lib/net/gossip/discovery/shared-swarm.ts'

@@ -34,6 +34,7 @@ export interface Machine {
 
 export class SimulatedProcess {
   readonly io: UpdaterIo
+  readonly subscriptionIo: SubscriptionIo
   readonly store: VersionStore
   /** Resolves when the process is killed. */
   readonly killed: Promise<void>
@@ -68,6 +69,7 @@ export class SimulatedProcess {
       network: this.#network,
       ...(hub.isShared && { shared: hub })
     }
+    this.subscriptionIo = node
     this.io = {
       clock,
       idleClock: clock,
@@ -226,6 +228,6 @@ function gossipWithHub(hub: Hub, { authority, pool, identity }: Replica, isUp: (
     close: noop,
     names: { report: noop },
     failures: { serve: noop },
-    status: { refresh: noop, flush: async () => false }
+    status: { refresh: noop, flush: async () => false, table: { countFollowers: () => 0 } }
   }
 }
