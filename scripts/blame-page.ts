@@ -3,6 +3,7 @@ import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame
 import type { Decision, Fault } from '../lib/core/blame/blame.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
+import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
 import { standstillRows, standstillTestRows } from '../lib/core/blame/standstill-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
@@ -38,7 +39,7 @@ function section(rows: Rows, factsType: string, describe: Describe): Row {
 }
 
 export function blamePage(describe: Describe): Row {
-  const questions = Object.entries(otherRows).flatMap(([name, rows]) => {
+  const questions = Object.entries({ ...otherRows, releaseCommandRows }).flatMap(([name, rows]) => {
     const factsType = name.replace(/^./, (first) => first.toUpperCase()).replace(/Rows$/, 'Facts')
     return [`### ${describe(name)}`].concat(section(rows, factsType, describe))
   })

@@ -1,7 +1,7 @@
 /**
- * The table of blame decides whose fault a failure is, and what the node does about it. It has three
- * parts: `process-rows.ts`, `analysis-rows.ts` and `other-rows.ts`. For each question, one function
- * computes the facts, the rows answer, and the caller carries the answer out.
+ * The table of blame decides whose fault a failure is, and what the node does about it. Its parts
+ * are the files `*-rows.ts`. For each question, one function computes the facts, the rows answer,
+ * and the caller carries the answer out.
  */
 import { assert } from '../base/assert.ts'
 

@@ -403,66 +403,6 @@ export const failedRollbackRows: Rows<FailedRollbackFacts, 'keep' | 'switch'> = 
   }
 ]
 
-export interface ReleaseCommandFacts {
-  /** `exit`: with a code other than 0. `killed`: by its timeout or a signal. `stopped`: by a person. */
-  readonly end: 'exit' | 'killed' | 'stopped'
-  /** The node has no release yet. */
-  readonly isFirstInstall: boolean
-  /** The retries of a first install, or the time for waiting for a lock, are not used up. */
-  readonly hasRetriesLeft: boolean
-  /** Another member runs its own command, or has gone first with this release. */
-  readonly mayBeLocked: boolean
-  /** A later release may have migrated a shared database. */
-  readonly mayBeBehind: boolean
-  /** The command's last output says that it cannot reach another service. */
-  readonly loggedConnectionError: boolean
-  /** The command first said so, or the installed version last failed, within the last two minutes. */
-  readonly mayBeOutage: boolean
-}
-
-/** What follows when the release command fails? */
-export const releaseCommandRows: Rows<
-  ReleaseCommandFacts,
-  'retry-install' | 'skip' | 'await-service' | 'repeat' | 'fail'
-> = [
-  {
-    name: 'first-install-collision',
-    when: { end: ['exit', 'killed'], isFirstInstall: true, hasRetriesLeft: true },
-    action: 'retry-install',
-    explanation:
-      'New nodes may have run the release command at the same time, so the node runs it again.'
-  },
-  {
-    name: 'database-is-ahead',
-    when: { isFirstInstall: true, mayBeBehind: true },
-    action: 'skip',
-    explanation:
-      'A later release may have migrated the database, so the health check decides instead of the release command.'
-  },
-  // A migration that fails for its own reasons may be unsafe to repeat, and may have broken the old version.
-  {
-    name: 'release-command-in-outage',
-    when: { end: 'exit', isFirstInstall: false, loggedConnectionError: true, mayBeOutage: true },
-    action: 'await-service',
-    explanation:
-      'The release command cannot reach another service, so the node assumes an outage and repeats the command.'
-  },
-  {
-    name: 'migration-lock',
-    when: { end: 'exit', isFirstInstall: false, mayBeLocked: true, hasRetriesLeft: true },
-    action: 'repeat',
-    explanation:
-      "Another node may hold the migration's lock, so the node repeats the release command."
-  },
-  {
-    name: 'release-command-failed',
-    when: {},
-    action: 'fail',
-    explanation:
-      'The release command failed, and may be unsafe to repeat, so the release is blamed.'
-  }
-]
-
 export interface MemberProbeFacts {
   /** The other members under `maxUnavailable`, as for processes. */
   readonly group: ProcessFacts['group']

@@ -1,4 +1,4 @@
-/** A release command that keeps a node from installing later releases. */
+/** A release command that waits for an outage to end, or keeps a node from installing later releases. */
 import { MINUTE, SECOND } from '../base/units.ts'
 import { releaseCommandName } from '../records/ota-json/process-names.ts'
 import { roughly } from './fault-text.ts'
@@ -7,6 +7,11 @@ import type { Problem } from './types.ts'
 
 /** A queued release would wait for the rollout anyway, so a short migration is no problem. */
 const usualMs = MINUTE
+
+const outageSigns = new Map([
+  ['no-connection', 'it cannot reach a service'],
+  ['app-failing', 'it has failed, and the installed version fails too']
+])
 
 export function commandProblem({
   node,
@@ -18,20 +23,29 @@ export function commandProblem({
   const { state, forMs } = command
   const index = channel.releases.findIndex((one) => one.release === command.release)
   const hasLater = index < 0 || channel.releases.slice(0, index).some(({ isAborted }) => !isAborted)
-  if (state !== 'abandoned' && !(hasLater && forMs >= usualMs)) return null
+  const sign = outageSigns.get(state)
+  if (sign === undefined && state !== 'abandoned' && !(hasLater && forMs >= usualMs)) return null
   const release = channel.releases[index]?.release ?? null
   const subject =
     release === null ? 'a release command' : `the release command of ${labelOf(channel, release)}`
   const stop = isLocal
     ? `ota-node stop-run ${releaseCommandName}`
     : `ota-publish stop-run ${releaseCommandName} ${node.key.slice(0, 8)}`
+  const figure = { value: Math.round(forMs / SECOND), unit: 'seconds' } as const
+  if (sign !== undefined) {
+    const since = forMs > 0 ? `, for ${roughly(forMs)} so far` : ''
+    const purpose = 'if there is no outage, to give up and report its output'
+    const text = `${subject} waits for an outage to end${since}: ${sign}`
+    const remedies = [{ purpose, command: stop }]
+    return { kind: 'outage', severity: 'warning', release, text, figure, remedies }
+  }
   return {
     kind: 'process',
     severity: 'warning',
     release,
     process: releaseCommandName,
     text: `${subject} has been running for ${roughly(forMs)}, and later releases wait for it`,
-    figure: { value: Math.round(forMs / SECOND), unit: 'seconds' },
+    figure,
     remedies: [{ purpose: 'to end it, which may leave a migration unfinished', command: stop }]
   }
 }

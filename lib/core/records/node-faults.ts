@@ -86,11 +86,14 @@ export type NodeFaults = {
     /** By short key. The state is `down` or `silent`. Empty once all of them have recovered. */
     readonly members: readonly { readonly key: string; readonly state: string }[]
   }
-  /** A release command has been running for a while. The node starts no other until it has ended. */
+  /** A release command has been running for a while, or waits. The node starts no other meanwhile. */
   readonly command?: {
     /** Empty if an earlier daemon started it. */
     readonly release: string
-    /** `running`, or `abandoned` if the upgrade that started it has ended. */
+    /**
+     * `running`, or `abandoned` if the upgrade that started it has ended. While it waits for an outage
+     * to end, `no-connection` if its output shows the outage, and else `app-failing`.
+     */
     readonly state: string
     readonly forMs: number
   }

@@ -1,14 +1,16 @@
 /** Tells a node of the others' release commands, so that those of a new fleet run one at a time. */
 import { compare, equal, type Bytes } from '../../core/base/bytes.ts'
 import { isWithdrawn, type Reporter } from '../../core/evidence/reports/reporter.ts'
-import type { CommandPhase, OtherCommands } from '../../host/deploy/install/release-command.ts'
+import type { OtherCommands } from '../../host/deploy/install/command-repeats.ts'
+import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 
 const code = 'release-command'
 const phases = {
   queued: { state: 'waiting', text: 'another node may run the release command first' },
-  running: { state: 'upgrading', text: 'running the release command' }
+  running: { state: 'upgrading', text: 'running the release command' },
+  waiting: { state: 'upgrading', text: 'the release command waits for an outage to end' }
 } as const
 
 export function withCommandPhase(report: StatusReport, phase: CommandPhase | null): StatusReport {

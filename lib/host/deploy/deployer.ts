@@ -132,7 +132,7 @@ export class Deployer extends Resource {
     this.repair = new HomeRepair(parts)
     this.hooks = new OperatorHooks(parts)
     this.fileTimes = this.own(new FileTimes(parts))
-    this.folders = new ReleaseFolders(parts)
+    this.folders = new ReleaseFolders({ ...parts, hasFailedProbe: () => this.hasFailedProbe })
     const checkTree = (release: string) =>
       void this.repair.trees?.check(release).catch(inBackground)
     const measure = this.traffic.addExternal

@@ -12,7 +12,8 @@ import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
 const OUTPUT_BYTES = 1_048_576
-const TAIL_CHARS = 2_048
+/** So much of a program's last output is kept by default. */
+export const tailChars = 2_048
 const forwarded = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH'] as const
 const script = '/usr/bin/script'
 
@@ -28,6 +29,8 @@ export interface RunBounds {
   readonly signal?: AbortSignal
   /** The program is killed after this much output; 1 MiB by default. */
   readonly outputBytesMax?: number
+  /** How much of the last output the result has. */
+  readonly keptChars?: number
   /** Receives the PID, which is also that of the process group. */
   readonly onSpawn?: (pid: number) => void
   /** Receives the standard output, which the result mixes with the errors. */
@@ -132,7 +135,7 @@ export async function runBounded(
   let output = ''
   for (const stream of streams) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      output = (output + text).slice(-TAIL_CHARS)
+      output = (output + text).slice(-(bounds.keptChars ?? tailChars))
       if (stream === streams[0]) bounds.onStdout?.(text)
       watchdog.onOutput(text.length)
     })

@@ -4,7 +4,8 @@ import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { decide } from '../../../core/blame/blame.ts'
-import { releaseCommandRows, type ReleaseCommandFacts } from '../../../core/blame/other-rows.ts'
+import type { OldVersionHealth } from '../../../core/blame/release-command-evidence.ts'
+import { releaseCommandRows } from '../../../core/blame/release-command-rows.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -17,8 +18,7 @@ import {
   writePidFile
 } from '../../launcher/pid-files.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
-import { isWorking } from '../../../core/cutover/version-health.ts'
-import { reportsOutage } from '../../launcher/measure/missing-service.ts'
+import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { stopGroup } from '../../launcher/process-group.ts'
 import { signalGroup } from '../../system/signal-group.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
@@ -29,8 +29,15 @@ import type { FileExecutor, ReleaseFacts } from './file-executor.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { readInstallation, type HomeContext } from '../spec/installation.ts'
-import { describeExit, type CommandResult } from '../../system/run-bounded.ts'
-import { attempt } from '../../../core/base/errors.ts'
+import { describeExit, tailChars, type CommandResult } from '../../system/run-bounded.ts'
+import { attempt, orNull } from '../../../core/base/errors.ts'
+import { probeTimeoutMs } from '../health/health-probe.ts'
+import {
+  CommandRepeats,
+  type Answer,
+  type OtherCommands,
+  type RunFacts
+} from './command-repeats.ts'
 
 export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
 
@@ -39,10 +46,13 @@ export interface ReleaseCommandDeps extends HomeContext {
   readonly failures: FailureRecorder
   readonly runners: RunnerSet
   readonly state: () => CutoverState
+  /** Whether the installed version's latest probe has failed. */
+  readonly hasFailedProbe: () => boolean
   readonly release: (name: string) => ReleaseFacts | null
 }
 
-export type CommandPhase = 'queued' | 'running'
+/** `waiting`: for an outage to end. */
+export type CommandPhase = 'queued' | 'running' | 'waiting'
 
 /** How this node and the others learn of each other's commands. */
 interface Fleet {
@@ -53,23 +63,8 @@ interface Fleet {
   readonly onPhaseChange: () => void
 }
 
-export interface OtherCommands {
-  /** The members that are running a release command now. */
-  readonly running: number
-  /** Whether another member has gone first with this release. */
-  readonly hasPredecessor: boolean
-}
-
 /** Null for a success. `abandoned`: the upgrade ended while the command awaited a retry. */
 type Outcome = Reason | 'abandoned' | null
-
-/** A run that has failed. */
-interface FailedRun extends Pick<
-  ReleaseCommandFacts,
-  'hasRetriesLeft' | 'mayBeLocked' | 'loggedConnectionError' | 'mayBeOutage'
-> {
-  readonly hasExited: boolean
-}
 
 const pidFile = 'pid'
 /** A command's age is reported in such steps, from the first. */
@@ -82,29 +77,19 @@ const discoveryMs = 4 * SECOND
 const turnMs = 2 * MINUTE
 /** New nodes that are not connected yet can still collide, and one of them then fails. */
 const firstInstallRetriesMs = [5 * SECOND, 15 * SECOND]
-/**
- * Migration tools take a lock even with nothing to migrate, and some fail if it is taken. An upgrade
- * therefore repeats a failed command for `baseMs`, and `perNodeMs` for each node that runs its own.
- */
-const lockRetry = {
-  everyMs: 3 * SECOND,
-  baseMs: 45 * SECOND,
-  perNodeMs: 30 * SECOND,
-  maxMs: 5 * MINUTE
-}
-
-/**
- * A command that cannot reach a service is repeated. If the installed version works meanwhile, the
- * command may have a wrong address, so it counts as failed after `withoutSignMs`.
- */
-const outageRetry = { everyMs: 5 * SECOND, withoutSignMs: 2 * MINUTE }
 /** A first install has its own retries, whatever the command prints. */
 const firstInstallRun = {
   hasExited: true,
   mayBeLocked: false,
-  loggedConnectionError: false,
-  mayBeOutage: false
-}
+  lastError: 'unknown',
+  mayBeOutage: false,
+  oldVersion: 'works',
+  sinceRun: 'over'
+} as const
+/** Holds the message above a long stack trace with its causes. */
+const judgedChars = 65_536
+/** An app that is probed more rarely does not delay the report of a failure further. */
+const probeWaitMaxMs = MINUTE
 
 /**
  * Runs the `release` command of `ota.json`, one at a time. Only its timeout or a person ends it:
@@ -121,6 +106,7 @@ export class ReleaseCommand {
   /** The upgrade whose command a person has ended. */
   #stoppedOp: number | null = null
   #phase: CommandPhase | null = null
+  #repeats: CommandRepeats | null = null
   #fleet: Fleet = {
     nodesAhead: () => 0,
     others: () => ({ running: 0, hasPredecessor: false }),
@@ -139,27 +125,23 @@ export class ReleaseCommand {
 
   /** Includes a command that an earlier daemon started. */
   get fault(): Pick<NodeFaults, 'command'> {
-    const pid = runningPid(this.#pids, pidFile)
-    const ageMs = pid === null ? 0 : this.#ageMs
-    if (ageMs < ageStepMs) return {}
-    const isAbandoned = this.#running !== null && !this.#isAwaited(this.#running.op)
-    const forMs = Math.floor(ageMs / ageStepMs) * ageStepMs
-    return {
-      command: { release: this.running ?? '', state: isAbandoned ? 'abandoned' : 'running', forMs }
-    }
+    const { state, forMs } = this.#repeats?.wait ?? this.#currentRun
+    if (forMs < ageStepMs && (state === 'running' || state === 'abandoned')) return {}
+    const release = this.running ?? ''
+    return { command: { release, state, forMs: Math.floor(forMs / ageStepMs) * ageStepMs } }
   }
 
-  /** Ends the command, which has then failed whatever its exit code. False if none runs. */
+  /** Ends the command or its wait. It has then failed whatever its exit code. False if none runs. */
   async stop(): Promise<boolean> {
     const pid = runningPid(this.#pids, pidFile)
-    if (pid === null) return false
+    if (pid === null && this.#repeats === null) return false
     this.#stoppedOp = this.#running?.op ?? null
-    await stopGroup(pid, { signal: 'SIGTERM', graceMs: stopGraceMs })
+    if (pid !== null) await stopGroup(pid, { signal: 'SIGTERM', graceMs: stopGraceMs })
     return true
   }
 
   get phase(): CommandPhase | null {
-    return this.#phase
+    return this.#repeats?.wait ? 'waiting' : this.#phase
   }
 
   connect(fleet: Fleet): void {
@@ -217,8 +199,8 @@ export class ReleaseCommand {
   /** Asks the table of blame. */
   #judge(
     { op, release }: Pick<RunReleaseCommand, 'op' | 'release'>,
-    { hasExited, ...facts }: FailedRun
-  ): (typeof releaseCommandRows)[number] {
+    { hasExited, ...facts }: RunFacts
+  ): Answer {
     return decide(releaseCommandRows, {
       ...facts,
       end: op === this.#stoppedOp ? 'stopped' : hasExited ? 'exit' : 'killed',
@@ -235,6 +217,19 @@ export class ReleaseCommand {
   #mayBeBehind(release: string): boolean {
     const { policy, hasLaterCommand = false } = this.#deps.release(release) ?? {}
     return hasLaterCommand || (policy !== undefined && !runsReleaseCommand(policy))
+  }
+
+  get #currentRun(): { readonly state: 'running' | 'abandoned'; readonly forMs: number } {
+    const isAbandoned = this.#running !== null && !this.#isAwaited(this.#running.op)
+    const forMs = runningPid(this.#pids, pidFile) === null ? 0 : this.#ageMs
+    return { state: isAbandoned ? 'abandoned' : 'running', forMs }
+  }
+
+  /** A short outage fails a probe or two, but ends before the version counts as unhealthy. */
+  get #oldVersion(): OldVersionHealth {
+    const { status } = versionHealth(this.#deps.state())
+    if (status === 'starting' || status === 'stopped') return 'unknown'
+    return status === 'working' && !this.#deps.hasFailedProbe() ? 'works' : 'fails'
   }
 
   get #ageMs(): number {
@@ -276,6 +271,7 @@ export class ReleaseCommand {
       return reason
     } finally {
       this.#running = null
+      this.#repeats = null
     }
   }
 
@@ -297,6 +293,7 @@ export class ReleaseCommand {
         const result = await runners.programOf(app.spec).run(app, hook.run, {
           timeMs: timeoutMs,
           outputBytesMax: Infinity,
+          keptChars: judgedChars,
           onSpawn: (pid) => writePidFile(this.#pids, pidFile, pid, stop)
         })
         removePidFile(this.#pids, pidFile)
@@ -313,7 +310,14 @@ export class ReleaseCommand {
     log('release-command-failed', { release, message })
     const { exit: exitCode, signal } = end
     if (!this.#closing.signal.aborted)
-      failures.record({ release, source: 'hook', message, exitCode, signal, output })
+      failures.record({
+        release,
+        source: 'hook',
+        message,
+        exitCode,
+        signal,
+        output: output.slice(-tailChars)
+      })
     return 'release-command'
   }
 
@@ -323,39 +327,38 @@ export class ReleaseCommand {
     run: () => Promise<CommandResult>
   ): Promise<CommandResult & { readonly isAbandoned?: true }> {
     const { clock, log, state } = this.#deps
-    const { baseMs, perNodeMs, maxMs } = lockRetry
-    let rivals = this.#fleet.others(release).running
-    let lockedSinceMs: number | null = null
-    let outageSeenMs: number | null = null
-    for (let lastRow = ''; ;) {
-      const result = await run()
-      const { exit, timedOut } = result.end
-      if (exit === 0) return result
-      const nowMs = clock.steadyMs()
-      const { running, hasPredecessor } = this.#fleet.others(release)
-      rivals = Math.max(rivals, running)
-      lockedSinceMs ??= nowMs
-      outageSeenMs = isWorking(state()) ? (outageSeenMs ?? nowMs) : nowMs
-      const failed = {
-        hasExited: exit !== null && !timedOut,
-        hasRetriesLeft: nowMs - lockedSinceMs < Math.min(baseMs + rivals * perNodeMs, maxMs),
-        mayBeLocked: rivals > 0 || hasPredecessor,
-        loggedConnectionError: reportsOutage(result.output),
-        mayBeOutage: nowMs - outageSeenMs < outageRetry.withoutSignMs
+    let lastRow = ''
+    this.#repeats = new CommandRepeats({
+      clock,
+      signal: this.#closing.signal,
+      run,
+      judge: (facts) => this.#judge({ op, release }, facts),
+      others: () => this.#fleet.others(release),
+      oldVersion: () => this.#oldVersion,
+      probeMs: await this.#probeMs(),
+      isAwaited: () => this.#isAwaited(op),
+      isStopped: () => op === this.#stoppedOp,
+      onAnswer: ({ name: row, action, explanation }, { end }) => {
+        // A first install decides about its retries after the failure has been recorded.
+        if (row !== lastRow && state().pointer !== null) {
+          log('blame', { release, row, action, text: explanation })
+          this.#setPhase('running')
+        }
+        lastRow = row
+        if (action === 'repeat') log('release-command-repeated', { release, exitCode: end.exit })
       }
-      const { name: row, action, explanation } = this.#judge({ op, release }, failed)
-      // A first install decides about its retries after the failure has been recorded.
-      if (row !== lastRow && state().pointer !== null)
-        log('blame', { release, row, action, text: explanation })
-      lastRow = row
-      if (action === 'repeat') log('release-command-repeated', { release, exitCode: exit })
-      // All nodes run their commands again when the service is back, and may then collide.
-      else if (action === 'await-service') lockedSinceMs = null
-      else return result
-      const { everyMs } = action === 'repeat' ? lockRetry : outageRetry
-      await sleep(clock, everyMs, this.#closing.signal)
-      if (!this.#isAwaited(op)) return { ...result, isAbandoned: true }
-    }
+    })
+    return await this.#repeats.run()
+  }
+
+  /** The time after which the installed version's probe says nothing about an earlier moment. */
+  async #probeMs(): Promise<number> {
+    const { disk, home, state } = this.#deps
+    const { pointer } = state()
+    const installed = pointer && (await orNull(() => readOtaJson(disk, home.tree(pointer.release))))
+    if (!installed) return 0
+    const { health } = installed
+    return Math.min(health.intervalMs + probeTimeoutMs(health) + SECOND, probeWaitMaxMs)
   }
 
   /** A command that outlived its daemon gets the rest of its time. */

@@ -85,7 +85,7 @@ export interface RunningApp extends Installation {
 
 export interface CommandBounds extends Pick<
   RunBounds,
-  'timeMs' | 'outputBytesMax' | 'onSpawn' | 'onStdout' | 'isAttached' | 'signal'
+  'timeMs' | 'outputBytesMax' | 'keptChars' | 'onSpawn' | 'onStdout' | 'isAttached' | 'signal'
 > {
   /** Placeholders in the arguments stay as they are. */
   readonly isLiteral?: boolean

@@ -23,14 +23,14 @@ const lastLines = 20
 const grade = { none: 0, words: 1, definite: 2, stackTrace: 3 } as const
 
 // oxlint-disable-next-line no-control-regex
-const colours = /\u001B\[[\d;]*m/g
+export const colours = /\u001B\[[\d;]*m/g
 /** Nearly all lines lack these, and need not be parsed. */
 export const errorKeyword =
   /fail|err|eror|exception|retr[yi]|raised|threw|pani|pnc|discard|crashed|timed out|exceeded|attempted|reject|dead|false|unable|could not|cannot|fata|ftl|cri?t|severe|alert|emerg|stack|^[ef]\d{4} |^e\[|\t[ef] |\d [ef] +[a-z_-]+ +\[|\bfat\b|"s": ?"[ef]"|(?:l|name|severity)"?[:=] ?"?(?:[4-6]\d|[ef]\b)/i
 
 export const pythonTraceback = 'Traceback (most recent call last)'
 /** A frame of Node, Java or .NET; of Ruby, after any tags of Rails; of PHP; and Go's heading. */
-const stackFrame =
+export const stackFrame =
   /^(?:[ \t]+(?:at [^\s\d]|from \S+:\d)|(?:\[[^\]\n]*\] )*\S+:\d+:in [`'][^'\n]*'$|#\d+ (?:.{1,300}\(\d+\): |\[internal|\{main)|goroutine \d+ \[running)/m
 const traceKey = /^(?:err(?:or)?|exception|exc_info|@x|(?:error\.)?stack(?:_?trace)?)$/i
 /** Node can print a stack trace for a warning, which is no exception. */

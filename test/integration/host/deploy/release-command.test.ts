@@ -82,6 +82,7 @@ async function setUp(
   const failures = new FailureStore(clock, disk, home.path)
   t.teardown(async () => await failures.close(), { order: -2 })
   const facts = { state: () => state, release: (name: string) => node.facts.get(name) ?? null }
+  const probe = { hasFailed: false }
   const open = (ownClock = clock) =>
     new ReleaseCommand({
       clock: ownClock,
@@ -91,9 +92,10 @@ async function setUp(
       files,
       failures,
       runners,
+      hasFailedProbe: () => probe.hasFailed,
       ...facts
     })
-  return { node, open, failures, log: () => node.read(b, 'log') }
+  return { node, open, failures, probe, log: () => node.read(b, 'log') }
 }
 
 test("the command runs once, in the release folder with the app's environment", async (t) => {
@@ -193,28 +195,71 @@ test("an upgrade outlasts another node's lock, but a failure of its own still co
 
 const worksAt = (run: number): string => `echo >>log; test "$(wc -l <log)" -eq ${run} && exit 0`
 
+/** Its time passes only in the pauses between the runs, and `onPause` can change the world. */
+function pausingClock(onPause: (nowMs: number) => void = noop, speed = 1): Clock {
+  let nowMs = 0
+  return {
+    ...clock,
+    steadyMs: () => nowMs,
+    after(delayMs, fn) {
+      nowMs += delayMs * speed
+      onPause(nowMs)
+      return clock.after(0, fn)
+    }
+  }
+}
+
+const refused = 'echo connect ECONNREFUSED 127.0.0.1:5432 >&2'
+
 test('a command is repeated only while it cannot reach a service', async (t) => {
-  const refused = 'echo connect ECONNREFUSED 127.0.0.1:5432 >&2'
+  const frames = 'for n in $(seq 200); do echo "    at f (/node_modules/pg/a.js:$n:1)" >&2; done'
   // The installed version's status, the result, and the number of runs.
   const cases = [
-    [`${worksAt(3)}; ${refused}; exit 1`, 'healthy', done, 3],
-    [`${worksAt(9)}; ${refused}; exit 1`, 'healthy', failed, 5],
+    [`${worksAt(3)}; ${refused}; ${frames}; exit 1`, 'healthy', done, 3],
+    [`${worksAt(9)}; ${refused}; ${frames}; exit 1`, 'healthy', failed, 5],
     [`${worksAt(9)}; ${refused}; exit 1`, 'bad', done, 9],
-    [`${worksAt(3)}; echo column exists; exit 1`, 'bad', failed, 1],
+    [`${worksAt(3)}; ${refused}; echo column a already exists >&2; exit 1`, 'bad', failed, 1],
     [`${worksAt(3)}; ${refused}; kill -9 $$`, 'bad', failed, 1],
-    ['echo >>log; test "$(wc -l <log)" -eq 1 && echo connection refused; exit 1', 'bad', failed, 2]
+    [`echo >>log; test "$(wc -l <log)" -eq 1 && ${refused}; exit 1`, 'healthy', failed, 2]
   ] as const
   for (const [script, status, result, runs] of cases) {
     const { open, log, failures } = await setUp(t, script, { isAppHealthy: status === 'healthy' })
-    let nowMs = 0
-    const after: Clock['after'] = (_, fn) => {
-      nowMs += 30_000
-      return clock.after(0, fn)
-    }
-    const runner = open({ ...clock, steadyMs: () => nowMs, after })
+    const runner = open(pausingClock(noop, 6))
     t.alike([await runner.perform(command), log()?.length], [result, runs], script)
-    t.is(failures.all.length, result === done ? 0 : 1)
+    t.alike(
+      failures.all.map(({ output }) => output.length <= 2_048),
+      result === done ? [] : [true]
+    )
   }
+})
+
+test('a few failed probes show an outage that the output does not, and the node says so', async (t) => {
+  const { open, log, probe } = await setUp(t, `${worksAt(2)}; echo Error: no luck; exit 1`)
+  const shown = new Set<string>()
+  const runner: ReleaseCommand = open(
+    pausingClock((nowMs) => {
+      probe.hasFailed = nowMs < 8_000
+      shown.add(`${runner.phase} ${runner.fault.command?.state}`)
+    })
+  )
+  t.alike([await runner.perform(command), log()?.length], [done, 2])
+  t.alike([...shown], ['running undefined', 'waiting app-failing'])
+  t.alike([runner.phase, runner.fault], [null, {}])
+})
+
+test('a person can end the wait for an outage', async (t) => {
+  const { open, log, failures } = await setUp(t, `echo >>log; ${refused}; exit 1`)
+  const stops: Promise<boolean>[] = []
+  const runner: ReleaseCommand = open(
+    pausingClock((nowMs) => {
+      if (nowMs !== 2_000) return
+      t.alike(runner.fault, { command: { release: b, state: 'no-connection', forMs: 0 } })
+      stops.push(runner.stop())
+    })
+  )
+  t.alike([await runner.perform(command), await Promise.all(stops), log()], [failed, [true], '\n'])
+  t.is(failures.all[0]?.message, 'the release command was stopped on request')
+  t.ok(failures.all[0]?.output.includes('ECONNREFUSED'))
 })
 
 test('only other members can hold a lock', (t) => {

@@ -6,6 +6,7 @@ import test from 'brittle'
 import { analysisRows } from '../../../../lib/core/blame/analysis-rows.ts'
 import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../../lib/core/blame/process-rows.ts'
+import { releaseCommandRows } from '../../../../lib/core/blame/release-command-rows.ts'
 import { standstillRows, standstillTestRows } from '../../../../lib/core/blame/standstill-rows.ts'
 
 interface Row {
@@ -19,6 +20,7 @@ const tables: readonly (readonly Row[])[] = [
   analysisRows,
   standstillRows,
   standstillTestRows,
+  releaseCommandRows,
   ...Object.values(otherRows)
 ]
 

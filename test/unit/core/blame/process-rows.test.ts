@@ -521,9 +521,7 @@ test('a fault planted in any row changes what the node does', (t) => {
     const isKeptAndBlamed = row.action === 'wait' && row.fault === 'release'
     t.ok(isCaught(row, wrongAnswers[isKeptAndBlamed ? 'roll-back' : row.action]), row.name)
   }
-  // The release command runs on the host, whose tests cover its rows.
-  const { releaseCommandRows: _, ...questions } = otherRows
-  for (const rows of Object.values<readonly Decision[]>(questions)) {
+  for (const rows of Object.values<readonly Decision[]>(otherRows)) {
     for (const row of rows) {
       const others = rows.filter(({ action }) => action !== row.action)
       t.ok(

@@ -214,6 +214,20 @@ test('a release command is listed only while it holds up later releases', (t) =>
   t.is(list(null, migrating('one', 'running', MINUTE)).length, 1, 'with a release in the queue')
 })
 
+test('a release command that waits for an outage to end is listed at once', (t) => {
+  const stop = 'ota-publish stop-run release-command a'
+  const waits = 'a: the release command of 2.0.0 waits for an outage to end'
+  t.alike(list(null, migrating('two', 'no-connection', 0)), [
+    `${waits}: it cannot reach a service | ${stop}`
+  ])
+  const failing = migrating('two', 'app-failing', 20 * SECOND)
+  t.alike(list(null, failing), [
+    `${waits}, for 20 s so far: it has failed, and the installed version fails too | ${stop}`
+  ])
+  const [{ kind, release } = {}] = listProblems({ channels: [channelOf(null, [failing])] })
+  t.alike([kind, release], ['outage', 'two'], 'by which the rollout is said to wait')
+})
+
 test('when both versions fail, the problem names the new release first', (t) => {
   const reason = plainReason('TAKE_BACK_FAILED', 'the rollback failed')
   const stuck = { state: 'failed', reason, faults: { unexplained: { release: 'two' } } }

@@ -1,20 +1,34 @@
 /** Which output says that another service cannot be reached. */
 import test from 'brittle'
 import {
+  lastErrorOf,
   reportsMissingService,
-  reportsOutage,
   serviceErrors
 } from '../../../../lib/host/launcher/measure/missing-service.ts'
+import { readRecordings } from '../../../support/host/database-errors.ts'
 import { outages } from './output-lines.ts'
 
-const lines = Object.values(outages).flat()
+/** These follow the libraries' sources. */
+const otherLines = [
+  'pika.exceptions.AMQPConnectionError',
+  'httpx.ConnectTimeout',
+  'requests.exceptions.ConnectTimeout: HTTPConnectionPool(host=db.test, port=80)',
+  'org.apache.http.conn.ConnectTimeoutException: db.test:80',
+  'FATAL: connection to server was lost'
+]
+const lines = [...Object.values(outages).flat(), ...otherLines]
+const recorded = readRecordings().flatMap(({ output }) => output.split('\n'))
+const everyLine = [...new Set([...lines, ...recorded])]
+  .filter((line) => !/^\s+(?:at|from|File) /.test(line))
+  .join('\n')
+const reportsOutage = (output: string): boolean => lastErrorOf(output) === 'connection'
 
 /** Tries each alternative, also a nested one, with an empty group that shows whether it matched. */
 function unusedAlternatives({ source, flags }: RegExp): readonly string[] {
   return [...source.matchAll(/(?<=^|\(\?:|\|)/g)].flatMap(({ index }) => {
     const rest = source.slice(index)
     const marked = new RegExp(`${source.slice(0, index)}(?<used>)${rest}`, `${flags}g`)
-    const matches = [...lines.join('\n').matchAll(marked)]
+    const matches = [...everyLine.matchAll(marked)]
     return matches.some(({ groups }) => groups?.['used'] === '') ? [] : rest.split(/[|)]/, 1)
   })
 }
@@ -55,11 +69,92 @@ test('a missing module is no outage', (t) => {
   t.absent(reportsOutage('npm error Could not resolve dependency:'))
 })
 
+const refused = 'Error: connect ECONNREFUSED 127.0.0.1:5432'
+
+test("an option's name is no evidence", (t) => {
+  for (const line of [
+    'Database: jdbc:mysql://db.test:3306/shop?connectTimeout=10000 (MySQL 8.0)',
+    'Error: bad URL mongodb://db.test/?serverSelectionTimeoutMS=5000&connectTimeoutMS=100',
+    'Error: no schema in Host=db.test;Connection Timeout=30',
+    'Error: unknown options\n  connectionTimeoutMillis: 500,\n  connect timeout: 5',
+    'Error: unknown option ConnectTimeout',
+    'Opening a connection to server db.test'
+  ])
+    t.alike([lastErrorOf(line), reportsMissingService(line)], ['unknown', false], line)
+})
+
+test('an earlier line is no evidence', (t) => {
+  for (const output of [
+    `${refused}\napplying 12\nError: the prices do not add up`,
+    `${refused}\n    at connect (/a.js:1:1)\nRangeError: too many prices\n    at run (/a.js:2:1)`,
+    `${refused}, retrying\napplying 12\nMigration failed`,
+    `${refused}\nconnected\nthe prices do not add up`,
+    'WARN metrics: connection refused\nthe prices do not add up',
+    'db.test:5432 - Connection refused\napplying 12',
+    '{"level":"warn","msg":"ECONNREFUSED"}\n{"level":"error","msg":"the prices do not add up"}'
+  ])
+    t.is(lastErrorOf(output), 'unknown', output)
+})
+
+test('nor are the words of a query or of the source', (t) => {
+  for (const output of [
+    "DataError: too long\n[SQL: UPDATE jobs\nSET error = 'Connection refused']\n[parameters: {}]",
+    "QueryException: too long (Connection: mysql, SQL: UPDATE jobs SET error = 'ECONNREFUSED')",
+    "Error: too long\n    at run (/a.js:1:1) {\n  sql: 'SELECT ECONNREFUSED'\n}",
+    'Traceback (most recent call last):\n  File "a.py", line 1, in f\n    fix("Connection refused")\nKeyError: 1'
+  ])
+    t.is(lastErrorOf(output), 'unknown', output)
+})
+
+test('a lost connection stays the last error, whatever a wrapper or a cleanup adds', (t) => {
+  for (const rest of [
+    'npm error Lifecycle script `migrate` failed with error:\nnpm error code 1',
+    'error Command failed with exit code 1.\ninfo Visit https://yarnpkg.test for documentation.',
+    ' ELIFECYCLE  Command failed with exit code 1.',
+    'make: *** [Makefile:2: migrate] Error 1',
+    'Script @php artisan migrate handling the deploy event returned with error code 1',
+    'Traceback (most recent call last):\n  File "a.py", line 1\nsubprocess.CalledProcessError: Command returned non-zero exit status 1.',
+    'Error: migration 0042 failed',
+    'Closing the pool\nDone in 0.3s'
+  ])
+    t.is(lastErrorOf(`${refused}\n${rest}\n`), 'connection', rest)
+  for (const output of [
+    `${refused}, retrying\n${refused}, retrying\ngiving up`,
+    'starting\n127.0.0.1:5432 - no response\n',
+    `\u001B[31m${refused}\u001B[0m\r\n`,
+    '\nIn Connection.php line 671:\n\n  SQLSTATE[HY000] [2002] Connection refused\n\nmigrate [--force]',
+    'Error: query failed: INSERT INTO a VALUES (1) ON DUPLICATE KEY UPDATE b = 1 - Connection lost'
+  ])
+    t.is(lastErrorOf(output), 'connection', output)
+})
+
+test('a mistake in the program is its own, unless it follows from the lost connection', (t) => {
+  const traceback = 'Traceback (most recent call last):\n  File "a.py", line 1, in f\n    f()\n'
+  const cleanup = `${traceback}NameError: name 'db' is not defined`
+  const link = 'During handling of the above exception, another exception occurred:'
+  t.is(lastErrorOf(cleanup), 'own')
+  for (const line of [
+    'sh: 1: alembic: not found',
+    'spawn alembic ENOENT',
+    'setpriv: failed to execute alembic: No such file or directory'
+  ])
+    t.is(lastErrorOf(line), 'own', line)
+  t.is(
+    lastErrorOf(`${traceback}ConnectionRefusedError: 111\n\n${link}\n\n${cleanup}`),
+    'connection'
+  )
+})
+
+test("a client that goes away is no outage of an app's service", (t) => {
+  for (const line of ['Error: read ECONNRESET', 'Error: connection closed'])
+    t.alike([lastErrorOf(line), reportsMissingService(line)], ['connection', false], line)
+})
+
 test('every alternative of every pattern has a line', (t) => {
   t.alike(serviceErrors.flatMap(unusedAlternatives), [])
-  t.alike(unusedAlternatives(/EPIPE|connection (?:lost|refused|reset)/i), [
-    'EPIPE',
-    'lost',
-    'reset'
+  t.alike(unusedAlternatives(/EMFILE|connection (?:eaten|refused|sold)/i), [
+    'EMFILE',
+    'eaten',
+    'sold'
   ])
 })
