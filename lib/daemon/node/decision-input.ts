@@ -42,7 +42,7 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly unfit: readonly IneligibleRelease[]
   readonly eras: EraFacts
   readonly data: DataFacts
-  readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline'>
+  readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline' | 'outOfStepFor'>
   readonly stops?: Partial<NodeFacts> | undefined
 }
 

@@ -361,6 +361,44 @@ test("one member's claim of a slow start delays neither the first node nor one t
   for (const stalling of [0, 1]) t.ok((await minutesWithClaim(stalling)) < 8, `node ${stalling}`)
 })
 
+/** Node 0 has this height, and the others follow a chain with a block every two seconds. */
+const withFirstAt = (height: (tip: number, ms: number) => number): World => ({
+  keys: metric(),
+  reading: ({ index }, ms) => {
+    const tip = 2_004_000 + Math.floor(ms / (2 * SECOND))
+    return index === 0 ? height(tip, ms) : tip
+  }
+})
+
+test("only a member that is not at the chain's tip leaves the first place, for one period", async (t) => {
+  const worlds: Readonly<Record<string, readonly [World, boolean]>> = {
+    'at height 0': [withFirstAt(() => 0), true],
+    syncing: [withFirstAt((_, ms) => 1e6 + ms / 7), true],
+    'stuck with a counter': [
+      { keys: counter(), reading: ({ index }, ms) => Number(index > 0 && ms % (7 * MINUTE) === 0) },
+      true
+    ],
+    'at the tip': [withFirstAt((tip) => tip - 3), false],
+    'at the tip of a slow chain': [blocks(600), false],
+    'told by one member that it is behind': [{ ...blocks(12), claims: lying(1, 'ahead') }, false],
+    'with a total of its own': [sinceStart(({ index }) => 100 + 57 * index), false],
+    'with a level': [
+      declared(
+        withFirstAt(() => 0),
+        false
+      ),
+      false
+    ]
+  }
+  for (const [name, [world, isLeft]] of Object.entries(worlds)) {
+    const fleet = await afterAnHour(world)
+    await fleet.rollOut(0)
+    t.is(await fleet.canary.leavesFirstPlace(), isLeft, name)
+    await fleet.run(16 * MINUTE)
+    t.is(await fleet.canary.leavesFirstPlace(), false)
+  }
+})
+
 test('a stall in the watch is a regression while other nodes advance', async (t) => {
   const fleet = fleetOf(blocks(12, { follows: ({ isNew }, ms) => !isNew || ms < 20 * MINUTE }))
   await fleet.rollOut(1)

@@ -263,6 +263,12 @@ export class Member {
       this.#update(driver.observeTraffic(attempt, window, analysisSettings(policy)))
   }
 
+  /** Asks the others as the first node of a rollout does. */
+  async leavesFirstPlace(): Promise<boolean> {
+    while (await this.#checks.checksTip(newRelease, oldRelease)) await this.#fleet.run(windowMs)
+    return this.#checks.yieldedRelease !== null
+  }
+
   overrule(): void {
     const { attempt } = this.store.canary
     if (attempt && awaitsOldVersion(attempt.analysis))

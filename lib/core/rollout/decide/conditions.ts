@@ -1,5 +1,6 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
+import { firstPlaceBlock } from '../progress/first-place.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
@@ -60,7 +61,7 @@ export function evaluateConditions(
     group: groupCondition(context)
   }
   // The local analysis can close the gate for this node alone.
-  const block = analysisBlock(context)
+  const block = analysisBlock(context) ?? firstPlaceBlock(context)
   return block === null ? results : { ...results, gate: result(false, block) }
 }
 

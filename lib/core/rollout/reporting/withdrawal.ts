@@ -3,6 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import { eligibilityConditions } from '../eligibility/eligibility.ts'
 import { isTooNew } from '../eligibility/min-age.ts'
 import type { RolloutContext } from '../progress/context.ts'
+import { firstPlaceBlock } from '../progress/first-place.ts'
 import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { suspectedHarm } from '../progress/failing-member.ts'
@@ -64,6 +65,7 @@ function delaysQueue(context: RolloutContext): boolean {
 function isIneligible(context: RolloutContext): boolean {
   const { input, facts } = context
   if (input.self.skipped.some((id) => equal(id, facts.id)) || delaysQueue(context)) return true
+  if (firstPlaceBlock(context) !== null) return true
   const results = eligibilityConditions(context)
   return lastingConditions.some((id) => results[id]?.ok === false)
 }

@@ -183,6 +183,8 @@ export interface NodeFacts {
     /** The release's `verify` command has yet to end. */
     readonly isRunningVerifyCommand?: boolean
   } | null
+  /** Before this release, a reading that is progress was far from that of the other members. */
+  readonly outOfStepFor?: Bytes | undefined
   /** Whether the running version has been measured enough for a policy's analysis. */
   readonly hasBaseline?: (policy: Policy) => boolean
 }

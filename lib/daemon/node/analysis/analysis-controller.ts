@@ -192,10 +192,12 @@ export class AnalysisController {
     return ['regressed', 'failed'].includes(attempt.analysis.state) ? ['HEALTH_FAILED'] : []
   }
 
-  get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline'> {
+  get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline' | 'outOfStepFor'> {
     const { attempt, history } = this.#store.canary
     const running = this.#deps.executor.state.pointer?.release ?? ''
+    const yielded = this.#peers?.yieldedRelease
     return {
+      outOfStepFor: yielded ? fromZ32(yielded) : undefined,
       analysis: attempt && analysisFacts(attempt, this.#deps.services.authority.trustState),
       hasBaseline: (policy) =>
         isMeasurable(
@@ -263,10 +265,11 @@ export class AnalysisController {
     return attempt?.release === release && retriesDuringOutage(attempt.analysis)
   }
 
-  /** Whether members are still testing the running version. Must run on the queue. */
+  /** Whether members are still testing the running version, or naming their progress. Must run on the queue. */
   async delaysUpgrade(release: string): Promise<boolean> {
     const { state, persisted } = this.#deps.executor
     if (this.#peers === undefined || state.pointer === null) return false
+    if (await this.#peers.checksTip(release, state.pointer.release)) return true
     return await this.#peers.delaysUpgrade(
       release,
       state.pointer.release,

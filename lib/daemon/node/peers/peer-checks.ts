@@ -17,11 +17,14 @@ import {
   type CheckFault,
   type Declaration
 } from '../../../core/rollout/analysis/declared/checks.ts'
-import { noMovements } from '../../../core/rollout/analysis/declared/movement.ts'
+import { noMovements, risesOf } from '../../../core/rollout/analysis/declared/movement.ts'
 import { questionsOf, type Questions } from '../../../core/rollout/analysis/declared/observe.ts'
 import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
 import { emptyRound, type PeerRound } from '../../../core/rollout/analysis/declared/peer-test.ts'
-import type { Enrolments } from '../../../core/rollout/analysis/declared/progress-facts.ts'
+import {
+  isOutOfStep,
+  type Enrolments
+} from '../../../core/rollout/analysis/declared/progress-facts.ts'
 import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
 import { trendsOf, type Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
 import {
@@ -42,6 +45,7 @@ import type { PeerPort } from './peer-port.ts'
 import { PeerTestHealth } from './peer-test-health.ts'
 import { PeerResponder } from './peer-responder.ts'
 import { progressAnswer, progressReply } from './progress-reply.ts'
+import { TipCheck } from './tip-check.ts'
 
 /** An upgrade that begins later than this looks for testers again. */
 const selectionLastsMs = 5 * MINUTE
@@ -87,6 +91,7 @@ export class PeerChecks {
   readonly #deps: PeerChecksDeps
   readonly #asker: PeerAsker
   readonly #health: PeerTestHealth
+  readonly #tip: TipCheck
   readonly #closing = new AbortController()
   #selection: { readonly key: string; untilMs: number | null } | null = null
   #inquiry: Inquiry | null = null
@@ -94,6 +99,7 @@ export class PeerChecks {
   constructor(deps: PeerChecksDeps) {
     this.#deps = deps
     this.#asker = new PeerAsker(deps)
+    this.#tip = new TipCheck(deps)
     this.#health = new PeerTestHealth({ ...deps, asker: this.#asker })
     this.#responder = new PeerResponder({
       ...deps,
@@ -104,8 +110,14 @@ export class PeerChecks {
     })
   }
 
+  /** The release with which another member should go first. */
+  get yieldedRelease(): string | null {
+    return this.#tip.yieldedRelease
+  }
+
   close(): void {
     this.#closing.abort()
+    this.#tip.close()
     this.#inquiry?.abort.abort()
   }
 
@@ -122,6 +134,47 @@ export class PeerChecks {
         faults: this.#faultsOf(previous)
       }
     )
+  }
+
+  /** Whether the first upgrade of a small plan must wait, because members are naming their progress. */
+  async checksTip(release: string, running: string): Promise<boolean> {
+    const { store, pool } = this.#deps
+    const policy = this.#admitted(release)?.policy
+    const isFirst = this.#enrolments(release).firstOtherMs === undefined
+    if (policy === undefined || !isFirst || store.canary.attempt?.release === release) return false
+    const { awaitsEveryMember, awaitsAnalysis } = planRules(policy)
+    // Agreement takes two other members.
+    if (!awaitsEveryMember || !awaitsAnalysis || policy.plan.members < 3) return false
+    const rising = declaredReadings(await this.#declaredBy(running)).flatMap((reading) => {
+      const { name, bad, source, progress } = reading
+      const movement = store.canary.movements?.get(name)
+      if (movement === undefined || bad === 'up' || source === 'ratio' || progress === false)
+        return []
+      return risesOf(movement, source === 'gauge', progress === true) ? { reading, movement } : []
+    })
+    if (rising.length === 0 || pool.memberOf(this.#deps.options.pair.key) === null) return false
+    const settings = analysisSettings(policy)
+    return this.#tip.delaysUpgrade({
+      release,
+      yieldMs: settings.periodMs,
+      ask: async () =>
+        await this.#askProgress({
+          release,
+          previous: running,
+          running,
+          signal: this.#closing.signal
+        }),
+      isAway: (answers) =>
+        rising.some(({ reading, movement }) => isOutOfStep(reading, movement, answers, settings))
+    })
+  }
+
+  async #askProgress(subject: Subject): Promise<readonly ProgressAnswer[]> {
+    const answers: ProgressAnswer[] = []
+    const onProgress = (_key: string, reply: ProgressReply): void =>
+      void answers.push(progressAnswer(reply))
+    const asked = this.#asker.trends(subject, { ageMs: progressOnlyAgeMs, forMs: 0, onProgress })
+    return await new Promise((resolve) => this.#inBackground(asked, [], () => resolve(answers)))
   }
 
   /** Whether an upgrade must wait, because members are still testing the running version. */

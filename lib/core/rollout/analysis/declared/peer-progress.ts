@@ -34,6 +34,8 @@ export interface OtherNodes {
   readonly areIndependent: boolean
   /** For a gauge on whose value they agree: the value that most of them have reached. */
   readonly value: number | null
+  /** How far a value can be from `value`, and still agree with it. */
+  readonly margin: number
   /** Whether each has a value of its own, as with a total since the start. */
   readonly haveOwnValues: boolean
   /** Whether most of them have risen since this node's version started. */
@@ -89,7 +91,12 @@ export function compareProgress(
   own: OwnPause
 ): OtherNodes {
   const { isGauge, pauseMs, wholePauseMs, ageMs: ownAgeMs, graceMs, spanMs } = own
-  const { nodes, haveSameValue } = accountsOf(answers, name, own)
+  const { nodes, margin } = accountsOf(answers, name, own)
+  const haveSameValue = (some: readonly Account[]): boolean => {
+    const median = majorityValue(some)
+    const near = some.filter((one) => one.value !== null && Math.abs(one.value - median) <= margin)
+    return isMajority(near, some)
+  }
   const risen = nodes.filter(({ agesMs }) => agesMs.length > 0)
   const value = isMajority(risen, nodes) && haveSameValue(nodes) ? majorityValue(nodes) : null
   // Rare scrapes make the span longer, and delay each node's notice of a rise.
@@ -119,6 +126,7 @@ export function compareProgress(
     areInStep: value !== null || chance <= coincidenceMax,
     areIndependent: chance === Infinity && nodes.length >= answersNeeded,
     value,
+    margin,
     haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
     haveRisenSinceStart: haveRisenWithin(ownAgeMs),
     haveRisen: haveRisenWithin(wholePauseMs - delayMs),
@@ -130,14 +138,14 @@ export function compareProgress(
   }
 }
 
-/** The accounts that count, and a test of whether most of them agree on the value. */
+/** The accounts that count, and the margin within which their values agree. */
 function accountsOf(
   answers: readonly ProgressAnswer[],
   name: string,
   { wholePauseMs, knownValue }: OwnPause
 ): {
   readonly nodes: readonly (Account & Pick<ProgressAnswer, 'ageMs'>)[]
-  readonly haveSameValue: (nodes: readonly Account[]) => boolean
+  readonly margin: number
 } {
   const all = answers.flatMap(({ isControl, ageMs, readings }) => {
     const progress = readings.get(name)
@@ -158,17 +166,9 @@ function accountsOf(
     }
   })
   const isMoving = counted.some(({ agesMs: [lastMs = Infinity] }) => lastMs < 2 * toleranceMs)
-  const haveSameValue = (some: readonly Account[]): boolean => {
-    const median = majorityValue(some)
-    const ofModulus = isMoving ? modulus * marginShare.ofModulus : 0
-    const margin = Math.max(
-      marginMin,
-      modulus === Infinity ? median * marginShare.ofValue : ofModulus
-    )
-    const near = some.filter(({ value }) => value !== null && Math.abs(value - median) <= margin)
-    return isMajority(near, some)
-  }
-  return { nodes, haveSameValue }
+  const ofModulus = isMoving ? modulus * marginShare.ofModulus : 0
+  const margin = modulus === Infinity ? majorityValue(nodes) * marginShare.ofValue : ofModulus
+  return { nodes, margin: Math.max(marginMin, margin) }
 }
 
 function isMajority(some: readonly Account[], all: readonly Account[]): boolean {

@@ -177,6 +177,31 @@ export function mayBeStoppedByUpgrades(facts: ProgressFacts): boolean {
   return basis !== 'guessed' && isPauseShared && isUnusual && !stoodBeforeUpgrades
 }
 
+/** Whether the running version is far from a value on which other nodes agree, or has stopped while they advance. */
+export function isOutOfStep(
+  reading: DeclaredReading,
+  movement: Movement,
+  answers: readonly ProgressAnswer[],
+  settings: AnalysisSettings
+): boolean {
+  const [isGauge, spanMs] = [reading.source === 'gauge', spanOf(reading, settings)]
+  const { pauseMs } = isGauge ? movement.asGauge : movement.asCounter
+  const times = {
+    pauseMs,
+    wholePauseMs: pauseMs,
+    ageMs: Infinity,
+    spanMs,
+    graceMs: settings.maxWarmUpMs
+  }
+  const others = compareProgress(answers, reading.name, {
+    ...times,
+    isGauge,
+    knownValue: movement.value
+  })
+  const isFar = others.value !== null && Math.abs(others.value - movement.value) > 2 * others.margin
+  return isFar || (others.areInStep && others.haveAdvanced)
+}
+
 export interface FactsWindow {
   readonly durationMs: number
   readonly sample: Sample

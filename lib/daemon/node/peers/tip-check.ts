@@ -1,0 +1,60 @@
+/**
+ * Keeps a member whose reading is far from that of the others, such as one that is still syncing its
+ * chain, from being the first to upgrade. It could not tell whether the release follows the chain.
+ */
+import type { Clock } from '../../../core/base/ports.ts'
+import type { ProgressAnswer } from '../../../core/rollout/analysis/declared/peer-progress.ts'
+
+interface TipCheckDeps {
+  readonly clock: Clock
+  readonly onChange: () => void
+}
+
+export interface TipQuestion {
+  readonly release: string
+  /** How long the node leaves the first place to others. They may be unable to take it. */
+  readonly yieldMs: number
+  /** Never rejects. */
+  readonly ask: () => Promise<readonly ProgressAnswer[]>
+  readonly isAway: (answers: readonly ProgressAnswer[]) => boolean
+}
+
+export class TipCheck {
+  readonly #deps: TipCheckDeps
+  /** Each release is asked about once. */
+  #last: { readonly release: string; state: 'asking' | 'away' | 'over' } | null = null
+  #cancelTimer = (): void => undefined
+
+  constructor(deps: TipCheckDeps) {
+    this.#deps = deps
+  }
+
+  /** The release with which another member should go first. */
+  get yieldedRelease(): string | null {
+    return this.#last?.state === 'away' ? this.#last.release : null
+  }
+
+  close(): void {
+    this.#last = null
+    this.#cancelTimer()
+  }
+
+  /** Whether the upgrade must wait for the answers of other members. */
+  delaysUpgrade({ release, yieldMs, ask, isAway }: TipQuestion): boolean {
+    if (this.#last?.release === release) return this.#last.state === 'asking'
+    const { clock, onChange } = this.#deps
+    this.close()
+    const check = (this.#last = { release, state: 'asking' as 'asking' | 'away' | 'over' })
+    const enter = (state: typeof check.state): void => {
+      check.state = state
+      onChange()
+    }
+    void ask().then((answers) => {
+      if (this.#last !== check) return
+      if (!isAway(answers)) return enter('over')
+      this.#cancelTimer = clock.after(yieldMs, () => enter('over'))
+      enter('away')
+    })
+    return true
+  }
+}
