@@ -50,7 +50,10 @@ export function followOutage(
 ): Analysis {
   const { state, elapsedMs, attempt, verification } = analysis
   if (state !== 'outage' || elapsedMs < turnWindows * settings.windowMs) return analysis
-  if (elapsedMs >= outagePeriods * settings.periodMs) return endWait(analysis, settings, context)
+  // The rows for a standstill say when that wait ends.
+  const isTimed = (analysis.declared?.standstill ?? null) === null
+  if (isTimed && elapsedMs >= outagePeriods * settings.periodMs)
+    return endWait(analysis, settings, context)
   const oldVersion = verification?.isAmbiguous === true ? 'unclear' : 'fails'
   const seen = { of: 'old-version', oldVersion, symptom: 'present', isLastAttempt: false } as const
   const { name, action } = blameFor(blameSignalOf(analysis), seen, context)
