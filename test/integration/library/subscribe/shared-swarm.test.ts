@@ -4,6 +4,9 @@ import type { Connection } from 'hyperswarm'
 import type { EventEmitter } from 'node:events'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
+import { KIB, MIB } from '../../../../lib/core/base/units.ts'
+import { noise } from '../../../support/core/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 import { SharedSwarm } from '../../../../lib/net/gossip/discovery/shared-swarm.ts'
 import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { AppConnection, PeerApp } from '../../../support/library/peer-app.ts'
@@ -12,7 +15,7 @@ import { exchangeRelease, playSharedSwarm } from '../../../support/library/swarm
 import { until } from '../../../support/wait.ts'
 
 const firstSeed = Number(process.env['TEST_SEED'] ?? 1)
-const histories = Number(process.env['TEST_HISTORIES'] ?? 1)
+const histories = Number(process.env['TEST_HISTORIES'] ?? 2)
 
 for (let seed = firstSeed; seed < firstSeed + histories; seed++) {
   test(`apps open, close, connect and disconnect, seed ${seed}`, socketTimeout, async (t) => {
@@ -64,6 +67,39 @@ test('a second subscription takes over the swarm from the first', socketTimeout,
   await exchangeRelease(publisher, 1, a, second)
   t.is(connection.damage, null)
 })
+
+for (const sharesStore of [true, false]) {
+  const store = sharesStore ? 'a shared store' : 'its own store'
+  test(
+    `closing during a download from ${store} leaves the connection`,
+    socketTimeout,
+    async (t) => {
+      const publisher = await LoopbackPublisher.create(t)
+      const [a, b] = ['a', 'b'].map((name) => new PeerApp(publisher, name, { sharesStore }))
+      t.teardown(() => Promise.all([a!.close(), b!.close()]), { order: 0 })
+      const { name } = await publisher.release(1, { data: noise(2 * MIB, 1) })
+      const connection = await new AppConnection([a!, b!], false, () => 20).open()
+      const fetch = async (app: PeerApp): Promise<void> => {
+        const subscription = await app.subscribe()
+        await until(() => subscription.releases().length > 0)
+        await subscription.fetch(name, `${app.folder}/files`)
+      }
+      const visit = await a!.dialPublisher()
+      await fetch(a!)
+      visit.destroy()
+      const { stream } = connection.ends[1]
+      const interrupted = codeOf(fetch(b!))
+      await until(() => stream.rawBytesRead > 64 * KIB, 1)
+      await Promise.all([a!.unsubscribe(), b!.unsubscribe()])
+      t.is(await interrupted, String(AbortSignal.abort().reason), 'the download was under way')
+      await a!.subscribe()
+      await fetch(b!)
+      connection.chat()
+      await until(() => connection.hasDeliveredAll)
+      t.is(connection.damage, null)
+    }
+  )
+}
 
 test('the peers that the app has joined stay joined, and no others', async (t) => {
   const app = openApp(t, await LoopbackPublisher.create(t), 'app')
