@@ -206,7 +206,7 @@ export function isConversion({ conversion }: CutoverState, op: Op): boolean {
 }
 
 /** Whether the op's release has passed its probe here, or was still running when it failed. */
-export function hasStayedUp({ lastServed }: CutoverState, op: Op): boolean {
+function hasStayedUp({ lastServed }: CutoverState, op: Op): boolean {
   // Without a start, the op is that of a committed release.
   const hasServed = op.starts === 0 || op.hasServed === true || lastServed === op.release
   return hasServed || signalOf(op.reason) === 'probe'
