@@ -51,6 +51,16 @@ test('a first release is complete only when nodes run it', (t) => {
   t.is(first(done, makeRow('b', { member: false })), 'v2 is complete and runs on 1 of 1 node.')
 })
 
+test('the result says if no peer has tested the release', (t) => {
+  const upgraded = { release: 'two', state: 'running' } as const
+  const hidden = makeRow('a', { ...upgraded, faults: { peerTest: { state: 'unreachable' } } })
+  const tested = makeRow('b', { ...upgraded, checks: [{ name: 'web', checks: ['peers'] }] })
+  const isSaid = [[hidden], [hidden, tested], [makeRow('c', upgraded)]].map((nodes) =>
+    describe({ outcome: 'completed', nodes }).includes('no peer has tested it')
+  )
+  t.alike(isSaid, [true, false, false])
+})
+
 test('a first install that fails its trial on every node has failed', (t) => {
   const reason = { code: 'TAKE_BACK_FAILED', text: 'no probe', exitCode: null, signal: null }
   const stuck = makeRow('a', { release: 'two', state: 'failed', reason })
