@@ -61,7 +61,7 @@ class Operator {
   }
 
   async untilExited(): Promise<void> {
-    const count = 'cat /proc/[0-9]*/comm 2>/dev/null | grep -cx litecoind || true'
+    const count = 'readlink /proc/[0-9]*/exe | grep -c /litecoind || true'
     await until('the exit of litecoind', async () => (await this.#machine.sh(count)) === '0')
   }
 

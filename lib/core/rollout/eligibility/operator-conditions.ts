@@ -78,6 +78,8 @@ function checkLevel(
   if (need === null && level === 'auto') return result(true, 'level auto')
   const label = facts.known.body.label || 'the release'
   const reason = need === null ? 'level stage' : `${label} ${describeApprovalNeed(need)}`
+  // A program that updates itself has no such command, and waits for a newer release.
+  if (need !== null && input.self.isInstallation === true) return result(false, reason)
   return result(false, `${reason}: waiting for \`ota-node apply\``)
 }
 
