@@ -23,8 +23,8 @@ const ownFlags = '-port=29444 -txindex'
 class Operator {
   readonly #machine: Container
   readonly #folder: string
-  /** The words that the page has its reader replace. */
-  readonly words = { JOIN: '', BACKUP: '' }
+  /** The words that the page has its reader replace. A follower would wait for members, so it has an invite. */
+  readonly words = { JOIN: '/mnt/chain.invite', BACKUP: '' }
 
   constructor(machine: Container, folder: string) {
     this.#machine = machine
@@ -94,34 +94,38 @@ interface Version {
   /** The format to which it converts the data. It refuses a later one. */
   readonly schema: number
   readonly losesChain?: boolean
+  readonly flags?: string
 }
 
 async function release(machine: Container, folder: string, one: Version): Promise<void> {
-  const { version, schema, losesChain = false } = one
+  const { version, schema, losesChain = false, flags = '--seeds 1' } = one
   const build = join(folder, 'build')
   cpSync(join(repoRoot, 'fixtures/examples/litecoind'), build, { recursive: true })
   const read = (name: string): string => readFileSync(join(build, name), 'utf8')
   const conversion = schema === 0 ? {} : { schema, from: [schema - 1], oneWay: true }
   const state = { class: 'external', ...conversion }
-  writeFileSync(
-    join(build, 'ota.json'),
-    JSON.stringify({ ...JSON.parse(read('ota.json')), version, state })
-  )
+  // The chain gets no further blocks, and no other member could test the node.
+  const {
+    metrics: _metrics,
+    verify: _verify,
+    ...ota
+  } = JSON.parse(read('ota.json')) as Record<string, unknown>
+  const handover = { warm: 0, observe: 2 }
+  writeFileSync(join(build, 'ota.json'), JSON.stringify({ ...ota, version, state, handover }))
   const damage = losesChain ? 'rm -r "$DATADIR/regtest";' : ''
   const convert = `format=$(cat "$DATADIR/format" 2>/dev/null || echo 0)
 if [ "$format" -gt ${schema} ]; then echo "unknown data format $format" >&2; exit 1; fi
 if [ "$format" -lt ${schema} ]; then ${damage} echo ${schema} >"$DATADIR/format"; fi
 `
   writeFileSync(join(build, 'start.sh'), convert + read('start.sh'))
-  const copies = version === '1.0.0' ? '--alone' : '--seeds 1'
-  await machine.sh(`ota-publish release build --plan fast ${copies} ${withKey}`)
+  await machine.sh(`ota-publish release build --plan fast ${flags} ${withKey}`)
 }
 
-/** The page's commands name no peer, and the machine has no DHT. Returns the join string. */
-async function foundNetwork(machine: Container, folder: string): Promise<string> {
+/** The page's commands name no peer, and the machine has no DHT. */
+async function foundNetwork(machine: Container, folder: string): Promise<void> {
   const init = networkFlags('chain', 49_911).join(' ')
-  const created = await machine.sh(`ota-publish init ${init} ${withKey}`)
-  await release(machine, folder, { version: '1.0.0', schema: 0 })
+  await machine.sh(`ota-publish init ${init} ${withKey}`)
+  await release(machine, folder, { version: '1.0.0', schema: 0, flags: '--alone' })
   await machine.sh('systemd-run --unit seed --setenv HOME=/root ota-publish seed')
   const address = /127\.0\.0\.1:49911#\w+/
   await until('the seeder', async () => address.test(await machine.sh('journalctl -u seed')))
@@ -130,7 +134,6 @@ async function foundNetwork(machine: Container, folder: string): Promise<string>
   await machine.sh(`mkdir /etc/systemd/system/ota-node@.service.d
     printf '[Service]\\nEnvironment=%s\\n' '${settings.map((one) => `OTA_NODE_SWARM_${one}`).join(' ')}' \\
       > /etc/systemd/system/ota-node@.service.d/network.conf`)
-  return /\w{52}@1:\w{52}/.exec(created)?.[0] ?? assert.fail(created)
 }
 
 /** Returns the hash of the chain's last block. */
@@ -157,7 +160,7 @@ async function play(machine: Container, { folder, log }: CaseContext): Promise<v
     echo 'ops ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ops
     echo "127.0.0.1 $(cat /proc/sys/kernel/hostname)" >> /etc/hosts`)
   const operator = new Operator(machine, folder)
-  operator.words.JOIN = await foundNetwork(machine, folder)
+  await foundNetwork(machine, folder)
   const tip = await takeOver(operator)
   log('the service has taken over the chain, and upgrades automatically')
 
@@ -165,7 +168,7 @@ async function play(machine: Container, { folder, log }: CaseContext): Promise<v
   await operator.untilServing('1.1.0')
   assert.notEqual(await operator.tip(), tip, 'the conversion has lost the chain')
   await machine.sh(`ota-publish abort 1.1.0 --reason 'it loses the chain' ${withKey}`)
-  await release(machine, folder, { version: '1.1.1', schema: 1 })
+  await release(machine, folder, { version: '1.1.1', schema: 1, flags: '--wait --timeout 8m' })
   await operator.untilServing('1.1.1')
   const backups = await operator.backups()
   assert.equal(backups.length, 2)
