@@ -4,10 +4,9 @@
  */
 import { compare, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { memoize } from '../base/memoize.ts'
-import type { Ext } from '../records/codec/collections.ts'
+import { joinExtension, splitExtension, type Ext } from '../records/codec/collections.ts'
 import type { Revoke } from '../records/authority/revoke.ts'
 import { revokedClaimsOf } from '../records/authority/revoked-claims.ts'
-import { joinExtension, splitExtension } from '../records/authority/split-extension.ts'
 import type { KnownRevoke } from './state/known-statement.ts'
 
 /** The first version of Upswell that reads more than the first invite of a merged revoke. */

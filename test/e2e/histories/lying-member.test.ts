@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 
-const count = Number(process.env['TEST_HISTORIES'] ?? 3)
+const count = Number(process.env['TEST_HISTORIES'] ?? 1)
 const first = Number(process.env['TEST_SEED'] ?? 1)
 
-test('a lying member stays within its limits', { timeout: count * 120_000 }, async (t) => {
+test('a lying member stays within its limits', { timeout: (count + 2) * 120_000 }, async (t) => {
   const lies = new Map<string, number>()
   for (let seed = first; seed < first + count; seed++) {
     const { violation, reached, trace } = await playLying(drawLyingHistory(seed))

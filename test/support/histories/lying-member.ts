@@ -55,6 +55,7 @@ export function drawLyingHistory(seed: number): LyingHistory {
   const good = { tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND } as const
   const late: LyingStep[] = [
     { tag: 'heal', afterMs: MINUTE },
+    { tag: 'join', afterMs: MINUTE },
     { ...good, afterMs: MINUTE },
     { tag: 'silence', forMs: oneOf([1, 5]) * DAY, afterMs: 20 * MINUTE },
     ...[0, 0, 1, 2].map((back) => lie(back, SECOND)),
@@ -130,10 +131,10 @@ class LyingWorld extends World {
     )
   }
 
-  /** A false halt counts like a failure on that member, and a false completion like a `widen --all`. */
+  /** A false halt counts like a failure on that member, and a false completion like a pass. */
   #excuse({ word }: Lie, release: Published): void {
     if (word === 'halted') release.failedOn.set(this.#liar!, this.network.nowMs)
-    else release.isImmediate = true
+    else release.isImmediate = release.isVouchedFor = true
   }
 
   #sign({ word, isBackdated }: Lie, release: Published): Uint8Array {

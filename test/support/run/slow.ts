@@ -11,6 +11,9 @@ export const slowFiles: readonly string[] = [
   'test/e2e/compat/private.test.ts',
   'test/e2e/compat/secrets.test.ts',
   'test/e2e/compat/variables.test.ts',
+  // security/access-histories, and the other tests named kept-revocations.
+  'test/e2e/compat/access-histories.test.ts',
+  'test/e2e/compat/revocations.test.ts',
   // fleet/analysis-errors, and the histories of outages.
   'test/e2e/fleet/analysis-late.test.ts',
   'test/e2e/fleet/analysis-latency.test.ts',

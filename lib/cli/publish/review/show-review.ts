@@ -43,7 +43,6 @@ import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'
 import { warnOfSecrets, downloadData } from '../output/pack.ts'
-import { eraLines } from './era.ts'
 import { releaseLines } from './release.ts'
 import { draftAge, extLines, issuedLines, trustChanges, trustEffects, trustLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
@@ -161,7 +160,7 @@ async function render(
       const { action, name: era, seq, source, at } = body.era
       return {
         data: { statement: draft.id, era, action, seq, source, at },
-        lines: [...eraLines(body.era), ...dated(body.era.head)],
+        lines: [...(await import('./era.ts')).eraLines(body.era), ...dated(body.era.head)],
         sentence: `${action} of era "${escapeText(era)}" of ${name}`
       }
     }

@@ -2,10 +2,9 @@
 import { orNull } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
-import { list, type Ext } from '../codec/collections.ts'
+import { joinExtension, list, partBytes, splitExtension, type Ext } from '../codec/collections.ts'
 import { bool, key, u16 } from '../codec/primitives.ts'
 import { slotClaim } from './revoked-claims.ts'
-import { joinExtension, partBytes, splitExtension } from './split-extension.ts'
 import type { Trust } from './trust.ts'
 
 /** The first version that counts the members of a kept invite. */

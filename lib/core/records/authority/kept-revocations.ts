@@ -3,10 +3,9 @@ import { alloc } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
 import { memoize } from '../../base/memoize.ts'
 import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
-import { list, type Ext } from '../codec/collections.ts'
+import { joinExtension, list, partBytes, splitExtension, type Ext } from '../codec/collections.ts'
 import { blob, key } from '../codec/primitives.ts'
 import { slotClaim } from './revoked-claims.ts'
-import { joinExtension, partBytes, splitExtension } from './split-extension.ts'
 import type { Trust } from './trust.ts'
 
 /** The first version that reads it. Older nodes need a revoke that a current key has signed. */

@@ -1,5 +1,5 @@
 /** Codecs for optional values, lists and extension fields. */
-import { compare, type Bytes } from '../../base/bytes.ts'
+import { compare, concat, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { type Codec, encodeWhole, refine } from './codec.ts'
 import type { Reader } from './reader.ts'
@@ -118,12 +118,15 @@ export interface Ext {
   readonly bytes: Bytes
 }
 
+/** The size limit of one extension. */
+export const partBytes = 1_024
+
 const extensions = list<Ext>(16, {
   write(writer, { tag, bytes }) {
     u8.write(writer, tag)
-    blob(1_024).write(writer, bytes)
+    blob(partBytes).write(writer, bytes)
   },
-  read: (reader) => ({ tag: reader.u8(), bytes: blob(1_024).read(reader) })
+  read: (reader) => ({ tag: reader.u8(), bytes: blob(partBytes).read(reader) })
 })
 
 /** The last field of an authority body and of an invite: at most 16, one per tag. */
@@ -132,6 +135,17 @@ export const ext = refine(extensions, (values, fail) => {
   const tags = new Set(values.map(({ tag }) => tag))
   if (tags.size < values.length) fail('NOT_CANONICAL', 'duplicate extension tag')
 })
+
+/** Stores a value that is too large for one extension in several. It needs a tag for each part. */
+export function splitExtension(tags: readonly number[], whole: Bytes): readonly Ext[] {
+  return tags
+    .map((tag, index) => ({ tag, bytes: whole.slice(index * partBytes, (index + 1) * partBytes) }))
+    .filter(({ bytes }) => bytes.byteLength > 0)
+}
+
+export function joinExtension(tags: readonly number[], parts: readonly Ext[]): Bytes {
+  return concat(tags.flatMap((tag) => parts.find((part) => part.tag === tag)?.bytes ?? []))
+}
 
 /** Whether a reader that does not know these tags must not act on the record. */
 export function isCritical(extensionFields: readonly Ext[]): boolean {
