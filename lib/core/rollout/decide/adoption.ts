@@ -17,6 +17,7 @@ import {
   newRun,
   type RolloutContext
 } from '../progress/context.ts'
+import { presenceIntervalMs } from '../state/liveness.ts'
 import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
 import { isAtMirror } from '../progress/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
@@ -99,10 +100,19 @@ export function followFleet(
         builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
       // A pending halt is confirmed first, because only that rolls the canaries back.
-      builder.setRun(facts.hex, { ...run, phase: 'ended' })
+      if (hasHeardFollowers(context)) builder.setRun(facts.hex, { ...run, phase: 'ended' })
     }
   })
   dropQueuedRuns(builder, releases)
+}
+
+/**
+ * In an open network, the start of a newer rollout counts only against the nodes that follow an earlier
+ * one. A node that has just started has heard none of them, and would believe one forged record.
+ */
+function hasHeardFollowers({ input: { pool, network }, wakeup }: RolloutContext): boolean {
+  if (networkRules(pool).reportsEndOlderRollouts || network.changedMs === undefined) return true
+  return network.peers > 0 && wakeup.reached(network.changedMs + presenceIntervalMs)
 }
 
 /** Records when a completion was learned from verdicts. A late joiner's delay starts then. */

@@ -1,5 +1,6 @@
 /** Determines which nodes a rollout waits for, and whether a newer release should wait with it. */
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { networkRules } from '../../evidence/modes.ts'
 import { equal } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
 import { requiresData } from '../progress/own-analysis.ts'
@@ -14,6 +15,7 @@ import {
   isActive
 } from '../progress/context.ts'
 import { describeMirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
+import { reportedMs } from '../state/accepted-failures.ts'
 import { nodeNames } from '../state/node-names.ts'
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
@@ -26,7 +28,7 @@ import { hasMissedTurn } from './small-plan-queue.ts'
 import { oldEnoughMs } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 import { missingApproval, stallReason } from './stall.ts'
-import { isOffline, isGone, livenessOf } from '../state/liveness.ts'
+import { followersOf, isOffline, isGone, livenessOf } from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { intermittentWait } from './intermittent-plan.ts'
 
@@ -75,12 +77,39 @@ export function yieldsTo(
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.staged.solo)) return true
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
+  if (followsPeerAhead(context, run, queued)) return true
   if (rules.progress === 'by-node') return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return (
     run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
   )
+}
+
+/**
+ * Each node has its own timers, so one of them is the first to give up a rollout. Among members, its
+ * first record on the queued release ends that rollout. In an open network the record could be forged,
+ * so the others follow only if the rollout is not getting on for them either. A forged failure has
+ * the same effect, which is why this applies only where one failure is enough.
+ */
+function followsPeerAhead(
+  context: RolloutContext,
+  run: Run,
+  queued: readonly ReleaseFacts[]
+): boolean {
+  const { input, facts } = context
+  const { pool, nowMs, self, trustState } = input
+  if (networkRules(pool).reportsEndOlderRollouts) return false
+  const isAhead = ({ key, hex }: Pick<Reporter, 'key' | 'hex'>): boolean =>
+    !equal(key, self.nodeKey) && pool.presence.get(hex)?.state === 'started'
+  if (facts.rollout.stagePlan.nodes > singleFailureNodesMax) return false
+  if (!queued.some((next) => followersOf(input, next).some(isAhead))) return false
+  // By the signed date, because a node that has restarted received the enrolment much later.
+  const isOverdue = (canary: Reporter): boolean =>
+    canary.live.seq === reportSeq.enrolment &&
+    reportedMs(canary, trustState.network) + reportDueMs(context, checkpoint.success) < nowMs
+  const canaries = canariesOf(context)
+  return run.phase === 'hold' || canaries.length === 0 || canaries.some(isOverdue)
 }
 
 /**
