@@ -13,7 +13,7 @@ import { playInputs } from '../../support/histories/inputs/input-world.ts'
 import { play, type Result } from '../../support/histories/world.ts'
 import { hashDecisions } from './decision-hash.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
-import { playUpdaters } from '../../support/histories/updaters/play.ts'
+import { lastPlainSeed, playUpdaters } from '../../support/histories/updaters/play.ts'
 
 const { values } = readFlags({
   options: {
@@ -117,7 +117,8 @@ async function search(from: number, runs: number): Promise<number> {
     }
     if (values.updaters || (isMixed(seed) && !values.variables)) {
       // Consecutive seeds, because their parity chooses the kind of network.
-      const own = values.updaters ? seed : seed / variablesEvery
+      const turn = seed / variablesEvery
+      const own = values.updaters ? seed : turn + (turn % 4 < 2 ? 0 : lastPlainSeed)
       const { violation, trace } = await playUpdaters(own)
       if (hashOf !== null) print(`--updaters --seed ${own}: ${hashOf(trace)}`)
       if (violation !== null) print(`--updaters --seed ${own}: ${violation}`)

@@ -21,6 +21,10 @@ const faults: Readonly<Record<string, Fault>> = {
       isCutOff: ({ index }) => isSilent && lost.includes(index)
     }
   },
+  'testers whose operators decline'(random) {
+    // The first member is the canary.
+    return { declines: sampleItems(random, everyone.slice(1), 2) }
+  },
   'one lying tester'(random) {
     const [liar] = sampleItems(random, everyone.slice(1), 1)
     return { passes: (tester, canary) => tester.index !== liar || !canary.isNew }

@@ -41,6 +41,8 @@ export class App extends FakeDeployer {
   lacksVariable = false
   isDiskFull = false
   hasShadows: boolean
+  /** Added to the time that each start takes. */
+  startDelayMs = 0
   /** The releases that the operator's settings have refused. */
   readonly refused = new Set<string>()
   /** How often a process has become healthy. */
@@ -156,7 +158,7 @@ export class App extends FakeDeployer {
     const starting = { release, status: 'starting' as const, exits: [] }
     this.slots[slot] = starting
     this.#world.onStart(this.#server, release)
-    this.#clock!.after(build.startMs, () => {
+    this.#clock!.after(build.startMs + this.startDelayMs, () => {
       if (this.slots[slot] !== starting) return
       if (this.cannotStart(build)) return this.#exit(slot, release)
       this.onStarted(slot)

@@ -21,6 +21,11 @@ export class Violation extends Error {
   }
 }
 
+interface Served {
+  readonly release: string | null
+  readonly sinceMs: number
+}
+
 export interface LackReport {
   /** The servers that have answered the publisher. */
   readonly known: readonly Server[]
@@ -53,7 +58,8 @@ export class Checker {
   readonly #network: Network
   readonly #count: (state: string) => void
   readonly #byName = new Map<unknown, Published>()
-  readonly #serving = new Map<AppHost, { release: string | null; sinceMs: number }>()
+  readonly #serving = new Map<AppHost, Served>()
+  readonly #totals = new Map<AppHost, Served & { earlierMs: number; totalMs: number }>()
   /** Since when a rule has been waiting for a server to act. */
   readonly #overdue = new Map<string, number>()
   /** When the servers last ran different releases, or were partitioned. */
@@ -187,7 +193,7 @@ export class Checker {
     this.#checkPermitted(witnesses, release, text)
     const refusal = host.wishes.refusal(release, {
       nowMs,
-      isFirstInstall: from === undefined || from.lacksEra,
+      from: from?.lacksEra === true ? undefined : from,
       hasRightClock: host.rightClockMs <= release.signedMs
     })
     if (refusal !== null) this.fail('operator', `${text}, although it ${refusal.text}`)
@@ -352,6 +358,9 @@ export class Checker {
       for (const one of this.releases) one.withheldMs = Math.max(one.withheldMs, nowMs + MINUTE)
     for (const server of members) {
       const { runs } = server
+      // After a move, it may have to wait for `apply`.
+      const hasMoved = (this.find(server.installed)?.channel ?? mainChannel) !== mainChannel
+      server.wishes.obstacles[hasMoved ? 'add' : 'delete']('has moved')
       if (server.wishes.isRestrictive) {
         const seq = this.find(server.installed)?.seq ?? 0
         for (const newer of this.releases) newer.wasRefused ||= newer.seq > seq
@@ -364,7 +373,7 @@ export class Checker {
         if (isReturn && !left.failedOn.has(server)) this.#count('the fleet rolls back')
       }
       const release = this.find(runs)
-      if (release) release.servedMs = Math.max(release.servedMs, this.#servedMs(server))
+      if (release) release.servedMs = Math.max(release.servedMs, this.#totalServedMs(server))
     }
     this.#findUnmeasured(members)
     this.#findInService(online, members)
@@ -494,6 +503,17 @@ export class Checker {
   /** Servers announce themselves often only during a rollout that comes after the release. */
   #isPresent(current: Published): boolean {
     return this.releases.every(({ seq, servedMs }) => seq <= current.seq || servedMs === 0)
+  }
+
+  /** A node's measurements outlast a reboot, so the time before one counts too. */
+  #totalServedMs(server: AppHost): number {
+    const { release, sinceMs } = this.#serving.get(server)!
+    const last = this.#totals.get(server)
+    const isSameRun = last?.sinceMs === sinceMs
+    const earlierMs = last?.release !== release ? 0 : isSameRun ? last.earlierMs : last.totalMs
+    const totalMs = earlierMs + this.#servedMs(server)
+    this.#totals.set(server, { release, sinceMs, earlierMs, totalMs })
+    return totalMs
   }
 
   #servedMs(server: AppHost): number {

@@ -38,8 +38,11 @@ export class Followers {
       ...world.cluster?.forFollowers,
       onFailure: noop,
       onBlocked: noop,
-      onEvent: ({ name }, event) => {
-        if (event === 'stop-waits') world.checker.fail('follower', `${name} waits for the members`)
+      onEvent: ({ name, app }, event) => {
+        // It may wait for its own operator's hook.
+        const hasHook = 'hookPort' in app && app.hookPort !== undefined
+        if (event === 'stop-waits' && !hasHook)
+          world.checker.fail('follower', `${name} waits for the members`)
       }
     }
     const follower = new Follower({ ...own, ...world.forFollowers?.(own) })

@@ -45,6 +45,8 @@ export class NodeHost extends AppHost {
   readonly hasStopped = new Set<string>()
   /** The trees that its operator has imported. */
   readonly imported = new Set<string>()
+  /** While it supplies no peer, its trees are here. */
+  unseeded: Set<string> | null = null
   /** How and when it last stopped. */
   departure: { readonly atMs: number; readonly isOrderly: boolean } | null = null
   readonly #world: ServerWorld
@@ -162,6 +164,7 @@ export class NodeHost extends AppHost {
 
   #store({ clock }: Process): FakeStore {
     const isOffered = ({ key }: Artifact['tree']): boolean =>
+      this.unseeded?.has(toHex(key)) === true ||
       [this, ...this.peers].some(({ trees }) => trees.has(toHex(key)))
     const fetchTree = async ({ tree }: Artifact, { signal }: { signal: AbortSignal }) => {
       await sleep(clock, (2 + 15 * this.network.random.next()) * SECOND, signal)
@@ -170,7 +173,8 @@ export class NodeHost extends AppHost {
         this.missed.add(toHex(tree.key))
         throw new OtaError('NO_PEERS', 'no peer has the release')
       }
-      this.trees.add(toHex(tree.key))
+      const kept = this.unseeded ?? this.trees
+      kept.add(toHex(tree.key))
     }
     const waitForHolder = async (tree: Artifact['tree'], signal: AbortSignal) => {
       while (!signal.aborted && !isOffered(tree)) await sleep(clock, 20 * SECOND, signal)

@@ -7,6 +7,7 @@ export interface Settings {
   readonly channel?: string
   readonly level?: 'stage' | 'notify'
   readonly consent?: 'notify' | 'ask'
+  readonly approve?: 'major'
   readonly tier?: 1 | 2
   readonly attest?: number
   readonly window?: DailyWindow
@@ -37,7 +38,8 @@ export function isOpenAt({ startMinute, minutes }: DailyWindow, atMs: number): b
 interface StartFacts {
   /** By the machine's own clock. */
   readonly nowMs: number
-  readonly isFirstInstall: boolean
+  /** Undefined for a first install. */
+  readonly from: Published | undefined
   readonly hasRightClock: boolean
 }
 
@@ -70,8 +72,8 @@ export class Wishes {
 
   /** Whether the operator may be keeping a release from this machine, or delaying it. */
   get isRestrictive(): boolean {
-    const { channel, level, consent, tier, attest, window, minAge, jitter } = this.settings
-    const limits = [channel, level, tier, attest, window, minAge, jitter]
+    const { channel, level, consent, approve, tier, attest, window, minAge, jitter } = this.settings
+    const limits = [channel, level, approve, tier, attest, window, minAge, jitter]
     return (
       limits.some((limit) => limit !== undefined) ||
       consent === 'ask' ||
@@ -85,7 +87,7 @@ export class Wishes {
     const { level, consent, attest = 0, minAge = 0 } = this.settings
     const { terms } = release
     const isApplied = this.applied.has(release)
-    const mustAge = !facts.isFirstInstall && !this.appliedNow.has(release) && facts.hasRightClock
+    const mustAge = facts.from !== undefined && !this.appliedNow.has(release) && facts.hasRightClock
     const reasons: readonly (readonly [condition: string, text: string, holds: boolean])[] = [
       ['channel', 'is on another channel', release.channel !== this.channel],
       ['pin', 'is pinned to another release', this.pinned !== null && this.pinned !== release],
@@ -93,6 +95,11 @@ export class Wishes {
       ['quarantine', 'has rolled it back', this.rejected.has(release)],
       ['level', 'only reports releases', level === 'notify'],
       ['level', 'has not approved it', !isApplied && (level === 'stage' || terms.asks === true)],
+      [
+        'level',
+        'would change to another version',
+        !isApplied && this.#needsApproval(release, facts.from)
+      ],
       ['consent', 'has not consented', !isApplied && consent === 'ask'],
       ['attestations', 'wants more attestations', release.attesters.size < attest],
       ['age', 'wants it older', mustAge && facts.nowMs < release.signedMs + minAge * MINUTE],
@@ -103,8 +110,23 @@ export class Wishes {
     return found === undefined ? null : { condition: found[0], text: found[1] }
   }
 
+  /** An older version on another channel, or under `policy.approve` another major version. */
+  #needsApproval(release: Published, from: Published | undefined): boolean {
+    if (from === undefined || from.build === release.build) return false
+    const isLower = release.label.localeCompare(from.label, 'en', { numeric: true }) < 0
+    if (from.channel !== release.channel && isLower) return true
+    const isReturn = release.isRollback || release.seq < from.seq
+    const isMajor = release.label.split('.')[0] !== from.label.split('.')[0]
+    return (
+      this.settings.approve === 'major' &&
+      isMajor &&
+      (!isReturn || from.channel !== release.channel)
+    )
+  }
+
   #isWindowClosed(release: Published, facts: StartFacts): boolean {
-    if (facts.isFirstInstall || !facts.hasRightClock || this.skipsWindow.has(release)) return false
+    if (facts.from === undefined || !facts.hasRightClock || this.skipsWindow.has(release))
+      return false
     if (release.isUrgent && this.settings.urgent !== 'no') return false
     // The app stops, and the next one starts, just after the decision.
     const isClosed = (window?: DailyWindow): boolean =>

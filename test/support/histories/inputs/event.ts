@@ -24,5 +24,5 @@ export interface InputEvent<Subject> {
   /** Returns how to take it back, if there is anything to take back. */
   readonly play: (occasion: Occasion & Subject) => Promise<Undo | void>
   /** It is not taken back when the faults stop, so the node has to say what it waits for. */
-  readonly mayStand?: boolean
+  readonly mayStand?: true | 'on a follower'
 }

@@ -41,7 +41,12 @@ export class InputFleet extends World {
 
   constructor(history: HardHistory) {
     super(history)
-    this.team.adapt = (body) => ({ ...body, ...this.nextRelease?.change(body) })
+    this.team.adapt = (body, { number }) => ({
+      ...body,
+      // Every third build has a new major version, and a rollback has the label of its files.
+      label: `${1 + Math.floor(number / 3)}.${number % 3}.0`,
+      ...this.nextRelease?.change(body)
+    })
     this.team.onSign = (release) => {
       this.nextRelease?.note(release)
       this.nextRelease = null
@@ -66,7 +71,8 @@ export class InputFleet extends World {
   override async equip(server: Server, _process: Process) {
     const needsReleaseCommand = async (op: number, name: string) =>
       this.checker.find(name)!.hasCommand && operatedApp(server).needsReleaseCommand(op)
-    return { deps: { group: undefined, eras: this.eras.ports, needsReleaseCommand }, options: {} }
+    const group = operatedApp(server).hookPort
+    return { deps: { group, eras: this.eras.ports, needsReleaseCommand }, options: {} }
   }
 
   forFollowers(own: ServerWorld): Partial<ServerWorld> {

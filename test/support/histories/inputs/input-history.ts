@@ -22,7 +22,7 @@ type Kind = (typeof networkKinds)[number]
 /** Half of the networks have followers. */
 const kinds: readonly Kind[] = ['public', 'private', 'public', 'open']
 /** The inputs take the place of a history's later steps. */
-const stepsMax = 5
+const stepsMax = 4
 /** Events that mean little without another one. */
 const companions: Readonly<Record<string, string>> = {
   vote: 'plan with a vote',
@@ -65,13 +65,15 @@ export function drawInputHistory(seed: number, kind = kinds[seed % kinds.length]
   const has = (...parts: string[]) =>
     events.some((event) => parts.some((part) => event.includes(part)))
   const needsStages = has('tier', 'invite', 'widen --to', 'for some nodes', '--fixes')
-  const isStaged = base.isStaged || (needsStages && random.next() < 0.5)
+  const isStaged = base.isStaged || (needsStages && random.next() < 0.3)
   return {
     ...base,
     isStaged,
+    // Without traffic, a staged rollout takes hours.
+    traffic: isStaged ? 10 : base.traffic,
     reliesOnGate: false,
     hasSmallLimits: false,
-    servers: isStaged ? 5 + (seed % 3) : Math.min(4, base.servers),
+    servers: isStaged ? 5 + (seed % 2) : Math.min(3 + (seed % 2), base.servers),
     libraryUsers: !hasLibrary ? [] : kind === 'public' ? ['member', 'follower'] : ['member'],
     hasSideChannels: has('channel'),
     migrates: has('stop-run'),

@@ -10,6 +10,7 @@ import type { Hardship } from '../hardships.ts'
 import type { Action } from '../history.ts'
 import { mainChannel, type Published } from '../published.ts'
 import { NodeHost } from '../server.ts'
+import type { Refusal } from '../wishes.ts'
 import { playIn, type Result } from '../world.ts'
 import type { InputStep, Occasion } from './event.ts'
 import { followHints } from './hints.ts'
@@ -81,7 +82,8 @@ export class InputWorld extends InputFleet {
     if (host !== null) host.wishes.changedMs = this.network.nowMs
     if (!undo) return
     const atMs = this.network.nowMs + (step.undoMs ?? Infinity)
-    this.schedule({ atMs, host, undo, mayStand: event.mayStand === true })
+    const mayStand = event.mayStand === true || (!!event.mayStand && host?.role === 'follower')
+    this.schedule({ atMs, host, undo, mayStand })
   }
 
   /** `canary` prefers a machine that has begun, or has failed, the newest release. */
@@ -115,7 +117,8 @@ export class InputWorld extends InputFleet {
       .map((pending) => ({ ...pending, atMs: 0 }))
     await this.#undoDue()
     // Somebody has to be free to go first.
-    if (this.checker.online.every(({ isRestrained }) => isRestrained)) await this.join()
+    this.checker.observe()
+    if (this.checker.online.every(isBound)) await this.join()
     await super.finish()
   }
 
@@ -162,12 +165,7 @@ export class InputWorld extends InputFleet {
       if (isOtaError(error)) return [] as readonly string[]
       throw error
     })
-    const facts = {
-      nowMs: this.network.nowMs,
-      isFirstInstall: !host.installed,
-      hasRightClock: true
-    }
-    const refusal = host.isHeld ? 'hold' : host.wishes.refusal(target, facts)?.condition
+    const refusal = host.isHeld ? 'hold' : this.#refusal(host, target)?.condition
     if (refusal === undefined || !unmet.includes(refusal)) return
     this.#explained.add(host)
     this.count('a node says why it must not upgrade')
@@ -181,16 +179,23 @@ export class InputWorld extends InputFleet {
     return this.running.filter((host) => {
       const target = this.#targetOf(host)
       if (host.runs === target.name || !target.isDeliverable) return false
-      if (!(host instanceof LibraryUser)) return !host.isMember && !this.#explained.has(host)
+      if (!(host instanceof LibraryUser)) return isAway(host) && !this.#explained.has(host)
       // A program has no `apply`, so it keeps a version that is higher than its channel's.
-      const own = this.checker.find(host.runs)
-      const keepsVersion =
-        own !== undefined && own.channel !== target.channel && !isHigher(target, own)
-      return !host.failed.has(target) && !keepsVersion
+      return !host.failed.has(target) && this.#refusal(host, target) === null
     })
+  }
+
+  #refusal({ wishes, installed }: AppHost, release: Published): Refusal | null {
+    const from = this.checker.find(installed)
+    return wishes.refusal(release, { nowMs: this.network.nowMs, from, hasRightClock: true })
   }
 }
 
-function isHigher(one: Published, other: Published): boolean {
-  return one.label.localeCompare(other.label, 'en', { numeric: true }) > 0
+/** The other daemons are judged as in every history. */
+function isAway({ isRevoked, wishes }: AppHost): boolean {
+  return isRevoked || wishes.channel !== mainChannel
+}
+
+function isBound({ isRestrained, wishes }: AppHost): boolean {
+  return isRestrained || wishes.excludedFrom.size > 0
 }

@@ -33,6 +33,9 @@ export const libraryEvents: Readonly<Record<string, InputEvent<Subject>>> = {
       }
     }
   },
+  'program records a metric': {
+    play: async (occasion) => await reopen(occasion, () => (occasion.user.measures = true))
+  },
   'program goes back': { play: async ({ user }) => user.goBack() },
   'program reports a failure': {
     async play({ user, world, oneOf }) {

@@ -7,9 +7,11 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
 import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
 import type { SubscriptionIo } from '../../../../lib/library/subscribe/components.ts'
-import { EventStream } from '../../../../lib/library/subscribe/event-stream.ts'
-import type { FailureCause } from '../../../../lib/library/subscribe/subscribe-types.ts'
-import { SubscriptionNode } from '../../../../lib/library/subscribe/subscription-node.ts'
+import type {
+  FailureCause,
+  Subscription
+} from '../../../../lib/library/subscribe/subscribe-types.ts'
+import { openSubscription } from '../../../../lib/library/subscribe/open-subscription.ts'
 import type { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
 import type { GossipNetwork } from '../../../../lib/net/gossip/gossip-network.ts'
 import { openIdentity } from '../../../../lib/net/replica/identity.ts'
@@ -32,10 +34,12 @@ const folder = '/library/node'
 const noticeMs = MINUTE
 
 export class LibraryUser extends AppHost {
-  node: SubscriptionNode | null = null
+  node: Subscription | null = null
   platform = 'linux-x64'
   /** The program's user puts off every update. */
   isDeclining = false
+  /** It records the metric `errors`. */
+  measures = false
   /** The releases that it has given to `failed`. */
   readonly failed = new Set<Published>()
   previous: Published | null = null
@@ -66,27 +70,25 @@ export class LibraryUser extends AppHost {
     if (this.key === null) await this.#enrol()
     const process = await this.spawn()
     const { id } = this.network.founded
-    const events = new EventStream()
     this.#running ??= shipped ?? null
     const options = {
       network: formatJoin(id, { version: 1, id }),
       folder,
       channel: this.wishes.channel,
+      platform: this.platform,
       shareStatus: false,
       eras: [this.#world.eras.name],
       log: noop,
       ...(shipped && { running: shipped.name })
     }
-    const node = new SubscriptionNode(this.#io(process), options, {
-      platform: this.platform,
-      events
-    })
-    events.on('turn', ({ release }) => this.#onTurn(release.id))
-    events.on('halted', ({ undo, back }) => undo && back !== null && this.goBack())
+    const node = openSubscription(this.#io(process), options)
+    node.on('turn', ({ release }) => this.#onTurn(release.id))
+    node.on('halted', ({ undo, back }) => undo && back !== null && this.goBack())
     await node.ready()
     const announce = () => this.#membership === null || process.publish(this.#membership)
     announce()
     process.authority.onChange(announce)
+    if (this.measures) this.#measure(node, process)
     this.#isInstalling = false
     this.#offered = null
     this.node = node
@@ -155,11 +157,12 @@ export class LibraryUser extends AppHost {
     this.#offered = null
     this.#isInstalling = true
     try {
-      await node.fetch(release.name, `/library/${++this.#fetches}`, { overwrite: true })
+      await node.fetch(release.name, `/library/${++this.#fetches}`)
       await sleep(process!.clock, release.build.startMs)
       this.#start(release)
     } catch (error) {
-      if (!isOtaError(error)) throw error
+      // Closing the subscription ends a download.
+      if (!isOtaError(error) && this.node === node) throw error
     }
     this.#isInstalling = false
     await this.#install()
@@ -175,6 +178,16 @@ export class LibraryUser extends AppHost {
     this.#running = release
     this.#world.checker.observe()
     if (quality === 'errors') this.#notice(release)
+  }
+
+  #measure(node: Subscription, { clock }: Pick<Process, 'clock'>): void {
+    clock.after(30 * SECOND, () => {
+      if (this.node !== node) return
+      const fails = this.#running?.build.quality === 'errors'
+      if (fails && this.role === 'server') this.#world.onFailure(this, this.runs!)
+      for (let i = 0; i < 30; i++) node.metric('errors', Number(fails && i % 3 === 0))
+      this.#measure(node, { clock })
+    })
   }
 
   #notice(release: Published): void {

@@ -1,9 +1,11 @@
 /** An app whose operator's settings can make it fail, or keep releases from it. */
+import { noop } from '../../../../lib/core/base/noop.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Command } from '../../../../lib/core/cutover/commands.ts'
 import type { Reason } from '../../../../lib/core/cutover/failure-reasons.ts'
 import { defaultHandoverPlan } from '../../../../lib/core/cutover/state.ts'
+import type { GroupPort } from '../../../../lib/daemon/node/stop-guard/group-port.ts'
 import { App, type AppWorld, type Build } from '../app.ts'
 import type { NodeHost } from '../server.ts'
 
@@ -12,6 +14,8 @@ export class OperatedApp extends App {
   failsFrom = Infinity
   /** Every release is refused with this reason before it starts. */
   refusal: Reason | null = null
+  /** The operator's `hooks.idle` says that the machine is busy. Null without that hook. */
+  isBusy: boolean | null = null
   /** The next release command hangs, until somebody stops it. */
   commandHangs = false
   /** The next boot is only that of a new daemon. */
@@ -29,6 +33,10 @@ export class OperatedApp extends App {
     this.#world = world
   }
 
+  get wasBusy(): boolean {
+    return this.isBusy !== null
+  }
+
   /** The timers of a start, and of a late crash, end with the daemon. */
   get canOutliveDaemon(): boolean {
     const processes = Object.values(this.slots).filter((process) => process !== null)
@@ -42,7 +50,7 @@ export class OperatedApp extends App {
     this.#clock = clock
     super.boot(clock, this.outlivesDaemon)
     this.outlivesDaemon = false
-    if (this.hasNewSettings) this.tell({ tag: 'reconfigured' })
+    if (this.hasNewSettings) this.tell({ tag: 'reconfigured', isByOperator: true })
     this.hasNewSettings = false
   }
 
@@ -54,6 +62,20 @@ export class OperatedApp extends App {
   restart(): void {
     const plan = { ...defaultHandoverPlan, handover: 'overlap', warmMs: MINUTE } as const
     this.tell({ tag: 'apply-settings', plan, isMemoryLow: false, isManual: true })
+  }
+
+  /** No release limits how many members may stop, so only the hook is asked. */
+  get hookPort(): GroupPort | undefined {
+    if (this.isBusy === null) return undefined
+    return {
+      random: this.#world.network.random,
+      hook: { timeoutMs: 10 * MINUTE, ask: async () => (this.isBusy === true ? 'busy' : 'agreed') },
+      exchange: { serve: noop, request: noop, answer: noop },
+      limitOf: async () => null,
+      hasFailedProbe: () => false,
+      onBlocked: noop,
+      isOutdated: () => false
+    }
   }
 
   needsReleaseCommand(op: number): boolean {

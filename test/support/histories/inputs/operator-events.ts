@@ -1,5 +1,5 @@
 /** The commands and settings of a node's operator, on members and on followers. */
-import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
+import { DAY, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { rolloutNote } from '../../../../lib/daemon/node/journal-notes.ts'
 import type { DailyWindow, Published } from '../published.ts'
 import type { NodeHost } from '../server.ts'
@@ -30,6 +30,11 @@ function setting(variants: (nowMs: number) => readonly Settings[]): OperatorEven
     play: async ({ operator, world, oneOf, step }) =>
       await operator.configure(oneOf(variants(world.network.nowMs)), step.pick % 0.1 < 0.07)
   }
+}
+
+/** A small plan waits for a member's window, which may be a day away. */
+function windowSetting(variants: (nowMs: number) => readonly Settings[]): OperatorEvent {
+  return { ...setting(variants), mayStand: 'on a follower' }
 }
 
 function applying(options: { now?: true; skipWindow?: true; force?: true }): OperatorEvent {
@@ -115,13 +120,7 @@ const commands: Readonly<Record<string, OperatorEvent>> = {
     play: async ({ host, world, step }) => await world.keepDown(host, step.undoMs ?? MINUTE)
   },
   'quit --keep-app': { play: async ({ operator }) => await operator.restart(true, () => null) },
-  label: {
-    async play({ operator, host, oneOf }) {
-      const site = oneOf(['a', 'b'])
-      await operator.run(`label site=${site}`, (node) => node.label({ site }))
-      host.wishes.site = site
-    }
-  },
+  label: { play: async ({ operator, oneOf }) => await operator.label(oneOf(['a', 'b'])) },
   check: { play: async ({ host }) => host.process!.startSyncRound() },
   import: { play: async ({ world, host }) => await world.importBundle(host) },
   'reset-identity': {
@@ -146,12 +145,13 @@ const settings: Readonly<Record<string, OperatorEvent>> = {
   channel: setting(() => Object.keys(sideChannels).map((channel) => ({ channel }))),
   level: setting(() => [{ level: 'stage' }, { level: 'stage' }, { level: 'notify' }]),
   consent: setting(() => [{ consent: 'ask' }, { consent: 'ask' }, { consent: 'notify' }]),
+  approve: setting(() => [{ approve: 'major' }]),
   tier: setting(() => [{ tier: 1 }, { tier: 2 }]),
   'required attestations': setting(() => [{ attest: 1 }]),
-  windows: setting((nowMs) =>
+  windows: windowSetting((nowMs) =>
     [-25, 10, 120].map((minutes) => ({ window: windowIn(nowMs, minutes) }))
   ),
-  urgent: setting((nowMs) => [{ urgent: 'no', window: windowIn(nowMs, 45) }]),
+  urgent: windowSetting((nowMs) => [{ urgent: 'no', window: windowIn(nowMs, 45) }]),
   minAge: setting(() => [{ minAge: 3 }, { minAge: 40 }]),
   jitter: setting(() => [{ jitter: 2 }, { jitter: 20 }]),
   shamRestart: setting(() => [{ shamRestart: 'no' }]),
@@ -188,6 +188,38 @@ const settings: Readonly<Record<string, OperatorEvent>> = {
       return await misconfigure(occasion, (app, isWrong) => {
         app.refusal = isWrong ? reason : null
       })
+    }
+  },
+  'slow settings': {
+    async play({ operator, host, oneOf }) {
+      const app = operatedApp(host)
+      const set = (handover: 'overlap' | 'exclusive', startDelayMs: number) =>
+        operator.restart(true, () =>
+          Object.assign(app, { startDelayMs, plan: { ...app.plan, handover } })
+        )
+      await set(oneOf(['overlap', 'exclusive']), 20 * SECOND)
+      return async () => await set('overlap', 0)
+    }
+  },
+  'busy hook': {
+    async play({ operator, host }) {
+      await operator.restart(true, () => (operatedApp(host).isBusy = true))
+      host.wishes.obstacles.add('busy')
+      return () => {
+        operatedApp(host).isBusy = false
+        host.wishes.obstacles.delete('busy')
+      }
+    }
+  },
+  'no seeding': {
+    async play({ host }) {
+      if (host.unseeded !== null) return undefined
+      const kept = (host.unseeded = new Set(host.trees))
+      host.trees.clear()
+      return () => {
+        for (const tree of kept) host.trees.add(tree)
+        host.unseeded = null
+      }
     }
   },
   'no peers': { play: async ({ world, host }) => world.cutOff(host) },

@@ -51,6 +51,11 @@ export class Operator {
       this.#world.onVote(this.host, release, choice)
   }
 
+  async label(site: string): Promise<void> {
+    if (await this.run(`label site=${site}`, (node) => node.label({ site })))
+      this.host.wishes.site = site
+  }
+
   async pin(release: Published | null): Promise<void> {
     if (await this.run(`pin ${release?.seq}`, (node) => node.pin(release?.name ?? null)))
       this.host.wishes.pinned = release

@@ -123,6 +123,9 @@ export const releaseEvents: Readonly<Record<string, SignerEvent>> = {
     async play(occasion) {
       // Only a staged plan can have a selector, or restart its baseline nodes.
       const selects = occasion.oneOf([true, false])
+      // The plan is sized for the nodes that it selects, so nearly all must have the label.
+      for (const server of selects ? occasion.world.checker.online.slice(1) : [])
+        await new Operator(occasion.world, server).label('a')
       const change = plan(({ plan: { small }, targeting, mode }) => {
         if (small) return {}
         if (selects) return { targeting: { ...targeting, selector: 'site = a' } }

@@ -19,6 +19,8 @@ export interface RunFaults {
   readonly check?: number
   /** The user asks for `--help`, so the app exits before `confirm`. */
   readonly isHelp?: boolean
+  /** A further method that the app calls. */
+  readonly call?: 'check' | 'apply' | 'fail' | undefined
 }
 
 export class Installation implements Machine {
@@ -68,7 +70,7 @@ export class Installation implements Machine {
     }
   }
 
-  async #launch(process: SimulatedProcess, { isHelp = false }: RunFaults): Promise<void> {
+  async #launch(process: SimulatedProcess, { isHelp = false, call }: RunFaults): Promise<void> {
     const { background } = this.#options
     const updater = new AppUpdater(process.io, process.store, { ...this.#options, log() {} })
     await updater.open()
@@ -86,7 +88,10 @@ export class Installation implements Machine {
     for (let i = 0; i < this.readings; i++)
       updater.metric('errors', this.random.next() < rate ? 1 : 0)
     if (background === true) await sleep(process.io.clock, 3 * SECOND)
+    if (call === 'check') await updater.check()
+    if (call === 'fail') await updater.fail('health')
     if (background === false) await updater.update()
+    if (call === 'apply') await updater.apply()
     if (background !== 'detached') await updater.close()
     return exit('ok')
   }

@@ -30,9 +30,13 @@ export interface UpdaterResult {
   readonly trace: readonly string[]
 }
 
+/** Above this seed, apps also call the updater's other methods. Lower seeds keep their histories. */
+export const lastPlainSeed = 10_000
+
 export async function playUpdaters(seed: number): Promise<UpdaterResult> {
   const size = 1 + Math.floor(new SeededRandom(seed).next() * 6)
-  const history = new UpdaterHistory(await Audience.create({ seed, size, isOpen: seed % 2 === 0 }))
+  const audience = await Audience.create({ seed, size, isOpen: seed % 2 === 0 })
+  const history = new UpdaterHistory(audience, seed > lastPlainSeed)
   try {
     await history.play()
     return { violation: null, trace: history.trace }
@@ -44,11 +48,14 @@ export async function playUpdaters(seed: number): Promise<UpdaterResult> {
 class UpdaterHistory {
   readonly trace: string[] = []
   readonly #audience: Audience
-  /** An installation that was killed may blame any version. */
+  /** An installation that was killed, or whose app has called `fail`, may blame any version. */
   readonly #wasKilled = new Set<Installation>()
   #hasFaults = true
 
-  constructor(audience: Audience) {
+  readonly #hasCalls: boolean
+
+  constructor(audience: Audience, hasCalls: boolean) {
+    this.#hasCalls = hasCalls
     this.#audience = audience
     audience.faultsOf = (installation) => this.#drawFaults(installation)
     audience.afterRun = (installation) => this.#checkRun(installation)
@@ -106,7 +113,10 @@ class UpdaterHistory {
     installation.isFull = happens(0.05)
     const faults = { app: killAt(), check: killAt(), isHelp: happens(0.1) }
     if (faults.app < Infinity) this.#wasKilled.add(installation)
-    return faults
+    if (!this.#hasCalls || !happens(0.3)) return faults
+    const call = this.#pick(['check', 'check', 'apply', 'apply', 'fail'] as const)
+    if (call === 'fail') this.#wasKilled.add(installation)
+    return { ...faults, call }
   }
 
   #checkRun(installation: Installation): void {
