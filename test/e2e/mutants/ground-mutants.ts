@@ -86,10 +86,7 @@ const byGround: Readonly<Record<Ground, Mutant>> = {
   restore: {
     description: 'a node without a previous version stays on an aborted release',
     edits: [[rule, "allow('restore')", "refuse('rollout')"]],
-    suits: ({ steps }) =>
-      /good,(silence,)?(join|replace-all),abort/.test(
-        steps.map((step) => ('quality' in step ? step.quality : step.tag)).join()
-      )
+    search: 'delays'
   }
 }
 

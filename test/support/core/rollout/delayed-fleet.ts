@@ -3,7 +3,7 @@
  * has delayed a node, the release must reach no more nodes than without the delays. The checks count
  * the starts, and do not ask on what ground they were made.
  */
-import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
@@ -70,6 +70,20 @@ function isEnrolled({ memory }: SimulatedNode): boolean {
   return Object.values(memory.runs).some(({ enrolments }) => enrolments.length > 0)
 }
 
+/** A member that took the release as its first install must leave it after an abort. */
+function checkNewcomer(fleet: SimulatedFleet, release: Bytes, inService: Bytes): string | null {
+  const node = fleet.nodes[0]!
+  Object.assign(node, {
+    running: release,
+    previous: null,
+    self: { ...node.self, canRestore: true }
+  })
+  fleet.control(release, { action: 'abort' })
+  fleet.run(HOUR / 2, () => node.running !== release)
+  if (equal(node.running!, inService)) return null
+  return 'a member without a previous version does not install the release in service'
+}
+
 /** Returns the violation, or null. */
 export function playDelays(seed: number): string | null {
   let draws = 0
@@ -77,15 +91,15 @@ export function playDelays(seed: number): string | null {
     Buffer.from(hash([Buffer.from(`${seed} ${draws++}`)])).readUInt32LE() % limit
   const { members, broken = 0, plan, most } = scenarios[seed % scenarios.length]!
   const open = most === 1 && below(3) === 0
-  const fleet = new SimulatedFleet({
+  const fleet: SimulatedFleet = new SimulatedFleet({
     nodes: members,
     open,
-    behaves: () => 'crash',
+    behaves: (_, hex) => (hex === toHex(first) ? 'good' : 'crash'),
     shadows: () => 'unable'
   })
   for (const node of fleet.nodes) node.self = { daemon: '0.31.0' }
   const followers = open ? [] : [0, 1, 2].map(() => addFollower(fleet))
-  fleet.installFirst(plan(members), MINUTE + seed * SECOND)
+  const first = fleet.installFirst(plan(members), MINUTE + seed * SECOND)
   if (broken > 0) {
     const aborted = fleet.release(2, plan(members))
     fleet.control(aborted, { action: 'abort' })
@@ -120,7 +134,8 @@ export function playDelays(seed: number): string | null {
   if (followers.some((node) => starts.has(node))) return 'a follower starts the release'
   if (followers.some(isEnrolled)) return 'a follower enrols'
   if (starts.size === 0) return 'no member tries the release'
-  if (most !== undefined) return starts.size > most ? `${starts.size} members start it` : null
+  if (most !== undefined && starts.size > most) return `${starts.size} members start it`
+  if (most !== undefined) return checkNewcomer(fleet, release, first)
   // In a blocked stage, each further member waits for the first report of the one before.
   const isEarly = [...starts.values()].some(
     ({ atMs, isBlocked }, index, all) => isBlocked && atMs - all[index - 1]!.atMs < MINUTE
