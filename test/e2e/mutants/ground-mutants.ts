@@ -1,7 +1,6 @@
 /** One fault for each ground of the switch rule. A new ground does not compile until it has one. */
 import type { Ground } from '../../../lib/core/grounds/grounds.ts'
 import type { Mutant, Selector } from './mutant.ts'
-import { outageMutants } from './outage-mutants.ts'
 
 const rule = 'core/grounds/switch-rule.js'
 const facts = 'core/rollout/decide/turn.js'
@@ -78,10 +77,9 @@ const byGround: Readonly<Record<Ground, Mutant>> = {
     search: 'formats'
   },
   return: {
-    description: 'a node stays on an old version that cannot read the data',
+    description: 'a node never returns from an old version that cannot start',
     edits: [[rule, 'next.isForbidden ||', "next.to === 'left' || next.isForbidden ||"]],
-    suits: outageMutants['no-return']!.suits!,
-    needsCluster: true
+    search: 'incidents'
   },
   restore: {
     description: 'a node without a previous version stays on an aborted release',
