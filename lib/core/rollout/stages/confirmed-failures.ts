@@ -34,6 +34,8 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { stagePlan } = facts.rollout
   if (run.phase !== 'completed' || !rulesOf(context).haltsAfterCompletion) return run
+  // A node that began with the channel's first release had no rollout, and new nodes install it anyway.
+  if (facts.first && facts.known.body.seq === 1 && run.isCatchingUp) return run
   const { nowMs } = input
   const halted: Run = {
     ...run,

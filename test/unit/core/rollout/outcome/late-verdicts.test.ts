@@ -129,6 +129,14 @@ test('one false completion does not end a real halt', (t) => {
   t.ok(runs(fresh, first))
 })
 
+test('a verdict does not halt the first release on the nodes that began with it', (t) => {
+  const fleet = new SimulatedFleet({ nodes: 1 })
+  const id = ship(fleet, 1, 'auto', HOUR)
+  sign(fleet, Object.assign(fleet.addNode(), { off: true }), 'halted', fleet.nowMs)
+  fleet.run(HOUR)
+  t.is(fleet.nodes[0]!.memory.runs[toHex(id)]?.phase, 'completed')
+})
+
 test('a stored halt expires after a restart too', (t) => {
   const fleet = new SimulatedFleet({ nodes: 2 })
   ship(fleet, 1, 'auto', HOUR)
