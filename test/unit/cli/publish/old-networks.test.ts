@@ -192,7 +192,8 @@ test('many revocations become one statement, which another enroller can adopt', 
     '-o',
     'file:t2.req'
   )
-  const [, id = ''] = /the revocations in (\w+) end .* ota-publish sign /.exec(dropped.stderr) ?? []
+  t.ok(dropped.stdout.includes('keeps 300 revocations that former keys signed'), dropped.stdout)
+  const id = toZ32(state.revokes[0]!.id)
   cpSync(signers.file('home-b/keys/b.key'), signers.file('home-a/keys/b.key'))
   const asB = signers.person('b').passphrase
   const adopt = ['sign', id, '--key', 'b', '--append', '-y', '-o', signers.file('b.sig')]
