@@ -12,7 +12,7 @@ export interface DailyWindow {
 }
 
 /** What a release's plan asks of each node. */
-export interface Terms {
+interface Terms {
   /** Each operator must `apply` it. */
   readonly asks?: boolean
   /** The value of the label that it selects. */

@@ -31,7 +31,7 @@ export function configLayer({ channel, level, mirror, window, ...policy }: Setti
   return JSON.parse(JSON.stringify(layer))
 }
 
-export function isOpenAt({ startMinute, minutes }: DailyWindow, atMs: number): boolean {
+function isOpenAt({ startMinute, minutes }: DailyWindow, atMs: number): boolean {
   return (atMs - startMinute * MINUTE) % DAY <= minutes * MINUTE
 }
 

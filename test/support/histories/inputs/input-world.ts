@@ -32,7 +32,7 @@ export async function playInputs(history: InputHistory): Promise<Result> {
   return { violation: world.checker.violation, reached: world.reached, trace: world.trace }
 }
 
-export class InputWorld extends InputFleet {
+class InputWorld extends InputFleet {
   readonly #history: InputHistory
   /** The nodes that have said, at the last check, what their operators make them wait for. */
   readonly #explained = new Set<AppHost>()
