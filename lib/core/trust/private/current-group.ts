@@ -1,5 +1,6 @@
 /** Decides whether the newest key record may still be used to encrypt a release. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { keptRevocationsOf } from '../../records/authority/kept-revocations.ts'
 import type { InviteEntry, KeyRecord } from '../../records/authority/key-record.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import { isInviteOf, keptInvitesOf, revokedSlotsOf } from '../revocations.ts'
@@ -57,7 +58,8 @@ export function revokedSlots(
 
 /**
  * The invites that the next record must list, with every slot that a record or revocation excludes.
- * A record that is no longer in force contributes only the invites that the trust keeps.
+ * A record that is no longer in force contributes only the invites that the trust keeps, and
+ * nothing if a trust has dropped its author's revocations.
  */
 export function listedInvites(
   trustState: TrustState,
@@ -65,7 +67,10 @@ export function listedInvites(
 ): readonly Omit<InviteEntry, 'boxes'>[] {
   const kept = new Set(keptInvitesOf(trustState.trust?.body).map(({ invite }) => toHex(invite)))
   const merged = new Map<string, Omit<InviteEntry, 'boxes'>>()
-  const held = heldRecords(trustState)
+  const dropped = trustState.trusts.flatMap(({ body }) => keptRevocationsOf(body).dropped)
+  const held = heldRecords(trustState).filter(
+    ({ author, isInForce }) => isInForce || !dropped.some((key) => equal(key, author))
+  )
   for (const { isInForce, read } of held.toSorted((a, b) => +b.isInForce - +a.isInForce)) {
     for (const entry of read()?.invites ?? []) {
       const name = toHex(entry.invite)
