@@ -72,7 +72,7 @@ export const standstillRows: readonly (Row<
 export interface StandstillTestFacts {
   /** `not-yet` and `soon` are within the time that a restart can explain, and `never` and `late` beyond it. */
   readonly resumed: 'not-yet' | 'soon' | 'never' | 'late'
-  /** The attempt before this one also ended in a standstill, which ended on the old version. */
+  /** The attempt before this one also ended in a standstill, which ended on the old version: soon, or not for the first time. */
   readonly isSecondStop: boolean
   /** The members have completed the release's rollout. */
   readonly isCompleted: boolean

@@ -89,6 +89,11 @@ test(
       [ofOld!, ofOld!, ofOld!]
     ]) {
       t.is(compareProgress(replies.map(progressAnswer), 'h', own).value, 2_001_004)
+      const far = compareProgress(replies.slice(0, 2).map(progressAnswer), 'h', {
+        ...own,
+        knownValue: 0
+      })
+      t.not(far.value, null, 'a node that is far behind still sees that they agree')
       const seen = oldComparison.compareProgress(replies.map(old.progressAnswer), 'h', own)
       t.alike([seen.areInStep, seen.haveAdvanced], [true, true])
       t.ok(seen.value === null || seen.value === 2_001_004, `${seen.value}`)

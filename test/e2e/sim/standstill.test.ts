@@ -80,6 +80,32 @@ test('no second attempt stops the chain before all nodes have seen it move', asy
   }
 })
 
+test('a first standstill that ends late is an outage, unless the old version is always that slow', async (t) => {
+  t.is(
+    await outcome(
+      fleetOf(
+        pausing([
+          [0, 30],
+          [40, 88]
+        ])
+      ),
+      3 * HOUR
+    ),
+    'completed 3 2'
+  )
+  const slow = validators(
+    {
+      members: 3,
+      meanGapMs: 2 * SECOND,
+      as: 'gauge',
+      votes: () => false,
+      restartMs: () => 20 * MINUTE
+    },
+    1
+  )
+  t.is(await outcome(fleetOf(slow), 4 * HOUR), 'halted 1 3')
+})
+
 async function widened(): Promise<string> {
   const fleet = fleetOf(pausing([[0, 200]]))
   await fleet.rollOutInQueue(30 * MINUTE)

@@ -192,7 +192,8 @@ function repeatedProgress(
   const stop = {
     pauseMs: earlierPauseMs + oldVersionMs,
     oldVersionMs,
-    hasEnded: before.hasRisen
+    hasEnded: before.hasRisen,
+    isRepeat: before.lastStop?.hasEnded === true
   }
   return {
     ...before,

@@ -52,7 +52,12 @@ const progress: json.Format<ProgressCheck> = json.struct({
   stoodBeforeUpgrades: json.withDefault(json.boolean, false),
   lastStop: json.withDefault(
     json.nullable(
-      json.struct({ pauseMs: json.number, oldVersionMs: json.number, hasEnded: json.boolean })
+      json.struct({
+        pauseMs: json.number,
+        oldVersionMs: json.number,
+        hasEnded: json.boolean,
+        isRepeat: json.boolean
+      })
     ),
     null
   ),

@@ -49,6 +49,6 @@ export function commonModulus(positions: readonly (Position | null)[]): number {
 export function valueAt(position: Position | null, modulus: number, from: number): number | null {
   if (position === null || position.modulus < modulus) return null
   const { remainder } = position
-  if (position.modulus === Infinity) return remainder
+  if (modulus === Infinity) return remainder
   return remainder + modulus * Math.ceil((from - remainder) / modulus)
 }

@@ -40,6 +40,8 @@ export interface Stop {
   readonly oldVersionMs: number
   /** Whether the reading rose again on the old version. */
   readonly hasEnded: boolean
+  /** Whether such a standstill had ended before it. */
+  readonly isRepeat: boolean
 }
 
 export interface ProgressFacts {

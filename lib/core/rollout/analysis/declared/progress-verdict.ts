@@ -77,7 +77,8 @@ function hasStalled(
   if (isBehind && (areTrusted || pauseMs >= extendedMs)) return true
   // A level pauses for any length of time, so a guess needs the proof of other nodes.
   if (check.basis === 'guessed' && !others.haveHalfAdvanced) return false
-  if (others.answeredTooEarly) return false
+  // A node that is below the others' value is in no standstill.
+  if (others.answeredTooEarly && check.lag === null) return false
   // Long after the upgrade, a pause is more likely a lull than the work of the release.
   if (check.ageMs > 2 * extendedMs + watchMs && check.state !== 'failed') return false
   const pauses = Math.max(1, watchMs / Math.max(1, usual.gapMs))

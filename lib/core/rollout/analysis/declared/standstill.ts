@@ -90,6 +90,13 @@ function withLaterPass(check: ProgressCheck, { periodMs }: AnalysisSettings): Pr
   return { ...check, passFromMs: Math.min(periodMs, ageMs - pauseMs) + noticeSpans * spanMs }
 }
 
+/** A standstill that long outlasted the rollback was probably an outage, unless that keeps happening. */
+function wasBlamable(facts: ProgressFacts, settings: AnalysisSettings): boolean {
+  const { lastStop } = facts
+  if (lastStop?.hasEnded !== true) return false
+  return lastStop.isRepeat || lastStop.oldVersionMs <= resumeMs(facts, settings)
+}
+
 /** The second attempt can stop the chain again, so all nodes must first have seen it move. */
 function isRetryDue({ hasRisen, ageMs, catchUpMs, spanMs }: ProgressFacts): boolean {
   return !hasRisen || ageMs >= (catchUpMs ?? 0) + noticeSpans * spanMs
@@ -113,7 +120,7 @@ export function attributeStandstill(
   const [ended, open] = isEarly ? (['soon', 'not-yet'] as const) : (['late', 'never'] as const)
   const { name, action, fault } = decide(standstillTestRows, {
     resumed: check.hasRisen ? ended : open,
-    isSecondStop: lastStop?.hasEnded === true,
+    isSecondStop: wasBlamable(check, settings),
     isCompleted
   })
   const decided = { ...analysis, decidedBy: name }
