@@ -1,6 +1,6 @@
 import type { NodeConfig } from '../../host/config/schema.ts'
 import { zoneOffset } from '../../host/config/time-zone.ts'
-import type { NodeOptions } from './dependencies.ts'
+import type { NodeOptions } from '../node/dependencies.ts'
 
 /** The options of a node that its operator sets in the configuration. */
 export function configuredOptions({ channel, level, policy, mirrors }: NodeConfig) {
