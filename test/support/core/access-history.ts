@@ -133,7 +133,7 @@ export class AccessHistory {
     const start: Name[] = ['invite', 'enrol', 'enrol', 'release']
     if (this.#random.next() < 0.5) start.push('addEnroller', 'revoke')
     const drawn = Array.from({ length }, () => this.#pick(mix)!)
-    for (const name of [...start, ...drawn, 'release'] as const) {
+    for (const name of [...start, ...drawn, 'release', 'rollback'] as const) {
       await steps[name]()
       if (!this.#isStale && this.#variablesRandom.next() < 0.3) await this.#setVariable()
       this.#check()
