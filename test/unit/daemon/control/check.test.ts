@@ -103,7 +103,8 @@ test('check fetches and lists new statements', async (t) => {
 
 test('reports NOTHING_TO_DO without updates and NO_PEERS without peers', async (t) => {
   t.is(await codeOf((await setUp({ peers: 1 })).run()), 'NOTHING_TO_DO')
-  const same = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 1 } })
+  const running = { release: toZ32(idOfStatement(release)), epoch: 1, seq: 1 }
+  const same = await setUp({ peers: 1, theirs: [release], running })
   t.is((await same.run()).newest, null, 'the received release is already running')
   t.is(await codeOf(same.run()), 'NOTHING_TO_DO', 'it is not reported twice')
   const alone = await setUp({ peers: 0, theirs: [release] })
