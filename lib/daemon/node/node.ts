@@ -404,7 +404,12 @@ export class Node extends Resource {
       release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
     const parts = { queue: this.#queue, executor: this.#executor, operator: this.#operator }
-    const result = await applyRelease({ ...parts, snapshot: () => this.#snapshot() }, id, options)
+    const target = { id, isNamed: release !== '' }
+    const result = await applyRelease(
+      { ...parts, snapshot: () => this.#snapshot() },
+      target,
+      options
+    )
     if (options.force === true) this.#stops?.override(result.release)
     this.#controller.scheduleReconcile()
     if (!options.now || result.waits !== null) return result

@@ -21,6 +21,8 @@ const pollMs = 100
  * its results, and take over when it ends.
  */
 export class Coordinator {
+  /** Whether a check of this process has found any release on the channel. */
+  hasSeenRelease = false
   readonly #deps: SessionDeps
   readonly #clock: Clock
   readonly #closed = new AbortController()
@@ -107,7 +109,11 @@ export class Coordinator {
     return await this.#withDeadline(limitMs, async (signal) => {
       while (!signal.aborted) {
         const session = await this.#connect()
-        if (session !== null) return await session.check(signal)
+        if (session !== null) {
+          const result = await session.check(signal)
+          this.hasSeenRelease ||= result.status !== 'offline' && session.hasReleases()
+          return result
+        }
         const shared = await store.locked(() => store.readFile(statusFile, statusFormat))
         if (shared !== null && shared.status !== 'offline') return shared
         await sleep(this.#clock, pollMs)

@@ -40,6 +40,8 @@ export interface OnlineSession {
   check(signal: AbortSignal): Promise<CheckResult>
   poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult>
   download(release: ReleaseInfo, signal: AbortSignal): Promise<void>
+  /** Whether the channel has any release, also one that cannot be installed here. */
+  hasReleases(): boolean
   close(): Promise<void>
 }
 

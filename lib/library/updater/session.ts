@@ -137,6 +137,10 @@ export class Session extends Resource implements OnlineSession {
     )
   }
 
+  hasReleases(): boolean {
+    return this.#node.releases().length > 0
+  }
+
   /** The background step. Decides again if the network or the shared state has changed. */
   async poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult> {
     const isDue =

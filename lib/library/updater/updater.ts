@@ -276,8 +276,8 @@ export class AppUpdater implements Updater {
       if ((current ?? staged) !== null) return
       const leftMs = untilMs - this.#io.clock.steadyMs()
       // The first release of a channel may be about to arrive.
-      const isAwaited =
-        status === 'up-to-date' ? this.#lastError === null : status === 'not-your-turn'
+      const isEmpty = this.#lastError === null && !this.#coordinator.hasSeenRelease
+      const isAwaited = status === 'up-to-date' ? isEmpty : status === 'not-your-turn'
       if (!isAwaited || leftMs <= 0) {
         const code = status === 'offline' ? 'NO_PEERS' : 'NOTHING_PERMITTED'
         const hint = 'try again while a release is being seeded, or ship one as "bundled"'

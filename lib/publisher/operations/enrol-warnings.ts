@@ -49,7 +49,8 @@ function warnOfRevocations(
       ['revoke']
     )
   else
-    out.note(
+    (out.warnOnStderr ?? out.warn).call(
+      out,
       `${what} will stay in force; if a thief has signed any, draft the trust with --drop-revocations`
     )
 }

@@ -103,7 +103,7 @@ function isUndecided({ id }: KnownRelease, { nodeRows, releases }: Status): bool
 /** The channel has no release left that nodes accept, so none can have replaced this one. */
 function verdictWithoutChannel(release: KnownRelease): RolloutVerdict {
   const summary = `nodes no longer accept release ${releaseName(release)}: its signers have changed, the epoch was raised, or its channel was retired`
-  return { result: 'stalled', code: 'STALLED', message: summary, summary, lacking: [] }
+  return { result: 'stalled', code: 'HALTED', message: summary, summary, lacking: [] }
 }
 
 function unresolvedVerdict(

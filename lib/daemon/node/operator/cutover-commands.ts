@@ -163,7 +163,7 @@ interface ApplyDeps {
 /** Records the operator's approval of a release. Throws if a condition blocks it. */
 export async function applyRelease(
   { queue, executor, operator, snapshot: takeSnapshot }: ApplyDeps,
-  id: Bytes,
+  { id, isNamed }: { readonly id: Bytes; readonly isNamed: boolean },
   options: ApplyOptions
 ): Promise<ApplyResult> {
   const name = toZ32(id)
@@ -174,12 +174,18 @@ export async function applyRelease(
   const isLifted = await executor.dispatch({ tag: 'apply', release: name })
   const snapshot = await takeSnapshot()
   const explanation = explainRelease(snapshot, id)
-  const isRetry = mayRequestRetry(executor.state, name)
+  const canRetry = mayRequestRetry(executor.state, name)
+  const isRetry = canRetry && (isNamed || !mayBeRoutine(snapshot, options))
   const remaining = explanation.conditions.filter(
     (condition) => !(isLifted || isRetry) || condition.id !== 'quarantine'
   )
   const why = { ...explanation, conditions: remaining }
   const refusal = applyRefusal(why, { isNotifyOnly: isNotifyOnly(snapshot, id), now: options.now })
+  if (refusal?.code === 'QUARANTINED' && canRetry && explanation.hint !== undefined)
+    throw new OtaError(refusal.code, refusal.message, {
+      hint: explanation.hint,
+      facts: refusal.facts
+    })
   if (refusal !== null) throw refusal
   await queue.add(async () => {
     const { persisted } = executor
@@ -195,6 +201,11 @@ export async function applyRelease(
   if (options.now && waits === null && isHealthyTrial(executor.state))
     await executor.dispatch({ tag: 'keep' })
   return { release: name, waits }
+}
+
+/** A timer may approve or hasten whatever release is due, and must not restart a failed one each time. */
+function mayBeRoutine({ options }: NodeSnapshot, { now, skipWindow }: ApplyOptions): boolean {
+  return now || skipWindow || options.level !== 'auto' || options.consent === 'ask'
 }
 
 /** Neither a failed rollback of the release nor a held trial of another one need ever end. */

@@ -22,6 +22,18 @@ test('a first start waits for the first release of its channel', socketTimeout, 
   t.is((await starting).current.label, '1.0.1')
 })
 
+test(
+  'a first start does not wait if every release is for another platform',
+  socketTimeout,
+  async (t) => {
+    const publisher = await LoopbackPublisher.create(t)
+    await publishVersion(publisher, 1)
+    // A wait would outlast the test.
+    const options = { ...appOptions(publisher), platform: 'win32-arm64', timeoutMs: 600_000 }
+    t.is(await codeOf(openUpdater(options)), 'NOTHING_PERMITTED')
+  }
+)
+
 test("bootstrap takes Hyperswarm's objects", socketTimeout, async (t) => {
   const testnet = await createTestnet(3)
   t.teardown(() => testnet.destroy(), { order: 9 })

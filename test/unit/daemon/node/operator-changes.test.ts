@@ -16,6 +16,7 @@ import {
   testNowMs
 } from '../../../support/core/statements.ts'
 import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
+import { codeOf } from '../../../support/error-code.ts'
 import { advance, network, release } from '../../../support/daemon/upgraded-node.ts'
 
 let trees = 0
@@ -152,6 +153,22 @@ test('a failure on this machine is tried again after new settings, or `apply`', 
     else harness.deployer.tell(reconfigured)
     await advance(harness, HOUR)
     t.is(await runs(harness), '2.0.0', cause)
+  }
+})
+
+test('an `apply` that a timer may run retries only a release that it names', async (t) => {
+  const now = { now: true, skipWindow: false }
+  for (const kind of ['plain', 'now', 'stage']) {
+    const first = await start(t, labelled(1, '1.0.0'))
+    const next = labelled(2, '2.0.0')
+    first.deployer.broken.add(nameOf(next))
+    await ship(first, next)
+    await first.runIdle(6 * HOUR)
+    const { node } = kind === 'stage' ? await restart(t, first, { level: 'stage' }) : first
+    const codes = []
+    for (const name of ['', nameOf(next)])
+      codes.push(await codeOf(node.apply(name, kind === 'now' ? now : undefined)))
+    t.alike(codes, [kind === 'plain' ? null : 'QUARANTINED', null], kind)
   }
 })
 
