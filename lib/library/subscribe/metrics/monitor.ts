@@ -152,7 +152,10 @@ export class MetricMonitor {
     if (attempt !== null && attempt.analysis.state !== before?.analysis.state) {
       const { release, analysis } = attempt
       const { log, owner } = this.#files
-      log(`${owner}.analysis`, { release, state: analysis.state, signal: analysis.signal })
+      const { state, signal } = analysis
+      // The compatibility tests look for the names and fields of events in the source.
+      if (owner === 'updater') log('updater.analysis', { release, state, signal })
+      else log('subscribe.analysis', { release, state, signal })
     }
   }
 

@@ -79,7 +79,9 @@ async function setUp({ peers, theirs = [], running = null, searchStep = 0 }: Opt
     }
   }
   // No other status field is read.
-  const status = async () => await Promise.resolve({ channel: 'stable', running } as StatusView)
+  const id = running?.seq === 1 ? idOfStatement(release) : new Uint8Array(32)
+  const view = { channel: 'stable', running: running && { ...running, release: toZ32(id) } }
+  const status = async () => await Promise.resolve(view as StatusView)
   return {
     asked,
     clock,
@@ -103,8 +105,7 @@ test('check fetches and lists new statements', async (t) => {
 
 test('reports NOTHING_TO_DO without updates and NO_PEERS without peers', async (t) => {
   t.is(await codeOf((await setUp({ peers: 1 })).run()), 'NOTHING_TO_DO')
-  const running = { release: toZ32(idOfStatement(release)), epoch: 1, seq: 1 }
-  const same = await setUp({ peers: 1, theirs: [release], running })
+  const same = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 1 } })
   t.is((await same.run()).newest, null, 'the received release is already running')
   t.is(await codeOf(same.run()), 'NOTHING_TO_DO', 'it is not reported twice')
   const alone = await setUp({ peers: 0, theirs: [release] })
