@@ -19,10 +19,15 @@ export interface TipQuestion {
   readonly isAway: (answers: readonly ProgressAnswer[]) => boolean
 }
 
+interface Check {
+  readonly release: string
+  state: 'asking' | 'away' | 'over'
+}
+
 export class TipCheck {
   readonly #deps: TipCheckDeps
   /** Each release is asked about once. */
-  #last: { readonly release: string; state: 'asking' | 'away' | 'over' } | null = null
+  #last: Check | null = null
   #cancelTimer = (): void => undefined
 
   constructor(deps: TipCheckDeps) {
@@ -44,8 +49,9 @@ export class TipCheck {
     if (this.#last?.release === release) return this.#last.state === 'asking'
     const { clock, onChange } = this.#deps
     this.close()
-    const check = (this.#last = { release, state: 'asking' as 'asking' | 'away' | 'over' })
-    const enter = (state: typeof check.state): void => {
+    const check: Check = { release, state: 'asking' }
+    this.#last = check
+    const enter = (state: Check['state']): void => {
       check.state = state
       onChange()
     }

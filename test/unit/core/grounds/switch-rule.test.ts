@@ -68,7 +68,7 @@ test('a barred version returns only for an app that is down, and a forbidden one
 test('the specification lists exactly the grounds that the rule returns', (t) => {
   const returned = new Set([...installs, ...waysBack].map((next) => findGround(next).ground))
   returned.delete(null)
-  t.alike([...returned].toSorted(), grounds.toSorted())
+  t.alike([...returned].map(String).toSorted(), grounds.toSorted())
   const spec = readFileSync(join(repoRoot, 'spec/rollout.md'), 'utf8')
   const [section = ''] = /^## The switch rule\n[^]*?^## /m.exec(spec) ?? []
   const listed = [...section.matchAll(/^\| `([a-z-]+)`/gm)].map(([, name]) => name)

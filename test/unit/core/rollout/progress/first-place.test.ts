@@ -10,7 +10,7 @@ class Fleet extends MeasuringFleet {
 
   override inputOf(node: SimulatedNode): DecideInput {
     const input = super.inputOf(node)
-    if (this.outOfStep?.includes(node) !== true) return input
+    if (!this.outOfStep?.includes(node)) return input
     return { ...input, node: { ...input.node, outOfStepFor: this.id } }
   }
 }
