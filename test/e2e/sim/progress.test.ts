@@ -15,7 +15,8 @@ import { skipEncryption } from '../../support/daemon/skip-encryption.ts'
 import { chain, downloads, lying, products } from '../../support/daemon/reading-worlds.ts'
 import type { World } from '../../support/daemon/peer-fleet.ts'
 
-skipEncryption()
+// The next file may share this process.
+process.once('beforeExit', skipEncryption())
 
 type Chain = Partial<Parameters<typeof chain>[0]>
 

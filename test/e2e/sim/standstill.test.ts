@@ -18,7 +18,8 @@ import { chain, lying, validators } from '../../support/daemon/reading-worlds.ts
 import { skipEncryption } from '../../support/daemon/skip-encryption.ts'
 import { playValidators, validatorCases } from '../../support/daemon/validator-runs.ts'
 
-skipEncryption()
+// The next file may share this process.
+process.once('beforeExit', skipEncryption())
 
 type Span = readonly [fromMinute: number, toMinute: number]
 
