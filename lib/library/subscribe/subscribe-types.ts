@@ -237,7 +237,7 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
    * member's failure is published, and enough failures halt the rollout. The signers can read
    * `message` if failures are shared; see `shareFailures`.
    */
-  failed(release: string, cause: FailureCause, message?: string | Error): void
+  failed(release: string, cause: FailureCause, message?: unknown): void
   /**
    * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
    * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.

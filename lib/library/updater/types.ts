@@ -74,7 +74,7 @@ export interface Updater {
    * Marks the current version as failed. `next` becomes the version before it, if there is one. The
    * signers can read `message` if failures are shared; see `shareFailures`.
    */
-  fail(cause?: FailureCause, message?: string | Error): Promise<void>
+  fail(cause?: FailureCause, message?: unknown): Promise<void>
   /** Switches to `next` without a restart, or returns false. Load it, then call `confirm`. */
   apply(): Promise<boolean>
   /** Records a reading of `errors` or of a plan's metric. Throws `USAGE` for an invalid name. */

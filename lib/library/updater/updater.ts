@@ -177,7 +177,7 @@ export class AppUpdater implements Updater {
     }
   }
 
-  async fail(cause: FailureCause = 'health', message?: string | Error): Promise<void> {
+  async fail(cause: FailureCause = 'health', message?: unknown): Promise<void> {
     this.#requireOpen()
     if (!['crash', 'health', 'migration'].includes(cause)) {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
