@@ -62,20 +62,22 @@ export class PeerCommands {
     release: string,
     address: string,
     signal: AbortSignal,
-    target = 'another node, which NAT or a firewall may hide,'
+    target?: string
   ): Promise<Outcome | null> {
     const outcome = await this.#run(release, 'run', { signal, variables: { OTA_PEER: address } })
     if (outcome === null || outcome.failure === null) return outcome && { failure: null }
-    const message = `verify.peer.run against ${target} ${outcome.failure}`
-    await this.record.addFailure({ release, command: 'run', message, output: outcome.output })
-    return outcome
+    const { failure, output, hasStarted } = outcome
+    const peer = hasStarted ? 'another node, which NAT or a firewall may hide,' : 'another node'
+    const message = `verify.peer.run against ${target ?? peer} ${failure}`
+    await this.record.addFailure({ release, command: 'run', message, output })
+    return { failure, output }
   }
 
   async #run(
     release: string,
     command: 'address' | 'run',
     bounds: Pick<CommandBounds, 'signal' | 'variables' | 'onStdout'>
-  ): Promise<Required<Outcome> | null> {
+  ): Promise<(Required<Outcome> & { readonly hasStarted: boolean }) | null> {
     const test = (await this.declaredBy(release))?.peerTest
     const app = await this.#runner.serving(release)
     if (test === undefined || app === null || !isSelected(app.spec, mainProcess)) return null
@@ -89,7 +91,9 @@ export class PeerCommands {
     if (bounds.signal?.aborted === true || !isUndisturbed) return null
     return {
       failure: end.exit === 0 && !end.timedOut ? null : describeExit(end, timeoutMs),
-      output
+      output,
+      // A shell's codes for a program that is missing or not executable.
+      hasStarted: end.exit !== 126 && end.exit !== 127
     }
   }
 }
