@@ -73,7 +73,8 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/host/launcher/port-guard.ts',
     'lib/host/system/proc.ts',
     'lib/core/records/ota-json/commands.ts',
-    'lib/core/records/ota-json/editor-forms.ts'
+    'lib/core/records/ota-json/editor-forms.ts',
+    'lib/core/records/ota-json/listen-variables.ts'
   ]
   const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')

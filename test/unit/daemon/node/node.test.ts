@@ -50,7 +50,12 @@ test('a first install journals each step before performing it', async (t) => {
     'journal 7',
     'do confirm'
   ])
-  t.alike(steps.slice(12, 16), ['journal 13 exec attempts', 'do start', 'journal 14', 'do flip'])
+  t.alike(steps.slice(12, 16), [
+    'journal 13 exec attempts',
+    'do start',
+    'journal 14 switched',
+    'do flip'
+  ])
   t.is(harness.node.runs(), nameOf(first))
   t.is((await harness.node.status()).state, 'trial')
   await harness.run(20 * MINUTE)
