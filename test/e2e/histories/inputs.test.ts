@@ -65,3 +65,11 @@ test(
     t.ok(reached.has('a node says why it must not upgrade'))
   }
 )
+
+test('a plan that asks waits until an operator approves the release', { timeout }, async (t) => {
+  const { text } = await traceOf({ steps: [input('plan that asks', 0)] })
+  const [, before = ''] = /^([^]*?)server-\d+: apply 2\n/.exec(text) ?? []
+  t.ok(before.includes('rollout 2 filling'), 'the rollout is open before the approval')
+  t.absent(before.includes('starts 2'))
+  t.ok(text.includes('2 completed'))
+})

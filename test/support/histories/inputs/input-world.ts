@@ -160,15 +160,26 @@ class InputWorld extends InputFleet {
   async #advise(host: NodeHost): Promise<void> {
     const target = this.#targetOf(host)
     this.#explained.delete(host)
-    if (host.runs === target.name || !target.isDeliverable) return
+    if (host.runs === target.name) return
+    if (!target.isDeliverable && !this.#awaitsApproval(host, target)) return
     const unmet = await followHints(new Operator(this, host), target).catch((error: unknown) => {
       if (isOtaError(error)) return [] as readonly string[]
       throw error
     })
     const refusal = host.isHeld ? 'hold' : this.#refusal(host, target)?.condition
-    if (refusal === undefined || !unmet.includes(refusal)) return
+    if (!target.isDeliverable || refusal === undefined || !unmet.includes(refusal)) return
     this.#explained.add(host)
     this.count('a node says why it must not upgrade')
+  }
+
+  /**
+   * A release that need not reach every node must still get a result. If nobody approves it, its
+   * rollout rightly waits for `fillWithin`, which is longer than a history.
+   */
+  #awaitsApproval(host: NodeHost, release: Published): boolean {
+    if (!release.isRestricted || release.isStopped) return false
+    const condition = this.#refusal(host, release)?.condition
+    return condition === 'level' || condition === 'consent'
   }
 
   protected override isExcused(host: AppHost): boolean {
