@@ -73,3 +73,33 @@ test('a plan that asks waits until an operator approves the release', { timeout 
   t.absent(before.includes('starts 2'))
   t.ok(text.includes('2 completed'))
 })
+
+test(
+  'a follower that restarts in an open stage still waits for members',
+  { timeout },
+  async (t) => {
+    const { text } = await traceOf({
+      seed: 234,
+      servers: 5,
+      isStaged: true,
+      hasShadows: true,
+      followers: 2,
+      hasLiar: true,
+      libraryUsers: ['member', 'follower'],
+      migrates: true,
+      steps: [
+        {
+          tag: 'release',
+          quality: 'crash',
+          via: 'laptop',
+          startMs: 8 * SECOND,
+          afterMs: 857 * SECOND
+        },
+        input('program records a metric', 111 * SECOND, { on: 'follower' }),
+        { tag: 'heal', afterMs: 10 * MINUTE }
+      ]
+    })
+    t.absent(text.includes('library-10 gets its turn for 2'))
+    t.ok(text.includes('library-10 starts 3'), 'it gets the fix')
+  }
+)

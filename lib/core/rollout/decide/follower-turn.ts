@@ -18,7 +18,7 @@ import { countSpreadMs } from '../plan/follower-spread.ts'
 import { suspensionCause, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
 import type { Place } from '../stages/upgrade-turn.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
-import { hasMembers } from '../state/channel-members.ts'
+import { mayHaveMembers } from '../progress/may-have-members.ts'
 import type { ConditionId } from '../state/decision.ts'
 import { includesId } from '../state/input.ts'
 import type { FollowerDelay, Run } from '../state/memory.ts'
@@ -111,14 +111,15 @@ function isSpread({ input: { pool, self }, facts }: RolloutContext): boolean {
  * The follower's time in the plan's period, which begins with the completion. Infinity until then,
  * and null if no such period applies.
  */
-function plannedTurnMs({ input, facts }: RolloutContext, run: Run | null): number | null {
+function plannedTurnMs(context: RolloutContext, run: Run | null): number | null {
+  const { input, facts } = context
   const spreadMs = followerSpreadOf(facts.rollout.policy)
   const { running } = input.node
   if (spreadMs === 0) return null
   const own = running && { hex: toHex(input.self.nodeKey), running: toHex(running) }
   if (own !== null && findBrokenNodes(input, facts)(own)) return null
   const isCompleted = run === null || run.phase === 'completed'
-  if (!isCompleted && hasMembers(input, facts.rollout)) return Infinity
+  if (!isCompleted && mayHaveMembers(context, run)) return Infinity
   // A follower that hears of the completion late does not begin the period again.
   const learnedMs = run === null ? facts.known.body.head.issuedMs : completionLearnedMs(run)
   const startMs = Math.min(learnedMs, completionDateMs(input, facts) ?? Infinity)

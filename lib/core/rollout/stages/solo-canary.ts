@@ -3,7 +3,8 @@
  * the first stage opens. A fix has one such solo canary among the broken nodes, and another among the
  * healthy ones.
  */
-import { channelMembers, hasMembers } from '../state/channel-members.ts'
+import { channelMembers } from '../state/channel-members.ts'
+import { mayHaveMembers } from '../progress/may-have-members.ts'
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
@@ -148,8 +149,7 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   if (facts.known.body.fixes === null && !soloGroup(context, run)(position))
     return run.staged.awaitsBroken !== true && activeCanaries(context).some(hasBaked)
   // A follower's result would tell nobody anything.
-  if (input.pool.memberOf(input.self.nodeKey) === null && hasMembers(input, facts.rollout))
-    return false
+  if (input.pool.memberOf(input.self.nodeKey) === null && mayHaveMembers(context, run)) return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
   // A node that has withdrawn cannot enrol again, so the others would not see it begin.

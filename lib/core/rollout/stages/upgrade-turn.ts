@@ -32,7 +32,7 @@ import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
-import { hasMembers } from '../state/channel-members.ts'
+import { mayHaveMembers } from '../progress/may-have-members.ts'
 
 /** Where the node stands in the plan's order. */
 export interface Place {
@@ -177,7 +177,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   if (
     position.member === null &&
     populationOf(position.stratum) === 0 &&
-    hasMembers(context.input, context.facts.rollout)
+    mayHaveMembers(context, run)
   ) {
     const stage = earlyStageOf(context, run, position) ?? position.stage
     return followerTurn(context, run, { ...position, stage })
