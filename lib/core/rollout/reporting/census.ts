@@ -13,6 +13,8 @@ import {
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
+import { checkAttestations } from '../approval/authority-checks.ts'
+import { authorityCheckInput } from '../progress/context.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { isTooNew, minAgeMs } from '../eligibility/min-age.ts'
 import { missingApproval } from '../eligibility/version-step.ts'
@@ -91,9 +93,16 @@ export function takeCensus(
     (open === null || open.rollout.rules.hasStages
       ? minAgeMs(input) > 0
       : isTooNew({ input, facts: open, wakeup })) ||
-    (open !== null && missingApproval(input, open) !== null)
+    (open !== null && (missingApproval(input, open) !== null || awaitsAttestations(input, open)))
   const evidence = sampled ? [draftCensus(input, anchor, { interval, seq: 0, isWaiting })] : []
   return { memory: updated, evidence }
+}
+
+/** Whether only this node's `policy.attest` keeps it from a queue, which would wait for it in turn. */
+function awaitsAttestations(input: DecideInput, open: ReleaseFacts): boolean {
+  if ((input.self.attest ?? 0) === 0 || !open.rollout.rules.awaitsEveryMember) return false
+  const own = authorityCheckInput(input)
+  return !checkAttestations(own, open).ok && checkAttestations({ ...own, attest: 0 }, open).ok
 }
 
 /**
@@ -185,7 +194,7 @@ function isSampled(
 interface CensusEntry {
   readonly interval: number
   readonly seq: 0 | 1
-  /** The node waits for `policy.minAge`, or for the approval of this release. Others treat it like one that waits for its operator. */
+  /** The node waits for `policy.minAge`, or for this release's approval or attestations. Others treat it like one that waits for its operator. */
   readonly isWaiting: boolean
 }
 
