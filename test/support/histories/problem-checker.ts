@@ -61,7 +61,9 @@ export class ProblemChecker {
     for (const server of network.hosts.filter((host) => host instanceof Server)) {
       const isUnheard =
         server.peers.length < network.hosts.filter(({ process }) => process).length - 1
-      const isBusy = server.app instanceof MemberApp && server.app.busySinceMs !== null
+      const isBusy =
+        server.wishes.obstacles.has('busy') ||
+        (server.app instanceof MemberApp && server.app.busySinceMs !== null)
       if (!this.#episodes.has(server) && !isUnheard && !isBusy && network.lossEndMs < nowMs)
         continue
       this.#hinderedMs.set(server, nowMs)
@@ -129,14 +131,17 @@ export class ProblemChecker {
     const newer = checker.releases.slice(checker.releases.indexOf(checker.find(server.runs)!) + 1)
     return newer.findLast((release) => {
       if (release.isStopped || release.isDisputed) return false
-      const users = knowledge
-        .reachableSince(server, knowledge.gossipMs)
-        .filter((peer) => peer instanceof Server && peer.runs === release.name)
+      const peers = knowledge.reachableSince(server, knowledge.gossipMs)
+      const users = peers.filter((peer) => peer instanceof Server && peer.runs === release.name)
       // A release that halts after a later one has replaced it is not announced as halted.
       const hex = toHex(fromZ32(release.name))
       if (server.process!.pool.finalVerdicts(hex).halted.length > 0) return false
       const hasSeen = (peer: Host): boolean =>
         knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
+      // Verdicts must match the members that still follow a staged rollout, unless a later release names it.
+      const members = [server, ...peers].filter((peer) => peer instanceof Server && peer.isMember)
+      const isOutnumbered = 2 * members.filter(hasSeen).length < members.length
+      if (isOutnumbered && release.isStaged && release === checker.releases.at(-1)) return false
       return users.length > 0 && users.every(hasSeen)
     })
   }
