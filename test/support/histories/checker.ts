@@ -440,8 +440,6 @@ export class Checker {
         (server) =>
           (!(server instanceof Server) && server.runs !== common?.name) ||
           server.wishes.appliedNow.has(common!) ||
-          // A failure blocks the rollout, even if the operator's settings have caused it.
-          (server.wishes.isRestrictive && this.#hasRolledBack(server, common)) ||
           server.isCutOff ||
           server.side !== members[0]!.side ||
           server.rightClockMs > nowMs ||
@@ -461,11 +459,6 @@ export class Checker {
     const isEverywhere = judged.every((server) => this.#servedMs(server) >= certainMs)
     if (isEverywhere && nowMs - this.#dividedMs >= certainMs)
       for (const server of judged) this.knowledge.learn(server, common.fact('in service'))
-  }
-
-  #hasRolledBack(host: AppHost, release: Published | undefined): boolean {
-    const installed = this.find(host.installed)
-    return release?.failedOn.has(host) === true && installed !== undefined && installed !== release
   }
 
   /** Why an empty server should have installed a release by now, or null. */

@@ -131,17 +131,14 @@ export class ProblemChecker {
     const newer = checker.releases.slice(checker.releases.indexOf(checker.find(server.runs)!) + 1)
     return newer.findLast((release) => {
       if (release.isStopped || release.isDisputed) return false
-      const peers = knowledge.reachableSince(server, knowledge.gossipMs)
-      const users = peers.filter((peer) => peer instanceof Server && peer.runs === release.name)
+      const users = knowledge
+        .reachableSince(server, knowledge.gossipMs)
+        .filter((peer) => peer instanceof Server && peer.runs === release.name)
       // A release that halts after a later one has replaced it is not announced as halted.
       const hex = toHex(fromZ32(release.name))
       if (server.process!.pool.finalVerdicts(hex).halted.length > 0) return false
       const hasSeen = (peer: Host): boolean =>
         knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
-      // Verdicts must match the members that still follow a staged rollout, unless a later release names it.
-      const members = [server, ...peers].filter((peer) => peer instanceof Server && peer.isMember)
-      const isOutnumbered = 2 * members.filter(hasSeen).length < members.length
-      if (isOutnumbered && release.isStaged && release === checker.releases.at(-1)) return false
       return users.length > 0 && users.every(hasSeen)
     })
   }

@@ -4,7 +4,7 @@ import { once } from '../../../lib/core/base/once.ts'
 import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
 import type { Checker } from './checker.ts'
 import type { Host, Network } from './network.ts'
-import { mainChannel, type Published } from './published.ts'
+import type { Published } from './published.ts'
 import type { Server } from './server.ts'
 
 const disagreementMs = 5 * MINUTE
@@ -39,7 +39,6 @@ export class ViewChecker {
     const checker = this.#checker
     const views = new Map<Host, Published | null>()
     for (const server of checker.online) this.#departures.delete(server)
-    this.#noteMoves()
     for (const server of checker.online) {
       const { rollout, alarms } = await server.node!.status()
       const isOpen = rollout !== null && openPhases.includes(rollout.phase)
@@ -60,15 +59,6 @@ export class ViewChecker {
       checker.failAfter(disagreementMs, 'agreement', server.name, text ?? null)
     }
     return [...views.values()].some((followed) => followed !== null)
-  }
-
-  /** A server that restarts on another channel has not shut down. The rollout misses its records. */
-  #noteMoves(): void {
-    for (const [server, { atMs, limitMs }] of this.#departures) {
-      const hasMoved = server.process !== null && server.wishes.channel !== mainChannel
-      if (hasMoved && limitMs === waitLimitsMs.left)
-        this.#departures.set(server, { atMs, limitMs: waitLimitsMs.vanished })
-    }
   }
 
   #checkAlarm(server: Server, alarms: readonly string[]): void {
