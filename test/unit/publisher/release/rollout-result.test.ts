@@ -178,7 +178,7 @@ test('a question that ends by itself fails only a wait whose time has run out', 
 
 test('a release whose channel has lost all releases is not called replaced', (t) => {
   const { result, code, summary } = rolloutVerdict(release, undefined, null)!
-  t.alike([result, code], ['stalled', 'STALLED'])
+  t.alike([result, code], ['stalled', 'HALTED'], 'scripts for 0.31.0 get the same code')
   t.ok(summary.includes('its signers have changed'))
 })
 
