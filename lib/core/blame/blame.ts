@@ -22,7 +22,7 @@ export interface Row<Facts, Action extends string> extends Decision<Action> {
 }
 
 /** The first row that matches decides. The last row has no conditions. */
-export function decide<Facts, Answer>(
+export function findRow<Facts, Answer>(
   rows: readonly (Answer & Pick<Row<Facts, string>, 'when'>)[],
   facts: Facts
 ): Answer {

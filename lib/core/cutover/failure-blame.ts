@@ -1,7 +1,7 @@
 /** Computes the facts about a failed process, and asks the table of blame. */
 import { unreachable } from '../base/assert.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import { decide } from '../blame/blame.ts'
+import { findRow } from '../blame/blame.ts'
 import { memberProbeRows, ownRollbackRows } from '../blame/other-rows.ts'
 import { processRows, type ProcessFacts, type ProcessRow } from '../blame/process-rows.ts'
 import { mainProcess } from '../records/ota-json/process-names.ts'
@@ -61,7 +61,7 @@ export type Observation =
   | { readonly tag: 'rollback-impossible'; readonly op: Op; readonly isLasting: boolean }
 
 export function blameFailure(state: CutoverState, seen: Observation): ProcessRow {
-  return decide(processRows, processFacts(state, seen))
+  return findRow(processRows, processFacts(state, seen))
 }
 
 function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
@@ -219,12 +219,12 @@ export function isCompleted({ pointer, lastGood, isDaemon }: CutoverState): bool
 
 /** Whether the node may leave the installed release without a person's command or a halt. */
 export function mayRollBackByItself(state: CutoverState): boolean {
-  return decide(ownRollbackRows, { isOutageFix: runsOutageFix(state) }).action === 'roll-back'
+  return findRow(ownRollbackRows, { isOutageFix: runsOutageFix(state) }).action === 'roll-back'
 }
 
 /** Whether a member fails its probe in a way that says nothing about its release so far. */
 export function isFailureExcused(state: CutoverState): boolean {
   const isUnready =
     versionHealth(state).status === 'unready' || lateFailureOf(state)?.isCrashLoop === false
-  return isUnready && decide(memberProbeRows, { group: groupOf(state) }).action === 'ignore'
+  return isUnready && findRow(memberProbeRows, { group: groupOf(state) }).action === 'ignore'
 }

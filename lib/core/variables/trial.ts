@@ -3,7 +3,7 @@ import { SECOND } from '../base/units.ts'
 import type { Trial as TrialResult } from '../records/evidence/types.ts'
 import type { TrialOutcome } from './trial-analysis.ts'
 import type { VariableSet } from './values.ts'
-import { decide } from '../blame/blame.ts'
+import { findRow } from '../blame/blame.ts'
 import { variablesRows } from '../blame/other-rows.ts'
 
 /** Twice the default `badFor`. */
@@ -71,7 +71,7 @@ export function blameVariables(
   { brokenWorker, previous }: Trial,
   { health, worker }: AppFacts
 ): (typeof variablesRows)[number] {
-  return decide(variablesRows, {
+  return findRow(variablesRows, {
     wasBroken: health !== 'healthy' && brokenWorker !== undefined && worker?.name === brokenWorker,
     isFirstInstall: previous === null
   })

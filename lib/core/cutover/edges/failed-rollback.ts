@@ -6,7 +6,7 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { failedRollbackRows, outgoingRows } from '../../blame/other-rows.ts'
 import type { Ground } from '../../grounds/grounds.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
@@ -92,7 +92,7 @@ function judgeReturn(
     readonly wasServing: boolean
   } | null
 ): (typeof failedRollbackRows)[number] {
-  return decide(failedRollbackRows, {
+  return findRow(failedRollbackRows, {
     isByOperator: reason === 'operator',
     mayWaitForService: exit !== null && (exit.state.group !== null || !isBackOnRelease(exit.state)),
     loggedConnectionError: exit !== null && 'loggedConnectionError' in exit.event,
@@ -105,7 +105,7 @@ export function keepsServing(state: CutoverState, op: Op, slot: SlotName): boole
   const { release, status } = state.slots[slot] ?? {}
   const reason = release === op.release ? op.reason : null
   const isAnswering = status === 'bad' && state.routed === slot
-  const { action } = decide(outgoingRows, {
+  const { action } = findRow(outgoingRows, {
     probe: status === 'healthy' ? 'passes' : isAnswering ? 'fails' : 'none',
     overlaps: overlaps(state, op) && !isRestartOp(op),
     isRejected: reason === 'operator' || reason === 'aborted',

@@ -5,7 +5,7 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { lateReportRows, lateRetryRows, lateTestRows, trafficRows } from '../../blame/other-rows.ts'
 import type { SlotEvent } from '../events.ts'
 import { quarantineKind } from '../failure-reasons.ts'
@@ -141,7 +141,7 @@ function retriesInPlace(step: StepBuilder, failure: LateFailure): boolean {
   const { state } = step
   if (blameFailure(state, { tag: 'late-failure', failure }).action !== 'retry') return false
   const facts = { isCompleted: isCompleted(state), isCrashLoop: failure.reason === 'crash-loop' }
-  return step.follow(decide(lateRetryRows, facts)).action === 'restart'
+  return step.follow(findRow(lateRetryRows, facts)).action === 'restart'
 }
 
 /**
@@ -168,7 +168,7 @@ export function isLateFailureUnreported(
   state: CutoverState,
   { phase, reason }: LateFailure
 ): boolean {
-  const { action } = decide(lateReportRows, {
+  const { action } = findRow(lateReportRows, {
     hasHostFault: quarantineKind(reason) === 'host',
     isCompleted: isCompleted(state),
     canRollBack: phase !== 'no-target'
@@ -177,7 +177,7 @@ export function isLateFailureUnreported(
 }
 
 function testOrRollBack(step: StepBuilder, failure: LateFailure, target: RollbackTarget): void {
-  const row = decide(lateTestRows, {
+  const row = findRow(lateTestRows, {
     canOverlap: canOverlap(step.state),
     sharesState: target.how === 'code',
     isCompleted: isCompleted(step.state)
@@ -201,7 +201,7 @@ function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: Late
 /** Whether failed requests say nothing about the release, because of a reboot or an outage. */
 export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
   const { recoveredMs, isRebooted } = state
-  const { action } = decide(trafficRows, {
+  const { action } = findRow(trafficRows, {
     isCompleted: isCompleted(state),
     isExcused: lateFailureOf(state)?.phase === 'waiting',
     sharesOutage: state.group?.sharesOutage === true,

@@ -2,7 +2,7 @@
  * Starts the previous version without traffic, to learn whether a late failure is the release's own
  * or an outage that affects both versions.
  */
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { lateTestFailedRows } from '../../blame/other-rows.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
@@ -35,7 +35,7 @@ export function onPreviousVersionEvent(step: StepBuilder, event: SlotEvent): voi
   } else if (failureReason(event) !== null) {
     endPreviousVersion(step)
     updateLateFailure(step, { sharedFailures: lateFailure.sharedFailures + 1 })
-    const row = decide(lateTestFailedRows, { canOverlap: canOverlap(step.state) })
+    const row = findRow(lateTestFailedRows, { canOverlap: canOverlap(step.state) })
     if (step.follow(row).action === 'test-again') enterPhase(step, 'both-fail')
     else excuseRelease(step, 'both-fail')
   }

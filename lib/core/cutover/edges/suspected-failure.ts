@@ -5,7 +5,7 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { oldVersionBackRows } from '../../blame/other-rows.ts'
 import type { ProcessRow } from '../../blame/process-rows.ts'
 import { mainProcess } from '../../records/ota-json/process-names.ts'
@@ -105,7 +105,7 @@ export function testOldVersion(step: StepBuilder, op: Op, reason: Reason): Reaso
 /** Whether a passed probe says too little about the old version. */
 function needsObservation(step: StepBuilder, { release, process }: FailedAttempt): boolean {
   const { state } = step
-  const row = decide(oldVersionBackRows, {
+  const row = findRow(oldVersionBackRows, {
     wasTested: lateFailureOf(state)?.phase === 'confirmed',
     process,
     hasWorked: whereItWorked(state, release) !== 'nowhere',

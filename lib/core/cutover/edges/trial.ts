@@ -2,7 +2,7 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { trialExitRows, trialStartRows } from '../../blame/other-rows.ts'
 import type { Event, SlotEvent } from '../events.ts'
 import { runsOutageFix } from '../guard/member-failure.ts'
@@ -178,7 +178,7 @@ export function startOnTrial(step: StepBuilder): void {
   const slot = newSlot(step, op)
   const { [slot]: current, [otherSlot(slot)]: old } = step.state.slots
   const isDown = current?.status === 'down'
-  const row = decide(trialStartRows, {
+  const row = findRow(trialStartRows, {
     after: isDown ? (current.isExitPlanned === true ? 'planned-exit' : 'crash') : 'other',
     isOutageFix: runsOutageFix(step.state),
     hasUsedStarts: op.starts >= startsMax
@@ -206,7 +206,7 @@ function onExit(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const { exits = [], isExitPlanned = false } = step.state.slots[newSlot(step, op)] ?? {}
-  const row = decide(trialExitRows, {
+  const row = findRow(trialExitRows, {
     isPlanned: isExitPlanned,
     isOutageFix: runsOutageFix(step.state),
     hasStandby: op.warm,

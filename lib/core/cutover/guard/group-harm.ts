@@ -1,7 +1,7 @@
 /** Judges a canary by the members of its group that were healthy before it. Times are steady. */
 import { SECOND } from '../../base/units.ts'
 import type { GroupView, MemberHealth } from './group-view.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import { memberDownRows } from '../../blame/other-rows.ts'
 
 /** A shorter failure is usual when a member restarts, as during an election. */
@@ -58,7 +58,7 @@ export function affectedMembers(
   const counts = ([key, health]: readonly [string, MemberHealth]): boolean => {
     // An operator may also shut a member down because the canary has made it fail.
     const wasHarmed = downtimes.get(key)?.wasHarmed === true
-    const { action } = decide(memberDownRows, { wasShutDown: wasShutDown(key), wasHarmed })
+    const { action } = findRow(memberDownRows, { wasShutDown: wasShutDown(key), wasHarmed })
     return health === 'healthy' || action === 'count'
   }
   return new Map([...view].filter(counts))

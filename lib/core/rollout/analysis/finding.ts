@@ -6,7 +6,7 @@ import {
   type AnalysisRow,
   type BlameSignal
 } from '../../blame/analysis-rows.ts'
-import { decide } from '../../blame/blame.ts'
+import { findRow } from '../../blame/blame.ts'
 import type { QuotedErrors } from '../../records/measurement.ts'
 import { holdOf, type Analysis } from './analysis.ts'
 import { peerSignal } from './declared/checks.ts'
@@ -95,7 +95,7 @@ export function blameFor(
   seen: Observation,
   context: AnalysisContext
 ): AnalysisRow {
-  return decide(analysisRows, analysisFacts(signal, seen, context))
+  return findRow(analysisRows, analysisFacts(signal, seen, context))
 }
 
 function analysisFacts(

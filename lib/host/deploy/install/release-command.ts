@@ -3,7 +3,7 @@ import { noop } from '../../../core/base/noop.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { decide } from '../../../core/blame/blame.ts'
+import { findRow } from '../../../core/blame/blame.ts'
 import type { OldVersionHealth } from '../../../core/blame/release-command-evidence.ts'
 import { releaseCommandRows } from '../../../core/blame/release-command-rows.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
@@ -201,7 +201,7 @@ export class ReleaseCommand {
     { op, release }: Pick<RunReleaseCommand, 'op' | 'release'>,
     { hasExited, ...facts }: RunFacts
   ): Answer {
-    return decide(releaseCommandRows, {
+    return findRow(releaseCommandRows, {
       ...facts,
       end: op === this.#stoppedOp ? 'stopped' : hasExited ? 'exit' : 'killed',
       isFirstInstall: this.#deps.state().pointer === null,

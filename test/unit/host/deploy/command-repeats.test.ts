@@ -3,7 +3,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { decide } from '../../../../lib/core/blame/blame.ts'
+import { findRow } from '../../../../lib/core/blame/blame.ts'
 import { releaseCommandRows } from '../../../../lib/core/blame/release-command-rows.ts'
 import { CommandRepeats } from '../../../../lib/host/deploy/install/command-repeats.ts'
 
@@ -67,7 +67,7 @@ async function play(world: World) {
       return { end: { ...end, exit: output === '' ? 0 : 1 }, output }
     },
     judge: (facts) =>
-      decide(releaseCommandRows, {
+      findRow(releaseCommandRows, {
         ...facts,
         end: nowMs >= stopAtMs ? 'stopped' : 'exit',
         isFirstInstall: false,

@@ -1,6 +1,6 @@
 /** States a standstill of all nodes in the terms of the table of blame, and carries out the answer. */
 import { MINUTE } from '../../../base/units.ts'
-import { decide } from '../../../blame/blame.ts'
+import { findRow } from '../../../blame/blame.ts'
 import {
   standstillRows,
   standstillTestRows,
@@ -35,7 +35,7 @@ export function followStandstill(
     .filter(({ state }) => state === 'shared')
     .map((check) => {
       const limitMs = Math.max(lastingMs(check, settings), startGraceMs)
-      return { check, row: decide(standstillRows, standstillFacts(check, limitMs, context)) }
+      return { check, row: findRow(standstillRows, standstillFacts(check, limitMs, context)) }
     })
   const found =
     answers.find(({ row }) => row.action === 'test-previous') ??
@@ -118,7 +118,7 @@ export function attributeStandstill(
   const limitMs = Math.max(resumeMs(check, settings), startSlack * (lastStop?.oldVersionMs ?? 0))
   const isEarly = longestPauseMs <= limitMs
   const [ended, open] = isEarly ? (['soon', 'not-yet'] as const) : (['late', 'never'] as const)
-  const { name, action, fault } = decide(standstillTestRows, {
+  const { name, action, fault } = findRow(standstillTestRows, {
     resumed: check.hasRisen ? ended : open,
     isSecondStop: wasBlamable(check, settings),
     isCompleted
