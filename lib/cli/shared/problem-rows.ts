@@ -6,7 +6,8 @@ import {
   withoutQuarantineCode,
   type KnownNodes
 } from '../../publisher/dashboard/page/wording.ts'
-import type { Problem, Remedy } from '../../core/problems/types.ts'
+import type { Remedy } from '../../core/problems/remedy.ts'
+import type { Problem } from '../../core/problems/types.ts'
 
 type Row = readonly [string, string]
 
@@ -22,10 +23,9 @@ interface RowOptions {
 }
 
 /** One node's failure explains those of the same release on the others. */
-export function remedyId({ release, kind }: Problem, { command }: Remedy): string {
-  const isShared =
-    (kind === 'failed' || kind === 'regression') && command.startsWith('ota-publish why ')
-  return isShared ? `why ${release}` : command
+export function remedyId({ release, kind }: Problem, remedy: Remedy): string {
+  const isShared = (kind === 'failed' || kind === 'regression') && remedy.kind === 'why'
+  return isShared ? `why ${release}` : remedy.command
 }
 
 /**
@@ -54,9 +54,9 @@ export function problemRows(
       ],
       ...remedies
         .filter((remedy) => isNew(remedyId(problem, remedy)))
-        .map(({ purpose, command }): Row => [
+        .map((remedy): Row => [
           '',
-          `  ${escapeText(purpose)}: ${escapeText(fleet ? withNodeName(command, fleet) : command)}`
+          `  ${escapeText(remedy.purpose)}: ${escapeText(fleet ? withNodeName(remedy, fleet) : remedy.command)}`
         ])
     ]
   })

@@ -2,6 +2,7 @@
 import { SECOND } from '../base/units.ts'
 import { describeStopWait } from '../cutover/guard/wait-text.ts'
 import { abort, labelOf, type Subject } from './remedies.ts'
+import { remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 import { memberName, memberRemedies } from './waiting-problem.ts'
 
@@ -13,10 +14,8 @@ export function blockedCanary(subject: Subject): Omit<Problem, 'channel' | 'node
   const { members, forMs } = canary
   const label = labelOf(channel, release)
   const stop = abort(subject, release)
-  const widen = {
-    purpose: `to install ${label} on the other members anyway`,
-    command: `ota-publish widen ${release.slice(0, 8)} --all`
-  }
+  const purpose = `to install ${label} on the other members anyway`
+  const widen = remedy(purpose, { kind: 'widen-all', release })
   const lost = describeStopWait({ cause: 'unavailable', members }, (key) =>
     memberName(subject, key)
   )

@@ -2,6 +2,7 @@
 import type { BrokenCheck } from '../records/node-faults.ts'
 import type { NodeFacts } from './facts.ts'
 import { showFailure, type Subject } from './remedies.ts'
+import { remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
 /** Behind NAT, a node often cannot reach its own public address either, so that proves no mistake. */
@@ -36,7 +37,7 @@ export function checkProblem(subject: Subject): Omit<Problem, 'channel' | 'node'
       `a check in ota.json judges no release: ${mistakes.map(describeBrokenCheck).join('; ')}`,
     isInDoubt && failedPeerTestText
   ]
-  const tryIt = { purpose: "to try the release's checks", command: 'ota-publish try DIR' }
+  const tryIt = remedy("to try the release's checks", { kind: 'try' })
   return {
     kind: 'check',
     severity: 'warning',

@@ -3,6 +3,7 @@ import { MINUTE, SECOND } from '../base/units.ts'
 import { releaseCommandName } from '../records/ota-json/process-names.ts'
 import { roughly } from './fault-text.ts'
 import { labelOf, type Subject } from './remedies.ts'
+import { remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
 /** A queued release would wait for the rollout anyway, so a short migration is no problem. */
@@ -29,14 +30,14 @@ export function commandProblem({
   const subject =
     release === null ? 'a release command' : `the release command of ${labelOf(channel, release)}`
   const stop = isLocal
-    ? `ota-node stop-run ${releaseCommandName}`
-    : `ota-publish stop-run ${releaseCommandName} ${node.key.slice(0, 8)}`
+    ? ({ kind: 'node-stop-run', process: releaseCommandName } as const)
+    : ({ kind: 'stop-command', process: releaseCommandName, node: node.key.slice(0, 8) } as const)
   const figure = { value: Math.round(forMs / SECOND), unit: 'seconds' } as const
   if (sign !== undefined) {
     const since = forMs > 0 ? `, for ${roughly(forMs)} so far` : ''
     const purpose = 'if there is no outage, to give up and report its output'
     const text = `${subject} waits for an outage to end${since}: ${sign}`
-    const remedies = [{ purpose, command: stop }]
+    const remedies = [remedy(purpose, stop)]
     return { kind: 'outage', severity: 'warning', release, text, figure, remedies }
   }
   return {
@@ -46,6 +47,6 @@ export function commandProblem({
     process: releaseCommandName,
     text: `${subject} has been running for ${roughly(forMs)}, and later releases wait for it`,
     figure,
-    remedies: [{ purpose: 'to end it, which may leave a migration unfinished', command: stop }]
+    remedies: [remedy('to end it, which may leave a migration unfinished', stop)]
   }
 }

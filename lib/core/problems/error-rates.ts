@@ -1,7 +1,6 @@
 /** Compares the shares of failed requests that a canary reports for both versions. */
 import { formatShare } from '../base/quantities.ts'
 import { PPM } from '../base/units.ts'
-import { isOutputFinding } from '../rollout/analysis/view.ts'
 import type { NodeFacts } from './facts.ts'
 import type { Figure } from './types.ts'
 
@@ -22,7 +21,7 @@ export function errorRates(
 /** Error output cannot be harmless if more requests fail too. */
 export function isOnlyOutputWorse({ reason, rates }: NodeFacts): boolean {
   const failsMore = rates !== null && errorShare(rates.new) > errorShare(rates.old)
-  return isOutputFinding(reason?.text ?? '') && !failsMore
+  return reason?.findingKind === 'output' && !failsMore
 }
 
 function errorShare({ errors, requests }: NonNullable<NodeFacts['rates']>['new']): number {

@@ -1,7 +1,7 @@
 /** What the list of problems is computed from. Ids are z32 strings. */
 import { SECOND } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
-import type { StatusReason } from '../records/status-report.ts'
+import type { StatusReason } from '../records/status-reason.ts'
 import { convertedSchema } from '../trust/queries/conversions.ts'
 import { refusals, widenedTo } from '../trust/queries/release-permission.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'

@@ -2,6 +2,7 @@
 import type { ChannelFacts, FleetFacts, NodeFacts, TrustFacts } from './facts.ts'
 import { nodeProblems } from './node-problems.ts'
 import { withOutage } from './outage-problem.ts'
+import { remedy } from './remedy.ts'
 import { problemKinds, type Problem } from './types.ts'
 import { formatDuration } from '../base/quantities.ts'
 import { SECOND } from '../base/units.ts'
@@ -44,7 +45,7 @@ function trustProblems({ version, leftMs }: TrustFacts): readonly Problem[] {
       : `trust ${version} expired ${time} ago, so no node can be added or upgraded`
   const severity = leftMs > 0 ? 'warning' : 'critical'
   const figure = { value: Math.round(leftMs / SECOND), unit: 'seconds' } as const
-  const remedies = [{ purpose: 'to renew it', command: 'ota-publish trust propose' }]
+  const remedies = [remedy('to renew it', { kind: 'renew-trust' })]
   return [
     { kind: 'trust', severity, channel: null, node: null, release: null, text, figure, remedies }
   ]

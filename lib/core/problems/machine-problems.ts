@@ -21,7 +21,7 @@ export function clockFault(subject: Subject): Finding | null {
     release: null,
     text: `its clock is ${difference}, so it can miss a halt or its turn`,
     figure: { value: Math.round(clock.aheadMs / SECOND), unit: 'seconds' },
-    remedies: [onNode(subject, 'to set the clock', 'timedatectl set-ntp true')]
+    remedies: [onNode(subject, 'to set the clock', { kind: 'set-clock' })]
   }
 }
 
@@ -32,7 +32,7 @@ export function partsFault(subject: Subject): Finding | null {
   // A fault of the disk explains that of the cache, and is listed itself.
   const parts = all.filter(({ part }) => part !== 'cache' || disk === undefined)
   if (parts.length === 0) return null
-  const ports = onNode(subject, 'to see which program has the port', 'ss -tulpn')
+  const ports = onNode(subject, 'to see which program has the port', { kind: 'list-ports' })
   return {
     kind: 'parts',
     severity: 'warning',
@@ -41,14 +41,15 @@ export function partsFault(subject: Subject): Finding | null {
     figure: null,
     remedies: [
       ...(parts.some(({ code }) => code === 'EADDRINUSE') ? [ports] : []),
-      onNode(subject, 'to find the cause', 'ota-node doctor')
+      onNode(subject, 'to find the cause', { kind: 'node-doctor' })
     ]
   }
 }
 
 function otherInstance(subject: Subject, fault: PartFault): Finding {
   // The release chooses the name, so only a plain word may become part of a command.
-  const name = /^[a-z0-9][a-z0-9.-]*$/.test(fault.listener ?? '') ? fault.listener : 'NAME'
+  const { listener: name = '' } = fault
+  const listener = /^[a-z0-9][a-z0-9.-]*$/.test(name) ? name : 'NAME'
   const purpose = "to name the app's own port, repeat setup or run with --listen"
   return {
     kind: 'parts',
@@ -57,8 +58,8 @@ function otherInstance(subject: Subject, fault: PartFault): Finding {
     text: `${describePart(fault)}; it keeps the app running, and vouches for no release`,
     figure: null,
     remedies: [
-      onNode(subject, purpose, `ota-node setup --listen ${name}=tcp:HOST:PORT`),
-      onNode(subject, 'to see which program has the port', 'ss -tulpn')
+      onNode(subject, purpose, { kind: 'node-listen', listener }),
+      onNode(subject, 'to see which program has the port', { kind: 'list-ports' })
     ]
   }
 }

@@ -1,9 +1,7 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
-import { followerWaitText } from '../records/authority/follower-extension.ts'
-import { isVerifyFinding } from '../rollout/analysis/verification.ts'
 import { formatShare } from '../base/quantities.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import { describeReason, isHostFaultReason } from '../records/status-report.ts'
+import { describeReason, isFailedTest } from '../records/status-reason.ts'
 import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
@@ -31,6 +29,7 @@ import {
   showOutput,
   type Subject
 } from './remedies.ts'
+import { remedy, type Remedy } from './remedy.ts'
 import { failedOperatorRollback } from './rollback-problems.ts'
 import { processProblems } from './process-problems.ts'
 import type { Figure, Problem } from './types.ts'
@@ -98,7 +97,7 @@ function noRelease(subject: Subject): Finding | null {
   const { node, channel } = subject
   const { app } = node.faults ?? {}
   const isAwaited = channel.inService !== null && channel.inService.forMs >= graceMs
-  const isFetching = node.reason?.text === 'not downloaded yet'
+  const isFetching = node.reason?.kind === 'download'
   const isInstalling = isUpgrading(node) || isFetching || node.reason?.code === 'release-command'
   const limitMs = isInstalling && node.reason?.code !== 'retry' ? installGraceMs : graceMs
   const isOverdue = app ? app.forMs >= limitMs : isAwaited && !isInstalling
@@ -131,7 +130,10 @@ function risenErrors(subject: Subject): Finding | null {
     release,
     text: `${describeErrors(errors)} ${where} (${counts})`,
     figure: { value: failedShare(errors), unit: 'ratio' },
-    remedies: [...replaceVersion(subject), onNode(subject, 'to see the errors', 'ota-node logs')]
+    remedies: [
+      ...replaceVersion(subject),
+      onNode(subject, 'to see the errors', { kind: 'node-logs' })
+    ]
   }
 }
 
@@ -147,7 +149,7 @@ function diskFault(subject: Subject): Finding | null {
     release: null,
     text: `${describeDisk({ code, freeBytes })}, so it ${lag(subject) ?? 'cannot install a release'}`,
     figure: freeBytes === null ? null : { value: freeBytes, unit: 'bytes' },
-    remedies: [onNode(subject, purpose, 'ota-node doctor')]
+    remedies: [onNode(subject, purpose, { kind: 'node-doctor' })]
   }
 }
 
@@ -155,15 +157,11 @@ function variablesFault(subject: Subject): Finding | null {
   const { faults: { variables } = {} } = subject.node
   if (variables === undefined) return null
   const { channel } = subject.channel
-  const list = `ota-publish env ls${channel === 'stable' ? '' : ` --channel ${channel}`}`
   const remedies = new Map([
     ['failed', showOutput(subject, 'to see the failure')],
-    ['restart', onNode(subject, 'to apply them', "systemctl restart 'ota-node@*'")]
+    ['restart', onNode(subject, 'to apply them', { kind: 'restart-service' })]
   ])
-  const remedy = remedies.get(variables.state) ?? {
-    purpose: 'to see the changes and their readers',
-    command: list
-  }
+  const list = remedy('to see the changes and their readers', { kind: 'list-variables', channel })
   const text = `lacks its channel's variables: ${describeVariables(variables.state)}`
   return {
     kind: 'variables',
@@ -171,19 +169,18 @@ function variablesFault(subject: Subject): Finding | null {
     release: null,
     text,
     figure: null,
-    remedies: [remedy]
+    remedies: [remedies.get(variables.state) ?? list]
   }
 }
 
 /** A node that cannot roll back is `unhealthy`, with the finding as its reason. */
 function runsRegression({ state, reason }: NodeFacts): boolean {
-  const text = reason?.text ?? ''
-  return state === 'unhealthy' && (text.startsWith('regression') || isVerifyFinding(text))
+  return state === 'unhealthy' && reason?.findingKind !== undefined
 }
 
 /** A node's reason is about its target, which can be older than the rollout that it follows. */
 function saysRolledBack({ target, reason }: NodeFacts, release: string): boolean {
-  return (target ?? release) === release && reason?.text.startsWith('rolled back after') === true
+  return (target ?? release) === release && reason?.kind === 'rolled-back'
 }
 
 /** The check of the previous version can fail the release without another attempt. */
@@ -217,8 +214,11 @@ function regression(subject: Subject): Finding | null {
       ? `rolled back from ${label}, but the previous version is affected too`
       : `rolled back from ${label}${next}`
   const again = `is trying ${label} again after a rollback`
-  const finding = measured?.finding || (runsRegression(node) ? node.reason?.text : '')
-  const worse = isVerifyFinding(finding ?? '') ? 'fails its test' : 'measures worse'
+  const reason = runsRegression(node) ? node.reason : null
+  const finding = measured?.finding || reason?.text
+  const worse = isFailedTest(measured?.findingKind ?? reason?.findingKind)
+    ? 'fails its test'
+    : 'measures worse'
   const what = isWorse ? `${label} ${worse}` : isRunning ? again : rolledBack
   const details = [finding, text].filter(Boolean).join('; ')
   return {
@@ -251,7 +251,7 @@ function failure(subject: Subject): Finding | null {
   if (release === null || (!isRunning && isAborted)) return null
   const { figure, text } = errorRates(node, release)
   const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
-  const isHostFault = reason !== null && isHostFaultReason(reason)
+  const isHostFault = reason?.kind === 'host-fault'
   const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
   const isConverted = isRunning && isConversion(channel, release)
   const label = labelOf(channel, release)
@@ -286,7 +286,7 @@ function behind(subject: Subject): Finding | null {
   // Its operator has chosen that delay, and it ends by itself.
   if (node.reason?.code === 'age') return null
   // Followers are spread on purpose.
-  if (node.reason?.text.startsWith(followerWaitText) === true) return null
+  if (node.reason?.kind === 'follower-turn') return null
   const { release, forMs } = channel.inService
   const known = node.faults?.behind
   const isOverdue = known ? known.forMs >= graceMs : forMs >= graceMs && !isUpgrading(node)
@@ -307,7 +307,7 @@ function behind(subject: Subject): Finding | null {
     figure: seconds(known),
     remedies: [
       node.reason?.code === 'hold'
-        ? onNode(subject, 'to end a hold', 'ota-node unhold')
+        ? onNode(subject, 'to end a hold', { kind: 'node-unhold' })
         : explainWait(subject)
     ]
   }
@@ -325,8 +325,8 @@ function lag({ node: { release, target }, channel }: Subject): string | null {
   return `stays on ${labelOf(channel, release)} instead of ${labelOf(channel, inService.release)}`
 }
 
-function explainWait(subject: Subject): Problem['remedies'][number] {
-  return onNode(subject, 'to see what it waits for', 'ota-node why')
+function explainWait(subject: Subject): Remedy {
+  return onNode(subject, 'to see what it waits for', { kind: 'node-why' })
 }
 
 function isUpgrading({ state }: NodeFacts): boolean {

@@ -2,7 +2,6 @@
 import { listFirst } from '../base/format-text.ts'
 import type { ChannelFacts, NodeFacts } from './facts.ts'
 import { abort, labelOf, replaceVersion, showOutput, type Subject } from './remedies.ts'
-import { operatorRollbackText } from './rollback-problems.ts'
 import type { Problem } from './types.ts'
 
 const namedMax = 3
@@ -44,7 +43,7 @@ function isSymptom({ node }: Subject, { kind, process, release }: Problem): bool
     const fault = node.faults?.processes?.find(({ name }) => name === process)
     return failingStates.has(fault?.state ?? '')
   }
-  if (node.reason?.text === operatorRollbackText) return false
+  if (node.reason?.kind === 'operator-rollback') return false
   if (kind === 'failed') return node.reason?.code === 'TAKE_BACK_FAILED'
   if (kind === 'regression') return release !== null
   return kind === 'errors' || (kind === 'no-app' && node.release !== null)

@@ -2,7 +2,8 @@
 import type { NodeFaults } from '../records/node-faults.ts'
 import { processNamePattern } from '../records/ota-json/process-names.ts'
 import { labelOf, onNode, replaceVersion, showFailure, type Subject } from './remedies.ts'
-import type { Problem, Remedy } from './types.ts'
+import { remedy, type Remedy } from './remedy.ts'
+import type { Problem } from './types.ts'
 
 type ProcessFault = NonNullable<NodeFaults['processes']>[number]
 
@@ -41,14 +42,16 @@ export function describeProcessFault({ state, dueMs, exit }: ProcessFault): stri
 
 function remediesOf(subject: Subject, { name, state }: ProcessFault): readonly Remedy[] {
   if (state === 'unknown' || state === 'unassigned') {
-    return [onNode(subject, 'to choose its processes', 'ota-node setup --processes NAMES')]
+    return [onNode(subject, 'to choose its processes', { kind: 'node-choose-processes' })]
   }
-  const logs = subject.isLocal
-    ? 'ota-node logs'
-    : `ota-publish logs ${subject.node.key.slice(0, 8)}`
   // A node chooses the name, so only a plain word may become part of a command.
-  const command = processNamePattern.test(name) ? `${logs} --process ${name}` : logs
-  const showOutput = { purpose: 'to see its output', command }
+  const named = processNamePattern.test(name) && { process: name }
+  const showOutput = remedy(
+    'to see its output',
+    subject.isLocal
+      ? { kind: 'node-logs', ...named }
+      : { kind: 'logs', node: subject.node.key.slice(0, 8), ...named }
+  )
   if (state === 'skipped') return [...stopRun(subject, name), showOutput]
   if (!['crashing', 'unstable', 'unhealthy', 'failed'].includes(state)) return [showOutput]
   return [showFailure(subject), showOutput, ...replaceVersion(subject)]
@@ -57,8 +60,7 @@ function remediesOf(subject: Subject, { name, state }: ProcessFault): readonly R
 /** The run may be on another node of the channel, which had the schedule before. */
 function stopRun({ isLocal, channel: { channel } }: Subject, name: string): readonly Remedy[] {
   if (!processNamePattern.test(name) || !/^[a-z0-9][a-z0-9.-]*$/.test(channel)) return []
-  const command = isLocal
-    ? `ota-node stop-run ${name}`
-    : `ota-publish stop-run ${name} --channel ${channel}`
-  return [{ purpose: 'to end a run that hangs', command }]
+  const purpose = 'to end a run that hangs'
+  if (isLocal) return [remedy(purpose, { kind: 'node-stop-run', process: name })]
+  return [remedy(purpose, { kind: 'stop-run', channel, process: name })]
 }

@@ -1,6 +1,6 @@
 /** Chooses the commands that help with a problem. */
 import type { ChannelFacts, NodeFacts } from './facts.ts'
-import type { Remedy } from './types.ts'
+import { remedy, type Action, type Remedy } from './remedy.ts'
 
 /** One node, and where it stands. */
 export interface Subject {
@@ -18,38 +18,40 @@ export function labelOf({ releases }: ChannelFacts, release: string): string {
 }
 
 /** A program that embeds the library has no `ota-node`, and serves no logs. */
-const showProgramState: Remedy = { purpose: 'to see its state', command: 'ota-publish nodes' }
+const showProgramState = remedy('to see its state', { kind: 'nodes' })
 
 /** A command that has to be run on the node itself. */
-export function onNode({ node, isLocal }: Subject, purpose: string, command: string): Remedy {
+export function onNode({ node, isLocal }: Subject, purpose: string, action: Action): Remedy {
   if (node.kind === 'library') return showProgramState
-  return { purpose: isLocal ? purpose : `${purpose}, on the server`, command }
+  return remedy(isLocal ? purpose : `${purpose}, on the server`, action)
 }
 
 export function showFailure(subject: Subject): Remedy {
   const { node, isLocal } = subject
-  if (node.withholdsFailures === true) return onNode(subject, 'to see the failure', 'ota-node why')
-  const command = isLocal ? 'ota-node why' : `ota-publish why ${shortId(node.key)}`
-  return { purpose: 'to see the failure', command }
+  const purpose = 'to see the failure'
+  if (node.withholdsFailures === true) return onNode(subject, purpose, { kind: 'node-why' })
+  return remedy(purpose, isLocal ? { kind: 'node-why' } : { kind: 'why', node: shortId(node.key) })
 }
 
 export function showOutput({ node, isLocal }: Subject, purpose: string): Remedy {
   if (node.kind === 'library') return showProgramState
-  return { purpose, command: isLocal ? 'ota-node logs' : `ota-publish logs ${shortId(node.key)}` }
+  return remedy(
+    purpose,
+    isLocal ? { kind: 'node-logs' } : { kind: 'logs', node: shortId(node.key) }
+  )
 }
 
 export function abort({ channel }: Subject, release: string): Remedy {
   const purpose = `to stop ${labelOf(channel, release)}`
-  return { purpose, command: `ota-publish abort ${shortId(release)}` }
+  return remedy(purpose, { kind: 'abort', release })
 }
 
 /** For a rollback that runs, the command that returns to the release which it has rejected. */
 export function goForward({ channel }: Subject, release: string): Remedy | null {
   const { rollsBack } = channel.releases.find((one) => one.release === release) ?? {}
   if (rollsBack === undefined) return null
-  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
-  const command = `ota-publish rollback --to ${shortId(rollsBack)} --force${flag}`
-  return { purpose: `to go forward to ${labelOf(channel, rollsBack)} again`, command }
+  const purpose = `to go forward to ${labelOf(channel, rollsBack)} again`
+  return remedy(purpose, { kind: 'go-forward', channel: channel.channel, release: rollsBack })
 }
 
 /** Whether the release converts the data one way. */
@@ -58,21 +60,20 @@ export function isConversion({ releases }: ChannelFacts, release: string): boole
 }
 
 export function publishFix({ channel }: Subject): Remedy {
-  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
   const purpose = 'to publish a fix, which goes first to the members that need it'
-  return { purpose, command: `ota-publish release DIR${flag}` }
+  return remedy(purpose, { kind: 'release', channel: channel.channel })
 }
 
 export function resume(release: string): Remedy {
-  return { purpose: 'if an outage caused it', command: `ota-publish resume ${shortId(release)}` }
+  return remedy('if an outage caused it', { kind: 'resume', release })
 }
 
 export function acceptResources(release: string): Remedy {
-  return { purpose: 'to accept that', command: `ota-publish widen ${shortId(release)} --all` }
+  return remedy('to accept that', { kind: 'widen-all', release })
 }
 
 export function acceptOutput(release: string): Remedy {
-  return { purpose: 'if that is harmless', command: `ota-publish widen ${shortId(release)}` }
+  return remedy('if that is harmless', { kind: 'widen', release })
 }
 
 /** For a node whose running version fails: the command that replaces that version, if one does. */
@@ -89,11 +90,9 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
     if (outcome !== null || rollout.admitsEveryNode === true) return []
     const purpose = `to give every node ${labelOf(channel, release)}, which works`
-    const command = `ota-publish widen ${shortId(release)} --all`
-    return failsOnlyOldVersion ? [{ purpose, command }] : []
+    return failsOnlyOldVersion ? [remedy(purpose, { kind: 'widen-all', release })] : []
   }
   if (node.release !== inService?.release || node.release === releases.at(-1)?.release) return []
-  const flag = channel.channel === 'stable' ? '' : ` --channel ${channel.channel}`
   const purpose = `if ${labelOf(channel, node.release)} is the cause`
-  return [{ purpose, command: `ota-publish rollback${flag}` }]
+  return [remedy(purpose, { kind: 'rollback', channel: channel.channel })]
 }

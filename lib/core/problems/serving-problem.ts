@@ -12,6 +12,7 @@ import {
   showOutput,
   type Subject
 } from './remedies.ts'
+import { remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
 export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
@@ -74,7 +75,7 @@ function unconfirmedReading(
     figure: null,
     remedies: [
       showOutput(subject, 'to find the cause'),
-      onNode(subject, 'to return to the previous version', 'ota-node rollback')
+      onNode(subject, 'to return to the previous version', { kind: 'node-rollback' })
     ]
   }
 }
@@ -83,13 +84,13 @@ function variablesQuestion(
   { channel: { channel } }: Subject,
   text: string
 ): Omit<Problem, 'channel' | 'node'> {
-  const command = `ota-publish env set NAME --force${channel === 'stable' ? '' : ` --channel ${channel}`}`
+  const purpose = 'to keep the new value or restore the old one'
   return {
     kind: 'variables',
     severity: 'warning',
     release: null,
     text: `with the new variables, ${text}`,
     figure: null,
-    remedies: [{ purpose: 'to keep the new value or restore the old one', command }]
+    remedies: [remedy(purpose, { kind: 'set-variable', channel })]
   }
 }

@@ -2,6 +2,7 @@
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import { graceMs } from './facts.ts'
 import { roughly } from './fault-text.ts'
+import { remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
 /** A lost server leaves the list after this time. It has probably been replaced by then. */
@@ -34,9 +35,9 @@ export function lostServers(nodes: readonly KnownNode[], canRevoke = true): read
     text: `does not answer, and was not shut down; last heard ${roughly(ageMs)} ago`,
     figure: { value: Math.round(ageMs / SECOND), unit: 'seconds' },
     remedies: [
-      { purpose: 'to check it, on the server', command: 'ota-node doctor' },
+      remedy('to check it, on the server', { kind: 'node-doctor' }),
       ...(canRevoke
-        ? [{ purpose: 'if it is gone for good', command: `ota-publish revoke ${key.slice(0, 8)}` }]
+        ? [remedy('if it is gone for good', { kind: 'revoke', node: key.slice(0, 8) })]
         : [])
     ]
   }))
@@ -76,7 +77,7 @@ export function unheardFleet({ nodes, peers, runsForMs }: MonitorFacts): readonl
       release: null,
       text: `no node has answered for ${roughly(silentMs)}${missing}: ${cause}`,
       figure: { value: Math.round(silentMs / SECOND), unit: 'seconds' },
-      remedies: [{ purpose: 'to ask them, from another machine', command: 'ota-publish nodes' }]
+      remedies: [remedy('to ask them, from another machine', { kind: 'nodes' })]
     }
   ]
 }

@@ -1,4 +1,5 @@
-/** The JSON of the list of problems. The browser code shares its types, so it has no imports. */
+/** The JSON of the list of problems. The browser code shares its types, so it imports only types. */
+import type { Remedy } from './remedy.ts'
 
 /** Worst first. Readers must expect further kinds. */
 export const problemKinds = [
@@ -24,12 +25,6 @@ export const problemKinds = [
   'trust'
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
-
-export type Remedy = {
-  /** When or why to run the command, such as `to stop the release`. */
-  readonly purpose: string
-  readonly command: string
-}
 
 export type Figure = { readonly value: number; readonly unit: 'ratio' | 'bytes' | 'seconds' }
 

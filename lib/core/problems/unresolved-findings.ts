@@ -1,7 +1,6 @@
 /** Times how long a rollout has waited for findings that its nodes cannot attribute. */
 import { MINUTE } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
-import { isAmbiguousVerifyFinding } from '../rollout/analysis/verification.ts'
 
 /**
  * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
@@ -73,5 +72,5 @@ export class UnresolvedFindings {
 
 function hasUnexplainedFailure({ faults, rollout }: ReportingNode, release: string): boolean {
   if (faults?.unexplained?.release === release) return true
-  return rollout?.release === release && isAmbiguousVerifyFinding(faults?.regression?.finding ?? '')
+  return rollout?.release === release && faults?.regression?.findingKind === 'ambiguous-test'
 }

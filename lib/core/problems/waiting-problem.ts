@@ -4,7 +4,8 @@ import { describeStopWait } from '../cutover/guard/wait-text.ts'
 import { groupSince } from '../records/frames/group.ts'
 import { roughly } from './fault-text.ts'
 import { onNode, type Subject } from './remedies.ts'
-import type { Problem, Remedy } from './types.ts'
+import { remedy, type Remedy } from './remedy.ts'
+import type { Problem } from './types.ts'
 import { leavesMajority } from '../cutover/guard/majority.ts'
 
 export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
@@ -14,19 +15,15 @@ export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | 
   const common = { kind: 'waiting', severity: 'warning', release: null, figure } as const
   if (waiting.cause === 'long-busy') {
     const text = `has been busy for ${roughly(waiting.forMs)}: its hooks.idle or hooks.before does not let the app stop`
-    const remedy = onNode(
-      subject,
-      'end the work or repair the hook; to find it',
-      'ota-node config show'
-    )
-    return { ...common, text, remedies: [remedy] }
+    const purpose = 'end the work or repair the hook; to find it'
+    return { ...common, text, remedies: [onNode(subject, purpose, { kind: 'node-config-show' })] }
   }
   const awaited = describeStopWait(waiting, (key) => memberName(subject, key))
   return {
     ...common,
     text: `may not stop its app, and has waited ${roughly(waiting.forMs)} for ${awaited}`,
     remedies: memberRemedies(subject, waiting.members) ?? [
-      onNode(subject, 'to see why it has no peer', 'ota-node doctor')
+      onNode(subject, 'to see why it has no peer', { kind: 'node-doctor' })
     ]
   }
 }
@@ -52,20 +49,17 @@ function remediesFor(
 ): readonly Remedy[] {
   if (state === 'outdated') {
     const purpose = `install Upswell ${groupSince} or newer on ${key}; to check, on that server`
-    return [{ purpose, command: 'ota-node --version' }]
+    return [remedy(purpose, { kind: 'node-version' })]
   }
   const repair =
     state === 'silent'
-      ? {
-          purpose: `start or reconnect ${key}; to check, on that server`,
-          command: 'ota-node doctor'
-        }
-      : { purpose: `repair ${key}; to see its failure`, command: `ota-publish why ${key}` }
+      ? remedy(`start or reconnect ${key}; to check, on that server`, { kind: 'node-doctor' })
+      : remedy(`repair ${key}; to see its failure`, { kind: 'why', node: key })
   if (state !== 'silent' && state !== 'down')
-    return [{ purpose: `to see what ${key} is doing`, command: 'ota-publish nodes' }]
+    return [remedy(`to see what ${key} is doing`, { kind: 'nodes' })]
   const purpose =
     group === undefined || leavesMajority({ ...group, members: group.members - 1 })
       ? 'if it is gone for good'
       : 'if it is gone for good, add a replacement first, or the next stop leaves no majority; then'
-  return [repair, { purpose, command: `ota-publish revoke ${key}` }]
+  return [repair, remedy(purpose, { kind: 'revoke', node: key })]
 }

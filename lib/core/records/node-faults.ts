@@ -1,3 +1,5 @@
+import type { FindingKind } from './status-reason.ts'
+
 /** An optional part that does not work. The node runs without it, and keeps trying it. */
 export type PartFault = {
   /** `tcp`, `udp`, `cache` or `mirror`, or `probe` if another instance answers the app's probe. */
@@ -27,7 +29,7 @@ export type BrokenCheck = {
 
 /**
  * What a node finds wrong with itself, whatever its state. It is for display only. The browser code
- * shares this file, so it has no imports.
+ * shares this file, so it imports only types.
  */
 export type NodeFaults = {
   /** The running version fails clearly more requests than the node did in the last hour. */
@@ -139,6 +141,8 @@ export type NodeFaults = {
     readonly attempt: number
     /** Empty during a further attempt. */
     readonly finding: string
+    /** Absent if `finding` is empty. */
+    readonly findingKind?: FindingKind
   }
 }
 

@@ -11,6 +11,8 @@ import type { RunningProcesses } from './running-processes.ts'
 import { processChecks, type ProcessChecks } from './process-checks.ts'
 import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
 import type { NodeGroup } from './node-group.ts'
+import { encodeKinds, withKinds } from './status-kinds.ts'
+import type { StatusReason } from './status-reason.ts'
 
 const labelsMax = 32
 const extensionsMax = 16
@@ -29,6 +31,7 @@ const responsibilityTag = 170
 const groupTag = 172
 const runningProcessesTag = 180
 const recordsErrorsTag = 191
+const kindsTag = 214
 const runningProcessesMax = 32
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
@@ -38,22 +41,6 @@ const brokenChecksMax = 4
 export const awaitedMembersMax = 8
 /** A node names this many of the newest changes of variables that its app has. */
 export const reportedChangesMax = 8
-
-/** Starts the text of a failure that the machine caused. Its code is like that of any other. */
-export const hostFaultPrefix = 'host fault: '
-
-/** Released nodes mark a host fault only in the text, so this is the one place that reads it. */
-export function isHostFaultReason(reason: StatusReason): boolean {
-  return reason.text.startsWith(hostFaultPrefix)
-}
-
-export function describeReason({ code, text: why, exitCode, signal }: StatusReason): string {
-  // Condition ids are lower case and add nothing to their text.
-  const facts = code === code.toUpperCase() ? [code] : []
-  if (exitCode !== null) facts.push(`exit status ${exitCode}`)
-  if (signal !== null) facts.push(signal)
-  return facts.length === 0 ? why : `${why} (${facts.join(', ')})`
-}
 
 /** The codes with which a node that serves a release qualifies its canary analysis. */
 export const analysisCodes = {
@@ -104,18 +91,16 @@ const rates = struct({
 
 export const reasonBytesMax = 200
 
-/** Why a node waits or failed. */
-export type StatusReason = Infer<typeof reason>
+/** The fields of a `StatusReason` that every node sends. The others are an extension. */
 const reason = struct({
-  /** An error code, or the id of an unmet condition. */
   code: clipped(32),
-  /** Written by Upswell, never by the app or the operator. */
   text: clipped(reasonBytesMax),
   exitCode: opt(u8),
   signal: opt(clipped(16))
 })
 
-export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
+export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason'> {
+  readonly reason: StatusReason | null
   /** Whether it answers its signers' requests for its failures. */
   readonly sharesFailures?: boolean
   /** Whether a program that embeds the library records `errors`. Older libraries omit it. */
@@ -326,7 +311,9 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     brokenCheckFields(brokenChecks),
     encodeFault('peerTest', peerTest),
     [...runningFields(value)],
-    checksFields(value)
+    checksFields(value),
+    // Without these, a reader gets the same kinds from the texts. So they displace nothing.
+    encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes }))
   ]
   for (const choices of optional) {
     const field = choices.find(fits)
@@ -346,7 +333,8 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
   const invite = extensions.find(({ tag }) => tag === hasInviteTag)
   const version = extensions.find(({ tag }) => tag === versionTag)
-  const faults = decodeFaults(extensions)
+  const kinds = extensions.find(({ tag }) => tag === kindsTag)?.bytes
+  const { faults, ...known } = withKinds(value.reason, decodeFaults(extensions), kinds)
   const read = <T>(tag: number, codec: Codec<T>): T | null => {
     const field = extensions.find((other) => other.tag === tag)
     return field === undefined ? null : orNull(() => decodeWhole(codec, field.bytes, options))
@@ -364,6 +352,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const pace = read(paceTag, nodePace)
   return {
     ...value,
+    ...known,
     ...(running && { runningProcesses: running }),
     ...(pace && { pace }),
     ...(checks && { checks }),

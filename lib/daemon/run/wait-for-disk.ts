@@ -15,7 +15,7 @@ import type { NodeConfig } from '../../host/config/schema.ts'
 import { requestFallback } from '../../host/launcher/launcher-client.ts'
 import { readPointer } from '../../host/launcher/self-update/home-files.ts'
 import { trackAuthority } from '../../net/replica/replication.ts'
-import { plainReason } from '../../net/replica/wait-reason.ts'
+import { statusReason } from '../../core/records/status-reason.ts'
 import {
   createNodeNetwork,
   openDaemonContext,
@@ -93,7 +93,7 @@ function describeNode(
     running: fromZ32(release),
     target: null,
     state: 'waiting',
-    reason: plainReason(code, 'the daemon waits for its disk, and does not check the app'),
+    reason: statusReason(code, 'the daemon waits for its disk, and does not check the app'),
     rollout: null,
     rates: null,
     faults: { disk: { code, freeBytes } }

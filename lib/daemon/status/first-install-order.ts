@@ -5,6 +5,7 @@ import type { OtherCommands } from '../../host/deploy/install/command-repeats.ts
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
+import { statusReason } from '../../core/records/status-reason.ts'
 
 const code = 'release-command'
 const phases = {
@@ -16,7 +17,7 @@ const phases = {
 export function withCommandPhase(report: StatusReport, phase: CommandPhase | null): StatusReport {
   if (phase === null) return report
   const { state, text } = phases[phase]
-  return { ...report, state, reason: { code, text, exitCode: null, signal: null } }
+  return { ...report, state, reason: statusReason(code, text) }
 }
 
 /**

@@ -1,5 +1,6 @@
 /** What only a node's own `status` shows: a mistake in its configuration, and a recent kill. */
 import { DAY } from '../../core/base/units.ts'
+import { remedy } from '../../core/problems/remedy.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import { formatTime } from '../../host/system/date-time.ts'
 import { describeKill, type Kill } from '../../host/launcher/kill-log.ts'
@@ -22,7 +23,7 @@ export function mistakeProblem({ text }: ConfigMistake): Problem {
     release: null,
     text: `this node keeps its previous settings, and would not start with the new ones: ${text}`,
     figure: null,
-    remedies: [{ purpose: 'correct that; to check the files', command: 'ota-node config check' }]
+    remedies: [remedy('correct that; to check the files', { kind: 'node-config-check' })]
   }
 }
 

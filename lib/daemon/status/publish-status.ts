@@ -6,8 +6,8 @@ import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
-import { busyText, excusedText, isBusy } from '../../core/cutover/guard/wait-text.ts'
-import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
+import { busyText, isBusy } from '../../core/cutover/guard/wait-text.ts'
+import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
@@ -15,8 +15,6 @@ import {
   reasonBytesMax,
   reportedChangesMax,
   analysisCodes,
-  hostFaultPrefix,
-  type StatusReason,
   type StatusReport
 } from '../../core/records/status-report.ts'
 import { reportedRates } from '../../net/replica/reported-rates.ts'
@@ -43,7 +41,12 @@ import { returnedText } from '../../core/cutover/edges/failed-rollback.ts'
 import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 import { fromHex, fromText, toHex } from '../../core/base/bytes.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
-import { operatorRollbackText } from '../../core/problems/rollback-problems.ts'
+import { sentences } from '../../core/records/released-sentences.ts'
+import {
+  statusReason,
+  type ReasonFacts,
+  type StatusReason
+} from '../../core/records/status-reason.ts'
 import { ReportedResponsibility } from './reported-responsibility.ts'
 import { ReportedStall } from './reported-stall.ts'
 import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
@@ -98,7 +101,7 @@ export function publishStatus(
       group: node.group,
       ...(isIdle &&
         hasEnded(context) && {
-          reason: plainReason('revoked', 'revoked, or its invite has ended')
+          reason: statusReason('revoked', 'revoked, or its invite has ended')
         }),
       hasInvite: name === null ? undefined : (await findInviteCopies(context)).length > 0,
       isAlone:
@@ -220,8 +223,8 @@ const argumentsNote = "; it runs with its operator's own arguments"
 
 /** Shortens the text if necessary, so that a report has room for the note. */
 function withArgumentsNote(reason: StatusReason): StatusReason {
-  // Publishers recognise this text, which says that the cause is elsewhere.
-  if (reason.text === excusedText) return reason
+  // The cause is elsewhere, and released publishers recognise the whole text.
+  if (reason.kind === 'excused') return reason
   const characters = Array.from(reason.text)
   const noted = (): string => characters.join('') + argumentsNote
   while (fromText(noted()).byteLength > reasonBytesMax) characters.pop()
@@ -230,7 +233,7 @@ function withArgumentsNote(reason: StatusReason): StatusReason {
 
 function busyState({ faults, undo }: StatusView): ReportedState | null {
   if (!isBusy(faults?.waiting)) return null
-  return { state: undo ? 'rolling-back' : 'waiting', reason: plainReason('busy', busyText) }
+  return { state: undo ? 'rolling-back' : 'waiting', reason: statusReason('busy', busyText) }
 }
 
 function activeState(status: StatusView): ReportedState | null {
@@ -239,17 +242,24 @@ function activeState(status: StatusView): ReportedState | null {
     const failure = hasOnlyOneRelease(status)
       ? 'it failed its trial, and has no previous version'
       : 'the rollback failed'
-    const other = faults?.staysRolledBack ? operatorRollbackText : failure
-    const text = faults?.hasReturned ? returnedText : other
-    return { state: 'failed', reason: plainReason('TAKE_BACK_FAILED', text) }
+    const reason = faults?.hasReturned
+      ? statusReason('TAKE_BACK_FAILED', returnedText)
+      : faults?.staysRolledBack
+        ? statusReason('TAKE_BACK_FAILED', sentences.operatorRollback, {
+            kind: 'operator-rollback'
+          })
+        : statusReason('TAKE_BACK_FAILED', failure)
+    return { state: 'failed', reason }
   }
-  if (faults?.app?.isExcused && state !== 'back' && state !== 'cutover')
-    return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', excusedText) }
+  if (faults?.app?.isExcused && state !== 'back' && state !== 'cutover') {
+    const reason = statusReason('HEALTH_FAILED', sentences.excused, { kind: 'excused' })
+    return { state: 'unhealthy', reason }
+  }
   if (undo) {
     const text = describeFailureReason(undo.why)
     return undo.atMs === null
-      ? { state: 'failed', reason: plainReason('NOTHING_PERMITTED', `${text}; cannot roll back`) }
-      : { state: 'rolling-back', reason: plainReason(undo.why, text) }
+      ? { state: 'failed', reason: statusReason('NOTHING_PERMITTED', `${text}; cannot roll back`) }
+      : { state: 'rolling-back', reason: statusReason(undo.why, text) }
   }
   if (state === 'back') return { state: 'rolling-back', reason: null }
   const failsTest = analysis?.signal === verifySignal && analysis.state === 'regressed'
@@ -263,9 +273,10 @@ function faultState(
   { status, failures, isServiceFailing = false }: FleetReportInput,
   target: string | null
 ): ReportedState | null {
-  const reason = (release: string, code: string, text: string): StatusReason => {
+  const reason = (release: string, code: string, text: string, facts?: ReasonFacts) => {
     const failure = failures.findLast((entry) => entry.release === release)
-    return { code, text, exitCode: failure?.exitCode ?? null, signal: failure?.signal ?? null }
+    const { exitCode = null, signal = null } = failure ?? {}
+    return statusReason(code, text, { ...facts, exitCode, signal })
   }
   const { running, app, worst } = status
   if (running !== null && app?.health === 'failing') {
@@ -275,7 +286,7 @@ function faultState(
     return { state: 'down', reason: reason(running.release, worst, 'the app is not running') }
   }
   if (running !== null && (app?.health === 'unwell' || isServiceFailing)) {
-    return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
+    return { state: 'unhealthy', reason: statusReason('HEALTH_FAILED', 'its probes are failing') }
   }
   const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')
   if (entry === undefined) return analysisState(status, target)
@@ -290,9 +301,14 @@ function faultState(
       : isTested && entry.reason === 'inconclusive'
         ? `both versions keep failing: ${analysis.finding}`
         : describeFailureReason(entry.reason ?? entry.why) + finding
-  if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
-  const cause = entry.why === 'host' ? hostFaultPrefix + text : text
-  return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
+  if (entry.reason === 'operator') return { state: 'held', reason: statusReason('operator', text) }
+  const isHostFault = entry.why === 'host'
+  const cause = isHostFault ? sentences.hostFault + text : text
+  const facts: ReasonFacts = {
+    kind: isHostFault ? 'host-fault' : 'general',
+    findingKind: isRegression ? analysis.findingKind : undefined
+  }
+  return { state: 'failed', reason: reason(entry.release, entry.code, cause, facts) }
 }
 
 /** The comparison with the old version can outlast the trial, and cannot always roll back. */
@@ -302,7 +318,9 @@ function analysisState(
 ): ReportedState | null {
   if (analysis?.release !== target || target !== running?.release) return null
   if (analysis.state === 'measuring') return { state: 'trial', reason: null }
-  const reason = plainReason('HEALTH_FAILED', analysis.finding ?? 'regression in traffic')
+  const { finding, findingKind = 'measurement' } = analysis
+  const text = finding ?? `${sentences.regression}traffic`
+  const reason = statusReason('HEALTH_FAILED', text, { findingKind })
   if (analysis.state === 'regressed') return { state: 'unhealthy', reason }
   return analysis.state === 'failed' ? { state: 'failed', reason } : null
 }
@@ -313,19 +331,19 @@ function retryNote({ faults }: StatusView, reason: StatusReason | null): StatusR
   const text = faults.app.isOtherRelease
     ? 'one release failed, and another is being installed'
     : 'it failed, and is being tried again'
-  return plainReason('retry', text)
+  return statusReason('retry', text)
 }
 
 /** Keeps a node that serves without a clean measurement from looking like one that has passed. */
 function analysisNote({ analysis, running }: StatusView, state: string): StatusReason | null {
   if (!analysis || analysis.release !== running?.release) return null
   if (state !== 'running' && state !== 'trial') return null
-  if (analysis.hold) return plainReason(analysisCodes.hold, analysis.hold)
+  if (analysis.hold) return statusReason(analysisCodes.hold, analysis.hold)
   if (analysis.verify === 'pending')
-    return plainReason(analysisCodes.verifying, 'running verify.run')
+    return statusReason(analysisCodes.verifying, 'running verify.run')
   const { unmeasured, gaps } = analysis
-  if (!unmeasured && gaps !== undefined) return plainReason(analysisCodes.gaps, gaps)
-  return unmeasured ? plainReason(analysisCodes.unmeasured, `not measured: ${unmeasured}`) : null
+  if (!unmeasured && gaps !== undefined) return statusReason(analysisCodes.gaps, gaps)
+  return unmeasured ? statusReason(analysisCodes.unmeasured, `not measured: ${unmeasured}`) : null
 }
 
 function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {
@@ -333,7 +351,7 @@ function idleState({ status, why }: FleetReportInput, target: string | null): Re
   if (status.held) return waitingState([{ id: 'hold', ok: false, text: '' }], true)
   if (why.release === null || target === status.running?.release) {
     return status.running === null
-      ? { state: 'waiting', reason: plainReason('release', 'there is no release to install') }
+      ? { state: 'waiting', reason: statusReason('release', 'there is no release to install') }
       : { state: 'running', reason: null }
   }
   return waitingState(why.conditions, status.running !== null)

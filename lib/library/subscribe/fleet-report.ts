@@ -8,13 +8,14 @@ import { encodeFailureReport, type ReportedFailure } from '../../core/records/fa
 import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
-import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
+import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { isRegressionOpen } from '../../core/rollout/analysis/types.ts'
 import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
 import type { Components } from './components.ts'
 import type { FailureNote } from './failure-notes.ts'
 import type { FailureCause, SubscribeOptions } from './subscribe-types.ts'
+import { statusReason } from '../../core/records/status-reason.ts'
 
 type Decided = { readonly input: DecideInput; readonly decision: Decision }
 type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus' | 'shareFailures'>
@@ -129,7 +130,7 @@ function reportedState(
 ): ReportedState {
   const { about, act } = decision
   if (act.tag === 'rollback') {
-    return { state: 'rolling-back', reason: plainReason(act.why, `the release was ${act.why}`) }
+    return { state: 'rolling-back', reason: statusReason(act.why, `the release was ${act.why}`) }
   }
   if (about === null) return { state: running === null ? 'waiting' : 'running', reason: null }
   if (running !== null && equal(running, about)) return { state: 'running', reason: null }
@@ -139,6 +140,6 @@ function reportedState(
   const cause = upgrade !== null && equal(upgrade.release, about) ? `: ${upgrade.cause}` : ''
   return {
     state: 'failed',
-    reason: plainReason('QUARANTINED', `the program reported a failure${cause}`)
+    reason: statusReason('QUARANTINED', `the program reported a failure${cause}`)
   }
 }

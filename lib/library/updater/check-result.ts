@@ -1,5 +1,4 @@
 import { equal, toHex } from '../../core/base/bytes.ts'
-import { followerWaitText } from '../../core/records/authority/follower-extension.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
@@ -18,8 +17,8 @@ const plainReasons: Partial<Record<Condition['id'], string>> = {
 }
 
 /** A follower may wait for days, which is no short time. */
-function plainReason({ id, text }: Condition): string {
-  return plainReasons[text.startsWith(followerWaitText) ? 'place' : id] ?? text
+function plainReason({ id, kind, text }: Condition): string {
+  return plainReasons[kind === 'follower-turn' ? 'place' : id] ?? text
 }
 
 /** Summarizes a rollout decision for an app. */

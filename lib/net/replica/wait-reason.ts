@@ -1,5 +1,6 @@
-import type { NodeState, StatusReason } from '../../core/records/status-report.ts'
-import { schemaMismatchPrefix } from '../../core/rollout/eligibility/upgrade-path.ts'
+import { statusReason, type StatusReason } from '../../core/records/status-reason.ts'
+import type { NodeState } from '../../core/records/status-report.ts'
+import type { CheckKind } from '../../core/rollout/state/check-outcome.ts'
 
 /** Replacements for condition texts that may quote local paths, settings or the operator. */
 const publicTexts: Readonly<Record<string, string>> = {
@@ -18,29 +19,23 @@ export interface ReportedState {
   readonly reason: StatusReason | null
 }
 
-export function plainReason(code: string, text: string): StatusReason {
-  return { code, text, exitCode: null, signal: null }
-}
-
 /** The state that a node publishes while it does not run a release, from its first unmet condition. */
 export function waitingState(
   conditions: readonly {
     readonly id: string
     readonly ok: boolean | null
+    readonly kind?: CheckKind
     readonly text: string
   }[],
   isInstalled: boolean
 ): ReportedState {
   const unmet = conditions.find(({ ok }) => ok === false)
   if (unmet === undefined) return { state: 'upgrading', reason: null }
-  const { id, text } = unmet
+  const { id, kind, text } = unmet
   // There is nothing to wait for if the release was stopped or is not meant for this node.
   if (isInstalled && finalConditions.has(id)) return { state: 'running', reason: null }
-  return {
-    state: operatorConditions.has(id) ? 'held' : 'waiting',
-    reason: plainReason(
-      id,
-      text.startsWith(schemaMismatchPrefix) ? text : (publicTexts[id] ?? text)
-    )
-  }
+  const state = operatorConditions.has(id) ? 'held' : 'waiting'
+  // These two quote nothing of the machine, and so may be published.
+  if (kind === 'schema' || kind === 'range') return { state, reason: statusReason(id, text) }
+  return { state, reason: statusReason(id, publicTexts[id] ?? text, { kind }) }
 }

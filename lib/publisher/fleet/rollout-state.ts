@@ -6,11 +6,8 @@ import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
-import {
-  analysisCodes,
-  describeReason,
-  isHostFaultReason
-} from '../../core/records/status-report.ts'
+import { describeReason } from '../../core/records/status-reason.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
 import { undecidedMembers } from './undecided-members.ts'
 import type { NodeList, NodeRow } from './types.ts'
@@ -242,7 +239,7 @@ function isUnable({ state, target, reason }: NodeRow, release: string): boolean 
   if (target !== release) return false
   // A node that the selector excludes has nothing to wait for.
   if (state === 'running') return true
-  if (state === 'failed') return reason !== null && isHostFaultReason(reason)
+  if (state === 'failed') return reason?.kind === 'host-fault'
   return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
 }
 

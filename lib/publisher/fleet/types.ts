@@ -8,6 +8,7 @@ import type { RunningProcesses } from '../../core/records/running-processes.ts'
 import type { NodePace } from '../../core/records/node-pace.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
 import type { ProcessChecks } from '../../core/records/process-checks.ts'
+import type { StatusReason } from '../../core/records/status-reason.ts'
 
 export type Rates = {
   readonly requests: number
@@ -49,12 +50,7 @@ export type NodeRow = {
   readonly departure?: 'stopped' | 'lost'
   /** Time since the node was last heard from. */
   readonly ageMs: number
-  readonly reason: {
-    readonly code: string
-    readonly text: string
-    readonly exitCode: number | null
-    readonly signal: string | null
-  } | null
+  readonly reason: StatusReason | null
   readonly rates: (Comparison & { readonly release: string }) | null
   /** The rollout's phase as this node sees it. */
   readonly rollout: { readonly release: string; readonly phase: string } | null

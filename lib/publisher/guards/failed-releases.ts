@@ -1,6 +1,5 @@
 /** Tells from the nodes' reports which releases have failed, and records them in the home. */
 import { equal, fromText } from '../../core/base/bytes.ts'
-import { excusedText } from '../../core/cutover/guard/wait-text.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
@@ -35,7 +34,7 @@ export function resultOnNodes(
       if (tryingStates.has(state)) return (target ?? release) === name ? 'trying' : null
       if (release !== name) return null
       if (!failingStates.has(state)) return 'works'
-      return mayBeVictim || reason?.text === excusedText ? null : 'failed'
+      return mayBeVictim || reason?.kind === 'excused' ? null : 'failed'
     })
   )
   if (results.has('works')) return 'works'

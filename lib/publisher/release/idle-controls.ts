@@ -1,10 +1,7 @@
 /** Tells when a `widen`, a `resume` or an `abort` would have no effect. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { hostFaultPrefix, type StatusReport } from '../../core/records/status-report.ts'
-import {
-  followerSpreadOf,
-  followerWaitText
-} from '../../core/records/authority/follower-extension.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
 import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { isRetrying } from '../../core/evidence/reports/reporter.ts'
 import { outcomeOf, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
@@ -45,7 +42,7 @@ function lackingNodes(
 /** Whether the node has left the release by its own judgement, and waits before its next attempt. */
 function waitsToRetry({ faults, reason }: StatusReport): boolean {
   if (faults?.regression !== undefined || faults?.unexplained !== undefined) return true
-  return reason?.text.startsWith(hostFaultPrefix) === true
+  return reason?.kind === 'host-fault'
 }
 
 function hasNewerInService(fleet: ControlledFleet, facts: ReleaseFacts): boolean {
@@ -101,7 +98,7 @@ export function whyWidenMovesNothing(
   // Any widen ends the plan's `followerSpread`, and `--all` also the spread by their number.
   const movesFollowers =
     (target === 'all' || followerSpreadOf(facts.rollout.policy) > 0) &&
-    lacking.some(({ reason }) => reason?.text.startsWith(followerWaitText) === true)
+    lacking.some(({ reason }) => reason?.kind === 'follower-turn')
   if (outcome === 'completed' && !isWaiting && !movesFollowers) return 'the rollout has completed'
   if (outcome === 'halted') return `the rollout is halted; to try it again, ${run('resume')}`
   if (facts.paused) return `the rollout is paused; to continue it, ${run('resume')}`

@@ -1,5 +1,5 @@
 /** Finds the nodes that do not serve a release. */
-import { describeReason } from '../../core/records/status-report.ts'
+import { describeReason } from '../../core/records/status-reason.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 export type LackingNode = {

@@ -6,7 +6,7 @@ import { SECOND } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import { unresolvedMs } from '../../core/problems/unresolved-findings.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
-import { isVerifyFinding } from '../../core/rollout/analysis/verification.ts'
+import { isFailedTest } from '../../core/records/status-reason.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../fleet/rollout-observer.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -83,11 +83,11 @@ export function rolloutVerdict(
   const result = rolloutResult(release, status, outcome)
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
-  const isFailedTest = result === 'failed' && status.state === 'completed'
-  const failure = isFailedTest ? 'is installed, but fails verify.run' : 'failed to install'
+  const isInstalled = result === 'failed' && status.state === 'completed'
+  const failure = isInstalled ? 'is installed, but fails verify.run' : 'failed to install'
   const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
   const isShown = equal(status.release.id, release.id)
-  const summary = isShown && result !== 'announced' && !isFailedTest ? status.summary : brief
+  const summary = isShown && result !== 'announced' && !isInstalled ? status.summary : brief
   const isSuccess = result === 'completed' || result === 'announced'
   const lacking = isSuccess ? findLacking(release, status) : []
   if (result !== 'stalled')
@@ -202,7 +202,7 @@ function rolloutResult(
 /** A first release is installed without a rollout, so only the nodes' status shows whether it works. */
 function firstInstallResult({ nodeRows, stateAgeMs }: Status): RolloutResult | null {
   const online = countedNodes(nodeRows).filter(({ state }) => state !== 'offline')
-  if (online.some(({ reason }) => isVerifyFinding(reason?.text ?? ''))) return 'failed'
+  if (online.some(({ reason }) => isFailedTest(reason?.findingKind))) return 'failed'
   const isUnproven = ({ state, faults }: NodeRow): boolean =>
     state === 'trial' &&
     (stateAgeMs < firstInstallProvenMs ||

@@ -4,7 +4,6 @@ import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { markOf } from '../../core/evidence/reports/analysis-mark.ts'
 import { acceptsErrorOutput } from '../../core/records/authority/control.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
-import { isOutputFinding } from '../../core/rollout/analysis/view.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
 interface Fleet {
@@ -24,7 +23,7 @@ export function isStoppedByOutput(
     ({ key, report: { target, rollout, reason, faults } }) =>
       pool.memberOf(key) !== null &&
       [target, rollout?.release].some((id) => id && equal(id, release)) &&
-      [reason?.text, faults?.regression?.finding].some((text) => isOutputFinding(text ?? ''))
+      [reason?.findingKind, faults?.regression?.findingKind].includes('output')
   )
 }
 

@@ -3,8 +3,10 @@
  * advice for signers from what such an operator reads. The servers of a private network belong to its
  * signers, so they keep it.
  */
-import type { Problem, Remedy } from '../../../core/problems/types.ts'
+import { remedy, type Remedy } from '../../../core/problems/remedy.ts'
+import type { Problem } from '../../../core/problems/types.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import { readReleasedRemedy } from '../../../core/records/released-sentences.ts'
 
 const signersCommand = /ota-publish(?: [a-z-]+)+/
 const signersAdvice =
@@ -14,11 +16,9 @@ const adviceAfterColon = /: (?=(?:list|if) [^;]*ota\.json)/
 const appOutput = /^\s*(?:\| |says: |probe: )/
 const referral = "only the network's signers can change that"
 
-const explain: Remedy = { purpose: 'to see the details', command: 'ota-node why' }
-const rollBack: Remedy = {
-  purpose: 'to return this node to the previous version',
-  command: 'ota-node rollback'
-}
+const explain = remedy('to see the details', { kind: 'node-why' })
+const rollBack = remedy('to return this node to the previous version', { kind: 'node-rollback' })
+const withdrawals = new Set<Remedy['kind']>(['abort', 'rollback', 'go-forward'])
 
 /** The status with only such remedies as the node's operator can apply. */
 export function forOperator(status: NodeStatus): NodeStatus {
@@ -30,9 +30,10 @@ export function forOperator(status: NodeStatus): NodeStatus {
 function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeStatus): Problem {
   const canRollBack =
     previous !== null && wayBack !== 'none' && problem.release === running?.release
-  const own = problem.remedies.filter(({ command }) => !signersCommand.test(command))
-  const withdraws = problem.remedies.some(({ command }) => / (?:abort|rollback)\b/.test(command))
-  const isOffered = own.some(({ command }) => command.startsWith(rollBack.command))
+  const all = problem.remedies.map((one) => ({ ...readReleasedRemedy(one.command), ...one }))
+  const own = all.filter(({ audience }) => audience === 'operator')
+  const withdraws = all.some(({ kind }) => withdrawals.has(kind))
+  const isOffered = own.some(({ kind }) => kind === rollBack.kind)
   const mayRollBack = withdraws && !isOffered && canRollBack
   const remedies = [...own, ...(mayRollBack ? [rollBack] : [])]
   return { ...problem, remedies: remedies.length === 0 ? [explain] : remedies }
@@ -48,10 +49,10 @@ export function withoutSignersAdvice(line: string): string {
 }
 
 /** The remedy of a finding of `doctor`, which can consist of nothing but advice for signers. */
-export function remedyForOperator(remedy: string): string {
-  if (!signersAdvice.test(remedy)) return remedy
-  const request = /^(ask [^:]*): ota-publish/.exec(remedy)?.[1]
-  const [first = ''] = remedy.split(/[;:,] /)
+export function remedyForOperator(advice: string): string {
+  if (!signersAdvice.test(advice)) return advice
+  const request = /^(ask [^:]*): ota-publish/.exec(advice)?.[1]
+  const [first = ''] = advice.split(/[;:,] /)
   return (
     request ?? (signersAdvice.test(first) ? referral : `${first}, or ask the network's signers`)
   )

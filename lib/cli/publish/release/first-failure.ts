@@ -18,6 +18,7 @@ import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { openedReaderKey } from '../open-reader.ts'
 import { failureData, failureLines } from '../output/failures.ts'
+import { remedy } from '../../../core/problems/remedy.ts'
 
 /** `fleet` lets a hint name the node. */
 type FailurePrinter = (failed: readonly NodeRow[], fleet?: KnownNodes) => Promise<void>
@@ -74,9 +75,9 @@ export function failurePrinter(
     if (answer?.sealed === null) return null
     if (answer === null || reader === null) {
       if (answer !== null || expectsFailureReports(session)) {
-        const command = `ota-publish why ${key.slice(0, 8)}`
+        const why = remedy(`for the output of ${name}`, { kind: 'why', node: key.slice(0, 8) })
         out.note(
-          `for the output of ${escapeText(name)}, run: ${fleet ? withNodeName(command, fleet) : command}`
+          `${escapeText(why.purpose)}, run: ${fleet ? withNodeName(why, fleet) : why.command}`
         )
       }
       return null

@@ -22,10 +22,6 @@ export function overrideText(command: 'rollback' | 'restart' | 'apply --now'): s
   return `to stop the app anyway, at the risk of an outage, run on this server: ota-node ${command} --force`
 }
 
-/** The reason in the status of a member that is neither stopped nor blamed. */
-export const excusedText =
-  'its probes are failing; it keeps running while its group may be the cause'
-
 /** Whether a node waits for its own hooks. The cause is `long-busy` after `hooks.timeout`. */
 export function isBusy(wait: Pick<Wait, 'cause'> | undefined): boolean {
   return wait?.cause === 'busy' || wait?.cause === 'long-busy'

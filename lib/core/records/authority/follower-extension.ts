@@ -8,9 +8,6 @@ import { policyTags } from './statement-body.ts'
 
 export const followerSpreadSince = '0.31.0'
 
-/** Begins the reason that a follower gives while it waits for its time. */
-export const followerWaitText = 'followers upgrade at different times'
-
 /** The period after completion over which followers upgrade. 0 if the plan sets none. */
 export function followerSpreadOf({ ext }: Pick<Policy, 'ext'>): number {
   const value = readPolicyExtension(ext, policyTags.followerSpread, ms)

@@ -1,4 +1,5 @@
 /** The public result of a node's canary analysis. */
+import type { FindingKind } from '../../records/status-reason.ts'
 
 /**
  * - `measuring`: the new version is being compared with the old one.
@@ -82,6 +83,8 @@ export interface AnalysisView {
   readonly watching?: boolean
   /** The regression and its figure in words, without the name of a route; otherwise null. */
   readonly finding?: string | null
+  /** Absent without a finding. */
+  readonly findingKind?: FindingKind
   /** The new version's result in the release's `verify` command; absent without one. */
   readonly verify?: 'pending' | 'passed' | 'failed'
   /** The same for `verify.peer`. */

@@ -3,6 +3,7 @@ import { MINUTE, SECOND } from '../../base/units.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, Verification } from './analysis.ts'
 import { hasShownWork } from './declared/checks.ts'
+import { sentences } from '../../records/released-sentences.ts'
 
 export const verifySignal = 'verify'
 
@@ -60,17 +61,7 @@ export function verifyIntervalMs({ elapsedMs }: Analysis, { windowMs }: Analysis
   return Math.min(15 * MINUTE, Math.max(Math.min(30 * SECOND, 3 * windowMs), elapsedMs / 10))
 }
 
-export function isVerifyFinding(text: string): boolean {
-  return text.startsWith('verify.run ')
-}
-
-const ambiguity = ': an outage, or a test that the old version cannot pass'
-
-export function isAmbiguousVerifyFinding(text: string): boolean {
-  return isVerifyFinding(text) && text.endsWith(ambiguity)
-}
-
 /** It fits the 96 bytes that a node's status has for a finding. */
 export function describeVerification({ failure, isAmbiguous }: Verification): string {
-  return `verify.run ${failure ?? 'failed'}${isAmbiguous ? ambiguity : ''}`
+  return sentences.failedTest + (failure ?? 'failed') + (isAmbiguous ? sentences.ambiguousTest : '')
 }

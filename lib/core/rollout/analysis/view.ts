@@ -16,6 +16,8 @@ import { emptyRoute, requestsOf, type Sample } from './sample.ts'
 import { minRequests } from '../plan/analysis-settings.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
 import { describeVerification, verifySignal } from './verification.ts'
+import { sentences } from '../../records/released-sentences.ts'
+import type { FindingKind } from '../../records/status-reason.ts'
 
 /** `unmeasured` explains why requests cannot be counted, if that is known. */
 export function analysisView(
@@ -31,7 +33,7 @@ export function analysisView(
   const figures = declared?.finding ? ` (${declared.finding})` : findingOf(analysis)
   const name = describeSignal(signal ?? 'traffic', route, referenceOf(analysis), analysis.canary)
   const regression = (where: string): string =>
-    `regression in ${name}${route === null ? '' : ` on ${where}`}${figures}`
+    `${sentences.regression}${name}${route === null ? '' : ` on ${where}`}${figures}`
   const gaps = signal === null ? declaredGaps(declared).join(', ') : ''
   const cause = state === 'not-measured' ? gaps || (unmeasured ?? lackOfData(analysis)) : null
   const text = [
@@ -47,6 +49,7 @@ export function analysisView(
   const details = {
     route,
     finding,
+    ...(signal !== null && { findingKind: findingKindOf(signal, failed) }),
     hold,
     unmeasured: cause,
     watching: analysis.watchMs > 0,
@@ -61,6 +64,11 @@ export function analysisView(
       analysis.confirmations === 0 && { followsOutage: true as const })
   }
   return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
+}
+
+function findingKindOf(signal: string, failed: Verification | null): FindingKind {
+  if (failed) return failed.isAmbiguous ? 'ambiguous-test' : 'test'
+  return signal === outputSignal || signal === activitySignal ? 'output' : 'measurement'
 }
 
 /** The finding, and what the node does if nobody answers. */
@@ -191,9 +199,4 @@ function percent(share: number | null): number | null {
 function change(values: readonly (number | null)[], unit: string): readonly string[] {
   const known = values.flatMap((value) => (Number.isFinite(value) ? [figure(Number(value))] : []))
   return known.length < values.length ? [] : [`${known.join(' → ')} ${unit}`.trimEnd()]
-}
-
-/** Whether a text contains the finding of a regression in error output or worker activity. */
-export function isOutputFinding(text: string): boolean {
-  return [outputSignal, activitySignal].some((signal) => text.includes(`regression in ${signal}`))
 }

@@ -27,6 +27,7 @@ import type { Run } from '../state/memory.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
 import { type Turn, manualText } from './turn.ts'
+import { sentences } from '../../records/released-sentences.ts'
 
 /**
  * Why a release is to be installed: in its rollout, as a first install, to catch up after its
@@ -61,7 +62,9 @@ export function evaluateConditions(
     group: groupCondition(context)
   }
   // The local analysis can close the gate for this node alone.
-  const block = analysisBlock(context) ?? firstPlaceBlock(context)
+  const gate = analysisBlock(context)
+  if (gate !== null) return { ...results, gate }
+  const block = firstPlaceBlock(context)
   return block === null ? results : { ...results, gate: result(false, block) }
 }
 
@@ -181,8 +184,10 @@ function fleetConditions(
   const { staged, busy, running } = input.node
   const isStaged = [staged, busy, running].some((entry) => entry !== null && equal(entry, facts.id))
   const pending =
-    busy === null ? 'not downloaded yet' : 'the previous upgrade or trial has not ended'
-  const ready = result(isStaged, isStaged ? 'downloaded' : pending)
+    busy === null
+      ? result(false, sentences.download, 'download')
+      : result(false, 'the previous upgrade or trial has not ended')
+  const ready = isStaged ? result(true, 'downloaded') : pending
   if (mode === 'first' || mode === 'restore') {
     const what = mode === 'first' ? 'first install' : 'rollback'
     const outside = result(true, `${what}, outside the plan`)
@@ -223,7 +228,7 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
 
 function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): CheckOutcome {
   if (!isOwnDelayOver(context, run)) return result(false, 'local random delay')
-  return result(turn.awaits !== 'delay' && turn.delay === undefined, turn.delay ?? 'random delay')
+  return turn.delay ?? result(turn.awaits !== 'delay', 'random delay')
 }
 
 function suspensionReasons(context: RolloutContext): readonly string[] {

@@ -10,7 +10,7 @@ import { toHex } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { followerDelayMs } from '../../evidence/draws.ts'
 import { rulesOf } from '../../evidence/modes.ts'
-import { followerSpreadOf, followerWaitText } from '../../records/authority/follower-extension.ts'
+import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
 import { completionDateMs } from '../outcome/completion-date.ts'
 import { isHalted } from '../outcome/outcome.ts'
 import { runsNewerRelease } from '../outcome/release-queue.ts'
@@ -27,6 +27,8 @@ import { evaluateConditions } from './conditions.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { DecisionState } from './release-action.ts'
 import { evaluateTurn } from './turn.ts'
+import { sentences } from '../../records/released-sentences.ts'
+import { result } from '../state/check-outcome.ts'
 
 /** The conditions that hold back all followers alike, and so release them at the same moment. */
 const sharedConditions: readonly ConditionId[] = [
@@ -180,7 +182,8 @@ function asking(place: Place): Place {
 }
 
 function waiting(place: Place, detail: string): Place {
-  return { ...place, awaits: place.awaits ?? 'delay', delay: `${followerWaitText}; ${detail}` }
+  const delay = result(false, `${sentences.followerTurn}; ${detail}`, 'follower-turn')
+  return { ...place, awaits: place.awaits ?? 'delay', delay }
 }
 
 /** A fixed time, since a countdown would make every follower send its status each minute. */

@@ -8,7 +8,7 @@ import type { RolloutContext } from '../progress/context.ts'
 import type { ConditionResults } from '../state/decision.ts'
 import { matchesSelector, unmetRequirement } from './operator-conditions.ts'
 import { selectArtifact } from './select-artifact.ts'
-import { canMigrateSchema, checkUpgradePath, schemaMismatchPrefix } from './upgrade-path.ts'
+import { canMigrateSchema, checkUpgradePath } from './upgrade-path.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
 /** Whether the release is meant for this node and can run on it. */
@@ -37,7 +37,8 @@ export function eligibilityConditions(context: RolloutContext): ConditionResults
     ),
     requirements: result(
       isNewEnough && supportsProtocol && unfit === null,
-      unfit ?? requiredText(policy, supportsProtocol)
+      unfit ?? requiredText(policy, supportsProtocol),
+      canMigrateSchema(facts.known.body, input.node.schema) ? undefined : 'schema'
     ),
     ...checkUpgradePath(
       { trustState: input.trustState, running: input.node.running, channel },
@@ -56,7 +57,7 @@ function schemaMismatch({ input, facts }: RolloutContext): string | null {
   if (!canMigrateSchema(body, schema)) {
     const { schemas } = body.policy.targeting.requires
     const accepted = new Set([...schemas, ...(own === null ? [] : [own.schema])])
-    return `${schemaMismatchPrefix} ${[...accepted].join(' or ')}, this node has ${schema}`
+    return `requires state schema ${[...accepted].join(' or ')}, this node has ${schema}`
   }
   if (convertedBy === undefined || compareToInstalled(convertedBy.body, body) <= 0) return null
   return preventsReturn(dataFormatOf(convertedBy.body), own)

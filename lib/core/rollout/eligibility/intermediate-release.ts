@@ -94,16 +94,16 @@ export function withMissingStep(
   const { requirements, barrier } = results
   const { schema = null } = input.node
   const { body } = facts.known
-  if (schema !== null && requirements?.ok === false && !canMigrateSchema(body, schema)) {
+  if (schema !== null && requirements?.kind === 'schema') {
     const step =
       schema > (dataFormatOf(body)?.schema ?? Infinity)
         ? 'its data cannot be converted back'
         : describeStep(input, facts, `converts schema ${schema}`)
-    return { ...results, requirements: { ok: false, text: `${requirements.text}: ${step}` } }
+    return { ...results, requirements: { ...requirements, text: `${requirements.text}: ${step}` } }
   }
-  if (barrier?.ok !== false || !barrier.text.includes('`from`')) return results
+  if (barrier?.kind !== 'range') return results
   const step = describeStep(input, facts, 'leads into that range')
-  return { ...results, barrier: { ok: false, text: `${barrier.text}: ${step}` } }
+  return { ...results, barrier: { ...barrier, text: `${barrier.text}: ${step}` } }
 }
 
 function describeStep(input: DecideInput, target: ReleaseFacts, purpose: string): string {

@@ -8,11 +8,8 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import type { CheckOutcome } from '../state/check-outcome.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { counterpartIn } from './version-step.ts'
-
-/** Begins the text of a requirement that quotes nothing of the machine, and so may be published. */
-export const schemaMismatchPrefix = 'requires state schema'
 
 export interface UpgradeOrigin {
   readonly trustState: TrustState
@@ -79,7 +76,7 @@ export function checkUpgradePath(
         ? 'no barrier'
         : 'the running release is outside the allowed `from` range'
   return {
-    barrier: { ok: missed === null && isAllowed, text },
+    barrier: result(missed === null && isAllowed, text, missed === null ? 'range' : undefined),
     'dead-end': {
       ok: deadEnd === undefined,
       text:

@@ -6,6 +6,8 @@ import type { AnalysisState } from '../analysis/types.ts'
 import { includesId } from '../state/input.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { rulesOf } from '../../evidence/modes.ts'
+import { sentences } from '../../records/released-sentences.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
 /** What a node that runs the release may report about it. */
 export function analysisOutcome(
@@ -45,22 +47,23 @@ export function hasResourceHold(context: RolloutContext): boolean {
 }
 
 /** Why the analysis, or a test of the old version, keeps this node from upgrading, or null. */
-export function analysisBlock(context: RolloutContext): string | null {
+export function analysisBlock(context: RolloutContext): CheckOutcome | null {
   const { input, facts } = context
   const { running, hasBaseline } = input.node
   if (running === null || equal(running, facts.id)) return null
   const { unexplained } = input.node
   if (unexplained?.isTestingOldVersion === true && equal(unexplained.release, facts.id))
-    return 'it failed here; the old version is being observed, to rule out an outage'
+    return result(false, 'it failed here; the old version is being observed, to rule out an outage')
   const state = ownState(context)
   if (state === 'regressed' || state === 'verifying' || state === 'outage') {
-    return 'rolled back after a regression: it is retried when the old version has recovered'
+    const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`
+    return result(false, text, 'rolled-back')
   }
   if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
   const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
   const isForced = includesId(facts.id, input.self.appliedNow)
   if (isCompleted || isForced) return null
-  return 'the plan requires measurements, and the running version has too few'
+  return result(false, 'the plan requires measurements, and the running version has too few')
 }
 
 /**

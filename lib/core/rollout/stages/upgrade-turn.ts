@@ -33,6 +33,7 @@ import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
 import { populationOf } from '../../evidence/stage-plan.ts'
 import { mayHaveMembers } from '../progress/may-have-members.ts'
+import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
 /** Where the node stands in the plan's order. */
 export interface Place {
@@ -41,7 +42,7 @@ export interface Place {
   /** The explanation for `why`. Lazy, because it is rarely read. */
   readonly text: () => string
   /** The reason for a delay beyond the normal jitter, if any. */
-  readonly delay?: string
+  readonly delay?: CheckOutcome
 }
 
 export function placeInPlan(context: RolloutContext, run: Run, position: RolloutPosition): Place {
@@ -78,7 +79,7 @@ function intermittentTurn(context: RolloutContext, run: Run, position: RolloutPo
   if (!isAdmitted) return { awaits: 'place', text }
   return isConfirmed
     ? { awaits: null, text }
-    : { awaits: 'delay', text, delay: 'confirming its place with peers' }
+    : { awaits: 'delay', text, delay: result(false, 'confirming its place with peers') }
 }
 
 function smallTurn(context: RolloutContext, run: Run): Place {
@@ -201,7 +202,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const isDelayOver = !hasJitter || context.wakeup.reached(turnMs(context, run.stage, openedMs))
   const awaits = awaitedInStage(context, run, position, isDelayOver)
   const delay = waits && !isDelayOver ? describeQuietPeriod(context, run) : null
-  return delay === null ? { awaits, text } : { awaits, text, delay }
+  return delay === null ? { awaits, text } : { awaits, text, delay: result(false, delay) }
 }
 
 /** The turn of a broken node whose `early` stage has opened. */

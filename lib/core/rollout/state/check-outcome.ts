@@ -1,14 +1,21 @@
 import type { Code } from '../../base/error-codes.ts'
 
+/**
+ * Why a check has failed, where its id leaves that open. Three kinds are those of a node's reason.
+ * `schema`: the release does not accept the node's data. `range`: the plan's `from` excludes the node.
+ */
+export type CheckKind = 'download' | 'follower-turn' | 'rolled-back' | 'schema' | 'range'
+
 /** The result of one check. A failed check carries an error code. */
 export interface CheckOutcome {
   readonly ok: boolean
+  readonly kind?: CheckKind
   readonly text: string
   readonly have?: number
   readonly need?: number
   readonly code?: Code
 }
 
-export function result(ok: boolean, text: string): CheckOutcome {
-  return { ok, text }
+export function result(ok: boolean, text: string, kind?: CheckKind): CheckOutcome {
+  return ok || kind === undefined ? { ok, text } : { ok, text, kind }
 }

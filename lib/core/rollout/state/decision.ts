@@ -5,6 +5,7 @@ import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'
 import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
+import type { CheckKind } from './check-outcome.ts'
 
 /** The node's next action. */
 export type RolloutAction =
@@ -77,6 +78,7 @@ export type ConditionId = (typeof conditionOrder)[number]
 export interface Condition {
   readonly id: ConditionId
   readonly ok: boolean | null
+  readonly kind?: CheckKind
   readonly text: string
   readonly have?: number
   readonly need?: number

@@ -128,13 +128,20 @@ export function regressionFault(
   target: string | null
 ): Pick<NodeFaults, 'regression'> {
   if (analysis?.release !== (rollout?.release ?? target)) return {}
-  const { state, attempt, finding } = analysis
+  const { state, attempt, finding, findingKind } = analysis
   // While the versions take turns in an outage, each switch would otherwise be a new problem.
   const isSwitching =
     analysis.followsOutage === true && (state === 'regressed' || state === 'verifying')
   const shown = isSwitching || analysis.decidedBy === alternatingRow ? 'outage' : state
   return isRegressionOpen(analysis)
-    ? { regression: { state: shown, attempt, finding: finding ?? '' } }
+    ? {
+        regression: {
+          state: shown,
+          attempt,
+          finding: finding ?? '',
+          ...(findingKind && { findingKind })
+        }
+      }
     : {}
 }
 

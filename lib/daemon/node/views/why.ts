@@ -138,7 +138,9 @@ function withEarlierFailure(
   const hasFailed = quarantine.some((entry) => entry.release === release && entry.why !== 'fleet')
   if (op !== null || !hasFailed) return conditions
   const text = 'not prepared again since its last attempt here'
-  return conditions.map((one) => (one.id === 'ready' && one.ok === false ? { ...one, text } : one))
+  return conditions.map((one) =>
+    one.id === 'ready' && one.ok === false ? { id: one.id, ok: false, text } : one
+  )
 }
 
 /** Adds an unmet `ready` condition while the release is being downloaded. */

@@ -48,8 +48,8 @@ function item(problem: Problem, fleet: FleetSnapshot): ComponentChild {
     el(
       'p',
       'muted',
-      remedies.map(({ purpose, command }) =>
-        el('span', 'remedy', `${purpose}: `, el('code', '', withNodeName(command, fleet)))
+      remedies.map((remedy) =>
+        el('span', 'remedy', `${remedy.purpose}: `, el('code', '', withNodeName(remedy, fleet)))
       )
     )
   )

@@ -1,5 +1,6 @@
 /** Rewords the fleet's data for people, on the page and in a terminal. The JSON stays as it is. */
 import type { ProcessChecks } from '../../../core/records/process-checks.ts'
+import type { Remedy } from '../../../core/problems/remedy.ts'
 import type { Problem } from '../../../core/problems/types.ts'
 import type { NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
 
@@ -9,19 +10,18 @@ const inviteDetail = 'still has its invite file'
 
 /** Nodes choose their names, so only a plain word may become part of a command. */
 const plainName = /^[a-z\d][\w.-]{0,39}$/i
-/** `revoke` cannot be undone, so it keeps the key. */
-const keyArgument = /(?<=ota-publish (?:why|logs|stop-run \S+) )[a-z\d]{8}(?= |$)/
 
-/** Replaces the key in a command with the node's name, if that can mean no other node. */
-export function withNodeName(command: string, { nodes, sample }: KnownNodes): string {
-  return command.replace(keyArgument, (prefix) => {
-    const node = nodes.find(({ key }) => key.startsWith(prefix))
-    if (sample || node === undefined || !plainName.test(node.name)) return prefix
-    const word = node.name.toLowerCase()
-    const isRival = ({ key, name }: NodeRow): boolean =>
-      !plainName.test(name) || name.toLowerCase() === word || key.startsWith(word.padEnd(6))
-    return nodes.some((other) => other !== node && isRival(other)) ? prefix : node.name
-  })
+/** The command with the node's name in place of its key, if that can mean no other node. */
+export function withNodeName(remedy: Remedy, { nodes, sample }: KnownNodes): string {
+  // `revoke` cannot be undone, so it keeps the key.
+  if (sample || !('node' in remedy) || remedy.kind === 'revoke') return remedy.command
+  const node = nodes.find(({ key }) => key.startsWith(remedy.node))
+  if (node === undefined || !plainName.test(node.name)) return remedy.command
+  const word = node.name.toLowerCase()
+  const isRival = ({ key, name }: NodeRow): boolean =>
+    !plainName.test(name) || name.toLowerCase() === word || key.startsWith(word.padEnd(6))
+  if (nodes.some((other) => other !== node && isRival(other))) return remedy.command
+  return remedy.argv.with(remedy.argv.indexOf(remedy.node), node.name).join(' ')
 }
 
 /** One cause is shown as one problem, without its symptoms on each node. */

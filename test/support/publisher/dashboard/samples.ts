@@ -12,6 +12,7 @@ import {
 } from '../../../../lib/core/records/status-report.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed, sign } from '../../../../lib/core/trust/keys.ts'
+import { remedy } from '../../../../lib/core/problems/remedy.ts'
 
 const atMs = 1_760_000_000_000
 
@@ -65,7 +66,7 @@ export function makeProblem(name: string): Problem {
     release: 'two',
     text: '25.0 % of requests fail on 2.0.0',
     figure: { value: 0.25, unit: 'ratio' },
-    remedies: [{ purpose: 'to stop 2.0.0', command: 'ota-publish abort two' }]
+    remedies: [remedy('to stop 2.0.0', { kind: 'abort', release: 'two' })]
   }
 }
 

@@ -3,7 +3,7 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
 import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
 import { nameNodes } from '../../../../lib/core/problems/name-nodes.ts'
-import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 type Outcome = NonNullable<ChannelFacts['rollout']>['outcome']
@@ -92,7 +92,7 @@ test('a canary is listed from its regression until the release is aborted', (t) 
   const again = makeRow('a', { ...upgraded, state: 'trial', faults: regression('measuring', 2) })
   t.ok(list(null, again)[0]?.startsWith('a: is trying 2.0.0 again after a rollback'))
   t.ok(list(null, makeRow('retrying'))[0]?.includes('rolled back from 2.0.0'), 'after a crash')
-  const failed = makeRow('a', { state: 'failed', reason: plainReason('CRASH_LOOP', 'it exited') })
+  const failed = makeRow('a', { state: 'failed', reason: statusReason('CRASH_LOOP', 'it exited') })
   t.alike(list('halted', failed), ['a: 2.0.0 failed: it exited (CRASH_LOOP) | ota-publish why a'])
   t.alike(list('aborted', back, failed), [])
   const open = channelOf(null, [failed])
@@ -114,7 +114,7 @@ test('a canary is listed from its regression until the release is aborted', (t) 
 
 test('a rollback from an earlier release is not blamed on the one that is rolling out', (t) => {
   const waiting = {
-    reason: plainReason('gate', 'rolled back after a regression'),
+    reason: statusReason('gate', 'rolled back after a regression', { kind: 'rolled-back' }),
     rollout: { release: 'two', phase: 'filling' }
   }
   const [own] = list(null, makeRow('a', { ...waiting, target: 'two' }))
@@ -130,7 +130,7 @@ test('a node that stays behind is listed with its reason', (t) => {
   t.alike(
     list(
       'completed',
-      makeRow('held', { state: 'held', reason: plainReason('hold', 'held by its operator') }),
+      makeRow('held', { state: 'held', reason: statusReason('hold', 'held by its operator') }),
       makeRow('slow', { state: 'downloading', faults: { behind: { forMs: 5 * MINUTE } } }),
       makeRow('deaf', unaware),
       makeRow('full', { ...unaware, faults: disk })
@@ -195,7 +195,7 @@ test('a finding stays listed while its version serves, also after a fix is publi
       t.alike(linesOf(withFix({ state, faults })), line, `${kind} while ${state}`)
     }
   }
-  const held = withFix({ reason: plainReason('resources', 'memory rose') })
+  const held = withFix({ reason: statusReason('resources', 'memory rose') })
   t.alike(linesOf(held), line, 'on a node that has not heard of the fix')
   const releases = held.releases.map((one) => ({ ...one, isWidened: one.release === 'two' }))
   t.alike(linesOf({ ...held, releases }), [], 'unless the signers have accepted it')
@@ -229,7 +229,7 @@ test('a release command that waits for an outage to end is listed at once', (t) 
 })
 
 test('when both versions fail, the problem names the new release first', (t) => {
-  const reason = plainReason('TAKE_BACK_FAILED', 'the rollback failed')
+  const reason = statusReason('TAKE_BACK_FAILED', 'the rollback failed')
   const stuck = { state: 'failed', reason, faults: { unexplained: { release: 'two' } } }
   const textOn = (release: string) =>
     list(null, makeRow('a', { ...stuck, release }))[0]?.split(': ')[1]
@@ -250,7 +250,8 @@ test("a standstill and a follower's reading are listed after the rollout has com
 test('no hint accepts error output if more requests fail too', (t) => {
   const text = 'regression in error output (from 0 to 30 exceptions a minute)'
   const asking = { ...upgraded, faults: { finding: { state: 'question', text } } }
-  const failed = { state: 'failed', target: 'two', reason: plainReason('HEALTH_FAILED', text) }
+  const reason = statusReason('HEALTH_FAILED', text, { findingKind: 'output' })
+  const failed = { state: 'failed', target: 'two', reason }
   for (const node of [asking, failed]) {
     const suggestsWiden = (more: object): boolean =>
       listProblems({ channels: [channelOf(null, [makeRow('a', { ...node, ...more })])] })

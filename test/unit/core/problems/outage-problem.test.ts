@@ -4,7 +4,7 @@ import { problemLines } from '../../../../lib/cli/shared/problem-rows.ts'
 import type { ChannelFacts, NodeFacts } from '../../../../lib/core/problems/facts.ts'
 import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
 import { findServiceError } from '../../../../lib/daemon/status/service-error.ts'
-import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 type Outcome = NonNullable<ChannelFacts['rollout']>['outcome']
@@ -35,7 +35,7 @@ const failing = (name: string, release = 'one', outage = refused) =>
 test('an outage during a rollout is one problem, with the error and what follows', (t) => {
   const stuck = makeRow('a', {
     state: 'failed',
-    reason: plainReason('TAKE_BACK_FAILED', 'the rollback failed'),
+    reason: statusReason('TAKE_BACK_FAILED', 'the rollback failed'),
     faults: { unexplained: { release: 'two' }, outage: { ...refused, release: 'two' } }
   })
   for (const canary of [stuck, failing('a', 'two')]) {

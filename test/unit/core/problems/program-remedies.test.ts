@@ -1,10 +1,10 @@
 import test from 'brittle'
 import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 function commandsFor(more: object): readonly string[] {
-  const reason = plainReason('QUARANTINED', 'the program reported a failure: crash')
+  const reason = statusReason('QUARANTINED', 'the program reported a failure: crash')
   const node = makeRow('app', { kind: 'library', state: 'failed', target: 'two', reason, ...more })
   const channel = {
     channel: 'stable',

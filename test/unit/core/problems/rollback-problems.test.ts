@@ -2,8 +2,7 @@ import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import type { NodeFacts } from '../../../../lib/core/problems/facts.ts'
 import { listProblems } from '../../../../lib/core/problems/list-problems.ts'
-import { operatorRollbackText } from '../../../../lib/core/problems/rollback-problems.ts'
-import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 const releases = [
@@ -35,7 +34,7 @@ test("an operator's rollback that leaves no app blames no release, and names app
   const node = makeRow('a', {
     release: 'one',
     state: 'failed',
-    reason: plainReason('TAKE_BACK_FAILED', operatorRollbackText),
+    reason: statusReason('TAKE_BACK_FAILED', 'any words', { kind: 'operator-rollback' }),
     faults: { unexplained: { release: 'two' } }
   })
   t.alike(firstProblem('two', 'completed', node), {

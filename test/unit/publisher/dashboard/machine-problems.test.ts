@@ -24,6 +24,8 @@ import {
   makeReport,
   makeRow
 } from '../../../support/publisher/dashboard/samples.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { remedy } from '../../../../lib/core/problems/remedy.ts'
 
 const nowMs = 1_760_000_000_000
 const key = new Uint8Array(32)
@@ -166,7 +168,7 @@ test('optional parts are one problem, and never make a status too long', (t) => 
       channel: long,
       hasStopped: true,
       rollout: { release: key, phase: long },
-      reason: { code: long, text: long, exitCode: 1, signal: long },
+      reason: statusReason(long, long, { exitCode: 1, signal: long }),
       variables: { state: long, changes: Array.from({ length: 8 }, () => new Uint8Array(8)) },
       faults: {
         regression: { state: long, attempt: 1, finding: long },
@@ -179,7 +181,9 @@ test('optional parts are one problem, and never make a status too long', (t) => 
 
 test('a command in a chat message can be copied, while a name mentions nobody', (t) => {
   const command = "systemctl restart 'ota-node@*'"
-  const problems = [{ ...makeProblem('@here'), remedies: [{ purpose: 'to apply', command }] }]
+  const problems = [
+    { ...makeProblem('@here'), remedies: [remedy('to apply', { kind: 'restart-service' })] }
+  ]
   const event = { id: '', event: 'problems', atMs: 0, network: '', text: 'shop', problems }
   const { text } = JSON.parse(webhookBody('slack', event)) as { text: string }
   t.ok(text.endsWith(command) && text.includes('@\u200bhere'), text)

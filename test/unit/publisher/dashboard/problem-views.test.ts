@@ -14,7 +14,7 @@ import {
 } from '../../../../lib/core/records/status-report.ts'
 import { emptyView } from '../../../../lib/core/rollout/decide/rollout-view.ts'
 import { toShortZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { plainReason } from '../../../../lib/net/replica/wait-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.ts'
 import { ProblemEvents } from '../../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
@@ -116,7 +116,7 @@ test('progress names a few awaited nodes, and a log does not repeat it when they
 
 test('a row shows faults, names other nodes, and tells a revoked node from a stranger', (t) => {
   const keys = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
-  const reason = plainReason('place', `waiting for ${toShortZ32(keys[1]!)} to report`)
+  const reason = statusReason('place', `waiting for ${toShortZ32(keys[1]!)} to report`)
   const reports = [
     makeReport({ name: 'a', reason, faults: { disk: { code: 'NO_SPACE', freeBytes: 0 } } }),
     makeReport({ name: 'b' }),
@@ -158,7 +158,7 @@ test('the longest report with every fault fits, and a damaged fault is skipped',
       version: '10.10.10',
       hasInvite: true,
       sharesFailures: true,
-      reason: { code: long, text: long, exitCode: 1, signal: long },
+      reason: statusReason(long, long, { exitCode: 1, signal: long }),
       rollout: { release: id, phase: long },
       rates: { release: id, old: counts, new: counts }
     })

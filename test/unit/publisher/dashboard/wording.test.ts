@@ -7,6 +7,7 @@ import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { shownProcessName, withNodeName } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { planValues } from '../../../../lib/publisher/drafts/read-plan.ts'
 import { makeFleet, makeProblem, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { remedy } from '../../../../lib/core/problems/remedy.ts'
 
 const fleetOf = (...names: readonly string[]) =>
   makeFleet(
@@ -23,17 +24,19 @@ function openOutput(json = false): { out: Output; lines: string[] } {
 
 function failure(node: number, severity: Problem['severity']): Problem {
   const problem = makeProblem(`web-${node}`)
-  const why = { purpose: 'to see it', command: `ota-publish why ${String(node).repeat(8)}` }
+  const why = remedy('to see it', { kind: 'why', node: String(node).repeat(8) })
   const text = '2.0.0 failed: it exited (QUARANTINED, exit status 3)'
   return { ...problem, kind: 'failed', severity, text, remedies: [why, ...problem.remedies] }
 }
 
 test('a hint names the node only if the name is plain and unique', (t) => {
-  const why = 'ota-publish why 11111111'
+  const why = remedy('to see it', { kind: 'why', node: '11111111' })
   t.is(withNodeName(why, fleetOf('web-1', 'web-2')), 'ota-publish why web-1')
   for (const names of [['web', 'Web'], ['a; reboot'], ['--all'], ['222222', 'b'], ['web', 'wеb']])
-    t.is(withNodeName(why, fleetOf(...names)), why, names.join())
-  t.is(withNodeName(why, { ...fleetOf('web-1'), sample: true }), why)
+    t.is(withNodeName(why, fleetOf(...names)), why.command, names.join())
+  t.is(withNodeName(why, { ...fleetOf('web-1'), sample: true }), why.command)
+  const revoke = remedy('to remove it', { kind: 'revoke', node: '11111111' })
+  t.is(withNodeName(revoke, fleetOf('web-1')), 'ota-publish revoke 11111111')
 })
 
 test('one failure on two nodes takes four lines, and JSON still has every change', (t) => {

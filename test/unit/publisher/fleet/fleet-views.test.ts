@@ -18,6 +18,7 @@ import { emptyView } from '../../../../lib/core/rollout/decide/rollout-view.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 
 useFastKeyDerivation()
 
@@ -62,7 +63,7 @@ test('the result says if no peer has tested the release', (t) => {
 })
 
 test('a first install that fails its trial on every node has failed', (t) => {
-  const reason = { code: 'TAKE_BACK_FAILED', text: 'no probe', exitCode: null, signal: null }
+  const reason = statusReason('TAKE_BACK_FAILED', 'no probe')
   const stuck = makeRow('a', { release: 'two', state: 'failed', reason })
   t.is(first(stuck), 'v2 failed on a: no probe (TAKE_BACK_FAILED).')
   t.ok(first(stuck, makeRow('b', { release: 'two', state: 'running' })).includes('is complete'))
@@ -110,12 +111,14 @@ test('the verdict gives the cause of a halt or a stall', (t) => {
   t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
 })
 
-const reason = (code: string, text: string) => ({ code, text, exitCode: null, signal: null })
 const isStalled = (fields: Partial<ObservedRollout>) => describe(fields).includes('has stalled')
 
 test('a rollout has stalled if the nodes that it needs cannot run the release', (t) => {
-  const faulty = makeRow('a', { state: 'failed', reason: reason('QUARANTINED', 'host fault: x') })
-  const old = makeRow('b', { state: 'waiting', reason: reason('requirements', 'too old') })
+  const faulty = makeRow('a', {
+    state: 'failed',
+    reason: statusReason('QUARANTINED', 'host fault: x', { kind: 'host-fault' })
+  })
+  const old = makeRow('b', { state: 'waiting', reason: statusReason('requirements', 'too old') })
   const done = makeRow('c', { release: 'two', state: 'running' })
   const staged = { ...emptyView, phase: 'shadow' } as const
   t.ok(isStalled({ nodes: [faulty, old], view: staged }))
@@ -125,14 +128,17 @@ test('a rollout has stalled if the nodes that it needs cannot run the release', 
   t.absent(isStalled({ nodes: [old, done], canaries }), 'except those that withdrew')
   t.absent(isStalled({ nodes: [old, done], view: staged }))
   t.absent(isStalled({ nodes: [faulty, makeRow('d', { state: 'downloading' })] }))
-  t.absent(isStalled({ nodes: [{ ...faulty, reason: reason('CRASH_LOOP', 'x') }] }), 'it retries')
+  t.absent(
+    isStalled({ nodes: [{ ...faulty, reason: statusReason('CRASH_LOOP', 'x') }] }),
+    'it retries'
+  )
   const repaired = makeRow('d', { state: 'trial', rollout: { release: 'two', phase: 'filling' } })
   t.absent(isStalled({ nodes: [faulty, repaired], view: { ...emptyView, phase: 'stalled' } }))
 })
 
 test('a rollout that is failing or blocked is not said to be rolling out', (t) => {
-  const crashed = makeRow('a', { state: 'failed', reason: reason('CRASH_LOOP', 'it exited') })
-  const held = makeRow('b', { state: 'held', reason: reason('hold', 'held by its operator') })
+  const crashed = makeRow('a', { state: 'failed', reason: statusReason('CRASH_LOOP', 'it exited') })
+  const held = makeRow('b', { state: 'held', reason: statusReason('hold', 'held by its operator') })
   const done = makeRow('c', { release: 'two', state: 'running' })
   const view = { ...emptyView, phase: 'filling', small: true } as const
   t.ok(describe({ nodes: [crashed, makeRow('d')] }).startsWith('v2 is failing'))
@@ -219,7 +225,7 @@ test('rows show reasons, rates, silent nodes and nodes without status', (t) => {
     name: 'a\u202e',
     state: 'failed',
     labels: [{ name: 'tier', value: 'leaf' }],
-    reason: { code: 'CRASH_LOOP', text: 'it exited', exitCode: 3, signal: null },
+    reason: statusReason('CRASH_LOOP', 'it exited', { exitCode: 3 }),
     rates: { release: id(9), old, new: { ...old, errors: 25 } }
   })
   const census = { running: '', about: '', heldBack: false, eraBits: 0, signedMs: 0 }

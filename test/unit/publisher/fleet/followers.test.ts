@@ -10,6 +10,7 @@ import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 import { sampleScale } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import type { NodeList, NodeRow } from '../../../../lib/publisher/fleet/types.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 
 function followers(count: number, fields: Partial<NodeRow> = {}): readonly NodeRow[] {
   return Array.from({ length: count }, (_, i) =>
@@ -27,7 +28,7 @@ function statusOf(others: readonly NodeRow[], list: Partial<NodeList> = {}): str
 }
 
 test('status counts followers by version, and gives their failures as one hint', (t) => {
-  const reason = { code: 'CRASH_LOOP', text: 'it exited\u001B[2J', exitCode: null, signal: null }
+  const reason = statusReason('CRASH_LOOP', 'it exited\u001B[2J')
   const text = statusOf([
     ...followers(500, { version: '2.0.0' }),
     ...followers(300, { state: 'failed', target: 'two', reason }),

@@ -14,6 +14,7 @@ import {
 import { findServices } from '../../../../lib/publisher/members/find-services.ts'
 import { LogMerger } from '../../../../lib/publisher/remote/log-merger.ts'
 import { makeFleet, makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 
 const row = (name: string, channel: string, more: object = {}) => ({
   ...makeRow(name),
@@ -95,7 +96,7 @@ test('a status with the most processes and faults fits, and is read back', (t) =
     dueMs: minute * MINUTE,
     exit: 'e'.repeat(99)
   }
-  const reason = { code: 'c'.repeat(32), text: 't'.repeat(200), exitCode: 1, signal: null }
+  const reason = statusReason('c'.repeat(32), 't'.repeat(200), { exitCode: 1 })
   const faults = { processes: Array.from({ length: 16 }, () => fault) }
   const bytes = encodeStatusReport({
     ...makeReport(),

@@ -14,6 +14,7 @@ import { UnresolvedFindings } from '../../../../lib/core/problems/unresolved-fin
 import type { NodeFaults } from '../../../../lib/core/records/node-faults.ts'
 import { makeRow } from '../../../support/publisher/dashboard/samples.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 
 type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
 
@@ -44,14 +45,17 @@ test('a stall is returned with its reason once it has lasted', (t) => {
   t.ok(message.startsWith('it cannot run on ') && !message.includes('\u001B'), message)
 })
 
-const codeWith = (code: string, text: string) => {
-  const nodeRows = [makeRow('a', { reason: { code, text, exitCode: null, signal: null } })]
+const codeWith = (...reason: Parameters<typeof statusReason>) => {
+  const nodeRows = [makeRow('a', { reason: statusReason(...reason) })]
   return verdict({ state: 'completed', releases: [release], nodeRows })?.code
 }
 
 test('a first release waits for its verify command, and fails with it', (t) => {
   t.is(codeWith('verify', 'running verify.run'), undefined)
-  t.is(codeWith('HEALTH_FAILED', 'verify.run exited with code 1'), 'HEALTH_FAILED')
+  t.is(
+    codeWith('HEALTH_FAILED', 'verify.run exited with code 1', { findingKind: 'test' }),
+    'HEALTH_FAILED'
+  )
   t.is(codeWith('not-measured', 'not measured: too little traffic'), null)
 })
 
@@ -109,7 +113,7 @@ test('a notify-only release succeeds once a node knows of it', (t) => {
 
 test('a completed rollout names every node that does not serve the release', (t) => {
   const on = ({ id }: typeof release) => ({ release: toZ32(id), state: 'running' })
-  const reason = { code: 'START_FAILED', text: 'it exited', exitCode: 1, signal: null }
+  const reason = statusReason('START_FAILED', 'it exited', { exitCode: 1 })
   const nodeRows = [
     makeRow('guest', { ...on(older), member: false }),
     makeRow('served', on(release)),
@@ -160,7 +164,12 @@ test('a failure that may be an outage ends the wait after ten minutes', (t) => {
     replacesTraffic: true,
     waitMs: 0
   })
-  const regression = { state: 'outage', attempt: 1, finding }
+  const regression = {
+    state: 'outage',
+    attempt: 1,
+    finding,
+    findingKind: 'ambiguous-test'
+  } as const
   for (const faults of [{ unexplained: { release: toZ32(release.id) } }, { regression }]) {
     t.is(codesAfter(lasting(2, faults)), '- -')
     t.is(codesAfter(lasting(10, faults)), '- STALLED')
@@ -169,7 +178,10 @@ test('a failure that may be an outage ends the wait after ten minutes', (t) => {
     t.is(codesAfter(lasting(30, faults), 10), '- -', 'the other canaries go on')
   }
   t.is(codesAfter(lasting(30, { unexplained: { release: toZ32(older.id) } })), '- -')
-  t.is(codesAfter(lasting(30, { regression: { ...regression, finding: 'errors' } })), '- -')
+  t.is(
+    codesAfter(lasting(30, { regression: { ...regression, findingKind: 'measurement' } })),
+    '- -'
+  )
 })
 
 test('a question that ends by itself fails only a wait whose time has run out', (t) => {
@@ -185,7 +197,7 @@ test('a release whose channel has lost all releases is not called replaced', (t)
 const id = toZ32(release.id)
 const about = { target: id, rollout: { release: id, phase: 'completed' } }
 const regression = (state: string, attempt = 1) => ({ regression: { state, attempt, finding: '' } })
-const reasonOf = (code: string) => ({ code, text: '', exitCode: null, signal: null })
+const reasonOf = (code: string) => statusReason(code, '')
 const suspects = { unexplained: { release: id } }
 const completedWith = (row: Parameters<typeof makeRow>[1]): Status => ({
   ...stalled,

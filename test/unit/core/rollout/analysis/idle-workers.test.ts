@@ -1,6 +1,5 @@
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { isOutputFinding } from '../../../../../lib/core/rollout/analysis/view.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 import { activityAt, queues, type QueueProfile } from '../../../../support/core/queues.ts'
 
@@ -28,9 +27,13 @@ test('an idle worker blocks the rollout, and fails the release if nobody answers
   t.alike([node.view.state, node.view.hold, node.nowMs], ['passed', question, 2 * MINUTE])
   t.alike([node.serve(jobs(0)).view.state, node.nowMs], ['regressed', 17 * MINUTE])
   t.is(node.rollBack().serve(jobs(2)).view.state, 'retrying')
-  const { state, finding } = node.upgrade().serve(jobs(0)).rollBack().serve(jobs(2)).view
+  const { state, finding, findingKind } = node
+    .upgrade()
+    .serve(jobs(0))
+    .rollBack()
+    .serve(jobs(2)).view
   t.alike([state, finding], ['failed', `regression in worker activity (${question})`])
-  t.ok(isOutputFinding(finding!), 'widen accepts it')
+  t.is(findingKind, 'output', 'widen accepts it')
 })
 
 test('polls, heartbeats, a slow start and a busy neighbour do not hide an idle worker', (t) => {
