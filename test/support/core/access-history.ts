@@ -86,6 +86,8 @@ export class AccessHistory {
   /** One of each version, which follows the whole history. */
   readonly #nodes: readonly AccessNode[]
   readonly #records = new Map<string, KeyRecord>()
+  /** What each key finds in each record. Many parties hold the same keys. */
+  readonly #opened = new Map<string, readonly BoxPair[]>()
   /** Releases and changes of variables, in their order. */
   readonly #releases: { readonly group: string; readonly isWarned: boolean }[] = []
   /** Separate, so that variables do not alter the other steps of a seed. */
@@ -448,25 +450,9 @@ export class AccessHistory {
       for (const [digest, record] of this.#records) {
         if (party.tried.has(name + digest)) continue
         party.tried.add(name + digest)
-        const open = (bytes: Bytes, nonce: number) =>
-          split(openBox(bytes, nonce, record.sender, pair))
-        const boxes = [
-          ...record.signers.map(({ box }) => box),
-          ...record.invites.flatMap((entry) => entry.boxes)
-        ]
-        const { signers = [], invites = [] } = channelKeysOf(record) ?? {}
-        for (const secret of [...signers, ...invites].flatMap(({ box }) => open(box, 3))) {
-          learn(party, boxPairFromSeed(secret))
-          for (const channel of channels) learn(party, channelPair(secret, channel))
-        }
-        const trees = record.enrollers.flatMap(({ box }) => open(box, 1))
-        const seeds = trees.flatMap((tree) => treeNodes.map((node) => nodeSeed(tree, node)))
-        for (const seed of [
-          ...boxes.flatMap((box) => open(box, 0)),
-          ...open(record.earlier, 2),
-          ...seeds
-        ])
-          learn(party, boxPairFromSeed(seed))
+        const found = this.#opened.get(name + digest) ?? keysIn(record, pair)
+        this.#opened.set(name + digest, found)
+        for (const key of found) learn(party, key)
       }
     }
     return party.keys.has(group)
@@ -518,6 +504,28 @@ export class AccessHistory {
   #pick<T>(values: readonly T[]): T | undefined {
     return values[Math.floor(this.#random.next() * values.length)]
   }
+}
+
+/** The keys that one key opens in a record, or that follow from what it opens. */
+function keysIn(record: KeyRecord, pair: BoxPair): readonly BoxPair[] {
+  const open = (bytes: Bytes, nonce: number) => split(openBox(bytes, nonce, record.sender, pair))
+  const boxes = [
+    ...record.signers.map(({ box }) => box),
+    ...record.invites.flatMap((entry) => entry.boxes)
+  ]
+  const { signers = [], invites = [] } = channelKeysOf(record) ?? {}
+  const secrets = [...signers, ...invites].flatMap(({ box }) => open(box, 3))
+  const trees = record.enrollers.flatMap(({ box }) => open(box, 1))
+  const seeds = [
+    ...secrets,
+    ...boxes.flatMap((box) => open(box, 0)),
+    ...open(record.earlier, 2),
+    ...trees.flatMap((tree) => treeNodes.map((node) => nodeSeed(tree, node)))
+  ]
+  return [
+    ...seeds.map((seed) => boxPairFromSeed(seed)),
+    ...secrets.flatMap((secret) => channels.map((channel) => channelPair(secret, channel)))
+  ]
 }
 
 function newParty(name: string): Party {
