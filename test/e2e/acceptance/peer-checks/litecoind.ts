@@ -1,6 +1,7 @@
 /**
- * Five members run Debian's litecoind from its recipe, in regtest, while a miner adds blocks at random
- * gaps. A good release completes, and a silent one that stops syncing is halted by its height alone.
+ * Five members and a follower run Debian's litecoind from its recipe, in regtest, while a miner adds
+ * blocks at random gaps. A good release completes, and a silent one that stops syncing is halted by its
+ * height alone, before it reaches the follower.
  * With default timers, the gaps have Litecoin's real mean.
  */
 import assert from 'node:assert/strict'
@@ -65,6 +66,7 @@ export async function followChain(community: Community): Promise<void> {
   const { meanGapMs, baselineBlocks } = paces[hasDefaultTimers ? 'real' : 'quick']
   const [ana, miner] = [await community.add('ana'), await community.add('miner')]
   const members = await community.addMany('member', 5)
+  const nodes = [...members, await community.add('follower')]
   const release = async (version: string, flags = ''): Promise<string> => {
     writeBuild(ana, version, flags)
     assert.match(await ana.run('ota-publish try build'), /ok +metric height/)
@@ -82,15 +84,18 @@ export async function followChain(community: Community): Promise<void> {
   try {
     const mined = await startMiner(miner, meanGapMs, mining.signal)
     ana.write('plan.json', JSON.stringify(shortPlan))
-    await ana.run('ota-publish init --name chain --solo --slots 64')
-    for (const [index, member] of members.entries()) {
-      member.write('chain/litecoin.conf', `${settings}connect=${miner.site.publicAddress}\n`)
-      member.configure(`[app.env]\nDATADIR = "${member.path('chain')}"\n`)
-      ana.send('chain.invite', member)
-      member.start(`ota-node run --invite chain.invite --slot ${index + 1}`)
+    const created = await ana.run('ota-publish init --name chain --solo --slots 64')
+    const network = /^join +(\S+)/m.exec(created)?.[1]
+    for (const [index, node] of nodes.entries()) {
+      node.write('chain/litecoin.conf', `${settings}connect=${miner.site.publicAddress}\n`)
+      node.configure(`[app.env]\nDATADIR = "${node.path('chain')}"\n`)
+      const isMember = members.includes(node)
+      if (isMember) ana.send('chain.invite', node)
+      const flags = isMember ? `--invite chain.invite --slot ${index + 1}` : `--network ${network}`
+      node.start(`ota-node run ${flags}`)
     }
     await release('1.0.0')
-    await community.untilRunning('1.0.0', members)
+    await community.untilRunning('1.0.0', nodes)
     const wanted = mined.blocks + baselineBlocks
     await community.until('a baseline', () => mined.blocks >= wanted, 60 * MINUTE)
 
@@ -104,10 +109,13 @@ export async function followChain(community: Community): Promise<void> {
       'no node has rolled back'
     )
 
+    await community.untilRunning('1.1.0', nodes)
+
     // It passes its probe and the handshake, and prints no error, but connects to no peer.
     assert.match(await release('1.2.0', '-noconnect -listen=1'), /regression in metric height/)
-    await community.untilRunning('1.1.0', members)
-    assert.equal(members.filter((member) => startsOf(member).includes('1.2.0')).length, 1)
+    await community.untilRunning('1.1.0', nodes)
+    const exposed = nodes.filter((node) => startsOf(node).includes('1.2.0'))
+    assert.match(exposed.map(({ name }) => name).join(), /^member-\d$/)
     const tip = await heightOf(miner)
     for (const member of members)
       await waitFor(`${member.name} to catch up`, async () => (await heightOf(member)) >= tip, {
