@@ -27,6 +27,8 @@ export interface NodePresence {
   readonly heardMs: number
   /** The interval at which the node repeats it; 0 if it does not. */
   readonly everyMs: number
+  /** When this machine last heard that the node had stopped in order. */
+  readonly leftMs?: number | undefined
 }
 
 /** The latest presence of each member, by the member's key in hex. */
@@ -66,6 +68,7 @@ export class PresenceStore {
       seq,
       heardMs: Math.min(nowMs, signedMs + maxClockSkewMs),
       everyMs: Math.min(evidence.ttlS * SECOND, slowIntervalMs),
+      leftMs: held?.state === 'left' ? held.heardMs : held?.leftMs,
       signedMs,
       idHex,
       chars: toChars(evidence.wire)

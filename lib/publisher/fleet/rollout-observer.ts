@@ -15,6 +15,7 @@ import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
+import { awaitsMostMembers } from '../../core/rollout/state/liveness.ts'
 import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/state/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -179,7 +180,8 @@ export class RolloutObserver {
     if (outcome !== null) return outcome
     const decision = this.#decisions.get(body.channel)
     if (decision?.halted.some((other) => equal(other, id))) return 'halted'
-    if (decision?.completed.some((other) => equal(other, id))) return 'completed'
+    if (decision?.completed.some((other) => equal(other, id)))
+      return facts !== undefined && isAheadOfFleet(fleet, facts) ? null : 'completed'
     // The votes on older releases may have been dropped.
     const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)
     return isFollowed && isVotedDown(fleet, hex, body.policy) ? 'rejected' : null
@@ -214,7 +216,9 @@ export class RolloutObserver {
     const sinceMs = !hasStages
       ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.staged.bakeMs
-    const shown = { ...view, failures: Math.max(view.failures, failed.length) }
+    const isAhead = view.phase === 'completed' && this.outcomeOf(facts.known) === null
+    const phase = isAhead ? 'baking' : view.phase
+    const shown = { ...view, phase, failures: Math.max(view.failures, failed.length) }
     if (progress === 'by-reports') {
       const elapsedMs = Math.max(0, nowMs - intermittentProgress(input, facts).openedMs)
       return { facts, view: shown, elapsedMs, network }
@@ -398,6 +402,12 @@ export class RolloutObserver {
       memory
     }
   }
+}
+
+/** Whether the observer has found a staged rollout complete that most members have yet to take. */
+function isAheadOfFleet(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
+  const hasStages = !facts.first && facts.rollout.rules.progress === 'by-stage'
+  return hasStages && networkRules(fleet.pool).hasVerdicts && awaitsMostMembers(fleet, facts)
 }
 
 /** The keys of the canaries that have yet to report a result. */

@@ -48,6 +48,9 @@ export function livenessOf(
   if (record.state === 'left') return wakeup.reached(record.heardMs + restartMs) ? 'left' : 'online'
   if (!repeatsPresence(rollout)) return 'unknown'
   const isFollowing = record.subject === rollout.subject
+  // A node that stopped during the rollout is back only once it follows it. It may be on another channel.
+  const { leftMs = -Infinity } = record
+  if (!isFollowing && leftMs >= seenMs && wakeup.reached(leftMs + restartMs)) return 'left'
   const everyMs = isFollowing ? Math.max(presenceIntervalMs, record.everyMs) : presenceIntervalMs
   const sinceMs = isFollowing ? record.heardMs : expectedSinceMs(input, record, seenMs)
   // A clock that is ahead takes fresh records for old ones, and one that is behind ignores them.
@@ -166,4 +169,17 @@ export function followersOf(input: MembersInput, { rollout }: Context['facts']):
       rollout.hex.startsWith(about) && !(repeatsPresence(rollout) && pool.presence.has(hex))
   )
   return [...present, ...counted]
+}
+
+/**
+ * Whether more members still follow the rollout without the release than run it. New members that
+ * have replaced most of a fleet go through stages that the others have finished.
+ */
+export function awaitsMostMembers(input: MembersInput, facts: Context['facts']): boolean {
+  const { presence } = input.pool
+  const runsIt = (node: NodePresence): boolean => facts.rollout.hex.startsWith(node.running)
+  const following = followersOf(input, facts).flatMap(({ hex }) => presence.get(hex) ?? [])
+  const finished = [...presence.values()].filter(({ state }) => state === 'idle')
+  const users = [...following, ...finished].filter(runsIt)
+  return following.filter((node) => !runsIt(node)).length > users.length
 }
