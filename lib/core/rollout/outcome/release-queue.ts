@@ -99,11 +99,14 @@ export function isStartCredible(
   ]
   const ahead = new Set(signers.map(({ hex }) => hex))
   // The slower of two nodes must join the other, but a node that is alone keeps its own count.
-  const ignored = facts.rollout.stagePlan.nodes > 1 ? ownKey : undefined
+  const isIgnored = (key: Bytes, earlier: ReleaseFacts): boolean =>
+    ownKey !== undefined &&
+    equal(key, ownKey) &&
+    [facts, earlier].some(({ rollout }) => rollout.stagePlan.nodes > 1)
   const behind = releases
     .slice(0, index)
-    .flatMap((earlier) => followersOf(input, earlier))
-    .filter(({ hex, key }) => !ahead.has(hex) && !(ignored && equal(key, ignored)))
+    .flatMap((earlier) => followersOf(input, earlier).filter(({ key }) => !isIgnored(key, earlier)))
+    .filter(({ hex }) => !ahead.has(hex))
   return ahead.size > behind.length
 }
 
