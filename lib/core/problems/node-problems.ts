@@ -289,8 +289,9 @@ function behind(subject: Subject): Finding | null {
   if (node.reason?.kind === 'follower-turn') return null
   const { release, forMs } = channel.inService
   const known = node.faults?.behind
-  const isOverdue = known ? known.forMs >= graceMs : forMs >= graceMs && !isUpgrading(node)
-  if (!isOverdue) return null
+  // A node that has just learned of the release gets its own time, unless it waits for its operator.
+  const needsTime = known ? node.state !== 'held' : isUpgrading(node)
+  if (Math.max(known?.forMs ?? 0, needsTime ? 0 : forMs) < graceMs) return null
   // A node that a selector excludes has nothing to wait for.
   const hasSelector = channel.releases.some((one) => one.release === release && one.hasSelector)
   if (hasSelector && node.state === 'running' && node.target !== node.release) return null
