@@ -2,14 +2,15 @@
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
-import { dataFormatOf, oneWaySince } from '../../core/records/authority/data-format.ts'
+import {
+  dataFormatOf,
+  oneWaySince,
+  readsSchema,
+  schemaReaderOf
+} from '../../core/records/authority/data-format.ts'
 import { inServiceOf } from '../../core/records/authority/in-service-extension.ts'
 import type { Release } from '../../core/records/authority/release.ts'
-import {
-  convertedSchema,
-  readsSchema,
-  releaseBefore
-} from '../../core/trust/queries/conversions.ts'
+import { convertedSchema, releaseBefore } from '../../core/trust/queries/conversions.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -104,7 +105,7 @@ function strandedNodes(fleet: KnownFleet, release: Release): readonly string[] {
   const served = earlier.findIndex(({ id }) => completed.some((one) => equal(one, id)))
   return earlier.slice(0, Math.max(0, served) + 1).flatMap(({ id, body }) => {
     const schema = convertedSchema(trustState, body)
-    if (schema === null || readsSchema(release, schema)) return []
+    if (schema === null || readsSchema(schemaReaderOf(release), schema) === true) return []
     const name = escapeText(body.label) || toShortZ32(id)
     return `nodes that have started ${name}${namesOn(fleet, id)} cannot take this release: it does not read their data, of schema ${schema}`
   })

@@ -7,6 +7,7 @@ import type { Ext } from '../codec/collections.ts'
 import { bool, uint } from '../codec/primitives.ts'
 import type { StateRules } from '../ota-json/types.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
+import type { Release } from './release.ts'
 
 /** Not critical: older nodes ignore it. */
 export const dataFormatTag = 132
@@ -39,7 +40,29 @@ export function dataFormatOf({ ext }: { readonly ext: readonly Ext[] }): DataFor
   return typeof found === 'string' ? null : found
 }
 
+/** The schemas that a release is said to read. `schema`, its own, is null if it states none. */
+interface SchemaReader {
+  readonly schema: number | null
+  readonly from: readonly number[]
+}
+
+export function schemaReaderOf(release: Release): SchemaReader {
+  const schema = dataFormatOf(release)?.schema ?? null
+  return { schema, from: release.policy.targeting.requires.schemas }
+}
+
+/**
+ * Whether a release can take over data of this schema. Null if its statement does not tell: an older
+ * publisher lists only source schemas, so a higher one may be the release's own.
+ */
+export function readsSchema({ schema, from }: SchemaReader, data: number): boolean | null {
+  if (from.includes(data) || data === (schema ?? (from.length === 0 ? 0 : null))) return true
+  return schema === null && data > Math.max(...from) ? null : false
+}
+
 /** Whether a node that has started a release of format `later` cannot return to one of `earlier`. */
 export function preventsReturn(later: DataFormat | null, earlier: DataFormat | null): boolean {
-  return later?.isOneWay === true && later.schema !== (earlier?.schema ?? 0)
+  // A return runs no migration.
+  const reader = { schema: earlier?.schema ?? null, from: [] }
+  return later?.isOneWay === true && readsSchema(reader, later.schema) !== true
 }

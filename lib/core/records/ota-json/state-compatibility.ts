@@ -1,3 +1,4 @@
+import { readsSchema } from '../authority/data-format.ts'
 import type { StateRules } from './types.ts'
 
 /** The existing state that a release would take over. */
@@ -14,7 +15,7 @@ export interface StateBefore {
 export function stateIncompatibilities(before: StateBefore, after: StateRules): readonly string[] {
   const problems: string[] = []
   const { schema } = before
-  if (after.class !== 'none' && schema !== after.schema && !after.from.includes(schema)) {
+  if (after.class !== 'none' && readsSchema(after, schema) !== true) {
     const from = after.from.length === 0 ? 'none' : after.from.join(', ')
     problems.push(`state schema ${schema} is not listed in state.from (${from})`)
   }

@@ -1,7 +1,7 @@
 /** Checks a policy's constraints on the release and schema that a node upgrades from. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Policy, Waypoint } from '../../records/authority/policy.ts'
-import { dataFormatOf } from '../../records/authority/data-format.ts'
+import { readsSchema, schemaReaderOf } from '../../records/authority/data-format.ts'
 import type { Release } from '../../records/authority/release.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -39,15 +39,9 @@ export function missedBarrier(origin: UpgradeOrigin, { targeting }: Policy): Way
   return missed ?? null
 }
 
-/**
- * Whether the release may accept data of the `current` schema, going by its statement alone. An older
- * publisher lists only source schemas, so a higher one may be the release's own.
- */
+/** Where the statement does not tell, the node downloads the release and asks its `ota.json`. */
 export function canMigrateSchema(release: Release, current: number | null = null): boolean {
-  const { schemas } = release.policy.targeting.requires
-  if (current === null || schemas.includes(current)) return true
-  const own = dataFormatOf(release)?.schema
-  return own === undefined ? current > Math.max(...schemas) : current === own
+  return current === null || readsSchema(schemaReaderOf(release), current) !== false
 }
 
 /** Whether the plan's `from` range admits a node on this release, or on none. */

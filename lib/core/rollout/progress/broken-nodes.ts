@@ -3,9 +3,13 @@
  * there is measured against a broken version, and so says little about the healthy nodes.
  */
 import { cached, once } from '../../base/once.ts'
-import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
+import {
+  dataFormatOf,
+  preventsReturn,
+  readsSchema,
+  schemaReaderOf
+} from '../../records/authority/data-format.ts'
 import type { Release } from '../../records/authority/release.ts'
-import { readsSchema } from '../../trust/queries/conversions.ts'
 import { wasInService } from '../outcome/in-service.ts'
 import { outcomeOf, type FleetKnowledge } from '../outcome/outcome.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
@@ -82,5 +86,5 @@ export function runsNamedRelease({ repairs }: ReleaseFacts, { running }: Running
 /** Whether a release can take over the data that the bad one may have left. */
 export function helpsNodesOf(release: Release, bad: Release): boolean {
   const format = dataFormatOf(bad)
-  return format?.isOneWay !== true || readsSchema(release, format.schema)
+  return format?.isOneWay !== true || readsSchema(schemaReaderOf(release), format.schema) === true
 }

@@ -30,9 +30,3 @@ export function releaseBefore(trustState: TrustState, release: Release): KnownRe
   const { completed } = inServiceOf(release)
   return earlier.find(({ id }) => completed.some((one) => equal(one, id))) ?? earlier[0] ?? null
 }
-
-/** Whether the release can take over data of this schema. One that states no format has schema 0. */
-export function readsSchema(release: Release, schema: number): boolean {
-  const own = dataFormatOf(release)?.schema ?? 0
-  return own === schema || release.policy.targeting.requires.schemas.includes(schema)
-}
