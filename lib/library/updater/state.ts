@@ -1,6 +1,7 @@
 /** The state that all instances of an app share, and its pure transitions. */
 import * as json from '../../core/records/json-format.ts'
 import { isLowerVersion, isOlderRelease } from '../../core/base/version-order.ts'
+import { findGround } from '../../core/grounds/switch-rule.ts'
 import type { FailureCause, SubscribeOptions } from '../subscribe/subscribe-types.ts'
 
 export interface StoredVersion {
@@ -234,7 +235,9 @@ export function afterFailure(
 ): UpdaterState {
   const { current } = state
   const failed = { ...state, failures: [...state.failures, failure].slice(-failuresMax) }
-  if (current?.id !== failure.release) return failed
+  // The statements are not at hand, so the way back may be barred. The app has failed, though.
+  const { ground } = findGround({ to: 'previous', isBarred: true, isAppDown: true })
+  if (current?.id !== failure.release || ground === null) return failed
   return afterRollback(
     { ...failed, current: { ...current, confirmedMs: null }, starts: 0 },
     hasBundled
