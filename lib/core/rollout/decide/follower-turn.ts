@@ -7,7 +7,7 @@
  * low rate.
  */
 import { toHex } from '../../base/bytes.ts'
-import { MINUTE, SECOND } from '../../base/units.ts'
+import { SECOND } from '../../base/units.ts'
 import { followerDelayMs } from '../../evidence/draws.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { followerSpreadOf } from '../../records/authority/follower-extension.ts'
@@ -18,7 +18,7 @@ import { countSpreadMs } from '../plan/follower-spread.ts'
 import { suspensionCause, type RolloutContext, type RolloutPosition } from '../progress/context.ts'
 import type { Place } from '../stages/upgrade-turn.ts'
 import { findBrokenNodes } from '../progress/broken-nodes.ts'
-import { mayHaveMembers } from '../progress/may-have-members.ts'
+import { mayHaveMembers, returnSyncMs } from '../progress/may-have-members.ts'
 import type { ConditionId } from '../state/decision.ts'
 import { includesId } from '../state/input.ts'
 import type { FollowerDelay, Run } from '../state/memory.ts'
@@ -42,9 +42,6 @@ const sharedConditions: readonly ConditionId[] = [
   'endorsement',
   'gate'
 ]
-
-/** How long a follower that was offline at its time waits for a peer to tell it of a halt. */
-const returnSyncMs = MINUTE
 
 interface TurnQuery {
   readonly mode: 'live' | 'catch-up'

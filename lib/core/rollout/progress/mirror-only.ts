@@ -19,7 +19,7 @@ export function unreportedSpreadMs(policy: Policy): number {
 }
 
 /** Whether other nodes try the release first. */
-function followsOthers({ self }: DecideInput, { known, rollout }: ReleaseFacts): boolean {
+export function followsOthers({ self }: DecideInput, { known, rollout }: ReleaseFacts): boolean {
   if (rollout.policy.plan.nodes > 1) return true
   const reporters = reportersOf(known.body) ?? []
   return reporters.length > 0 && !includesId(self.nodeKey, reporters)
