@@ -34,6 +34,8 @@ export interface LyingHistory extends Omit<HardHistory, 'steps'> {
 
 /** How long after a completion one member can halt a release. */
 const limitMs = 4 * HOUR
+/** A member is taken for gone when this many of its presence records are missing. */
+const presenceLifetimes = 3
 
 /** Every history ends with lies on rollouts that are long over, and with machines that come late. */
 export function drawLyingHistory(seed: number): LyingHistory {
@@ -52,6 +54,18 @@ export function drawLyingHistory(seed: number): LyingHistory {
     .flatMap((step): LyingStep[] =>
       random.next() < 0.2 ? [step, lie(oneOf([0, 0, 1]), oneOf([5, 90, 600]) * SECOND)] : [step]
     )
+  // A false completion during the rollout of a bad release is the one that must not work.
+  const bad = {
+    tag: 'release',
+    quality: oneOf(['crash', 'errors'] as const),
+    via: 'laptop'
+  } as const
+  const praise: LyingStep[] = [
+    { ...bad, startMs: SECOND, afterMs: 30 * MINUTE },
+    { ...lie(0, oneOf([20, 60, 120]) * SECOND), word: 'completed' } as LyingStep,
+    { tag: oneOf(['join', 'heal'] as const), afterMs: 20 * SECOND },
+    { tag: 'heal', afterMs: 20 * MINUTE }
+  ]
   const good = { tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND } as const
   const late: LyingStep[] = [
     { tag: 'heal', afterMs: MINUTE },
@@ -66,7 +80,11 @@ export function drawLyingHistory(seed: number): LyingHistory {
     ]),
     { ...good, via: oneOf(['laptop', 'ci'] as const), afterMs: 10 * MINUTE }
   ]
-  return { ...basic, followers: oneOf([0, 2]), steps: [...early, ...late] }
+  return {
+    ...basic,
+    followers: oneOf([0, 2]),
+    steps: [...early, ...(seed % 2 === 0 ? praise : []), ...late]
+  }
 }
 
 export async function playLying(history: LyingHistory): Promise<Result> {
@@ -76,9 +94,12 @@ export async function playLying(history: LyingHistory): Promise<Result> {
 class LyingWorld extends World {
   /** It runs an honest node too, and keeps its key when that node is gone. */
   #liar: Server | null = null
+  /** The releases that it has falsely called complete or widened, while others contradict that. */
+  readonly #praised = new Set<Published>()
 
   constructor(history: LyingHistory) {
     super({ ...history, steps: [] })
+    this.checker.beforeObserve = () => this.#excuseUnopposed()
   }
 
   override async apply(event: Parameters<World['apply']>[0] | Lie): Promise<void> {
@@ -131,10 +152,36 @@ class LyingWorld extends World {
     )
   }
 
-  /** A false halt counts like a failure on that member, and a false completion like a pass. */
+  /** A false halt counts like a failure on that member. */
   #excuse({ word }: Lie, release: Published): void {
     if (word === 'halted') release.failedOn.set(this.#liar!, this.network.nowMs)
-    else release.isImmediate = release.isVouchedFor = true
+    else this.#praised.add(release)
+    this.#excuseUnopposed()
+    if (this.#praised.has(release)) this.count('opposed lie: completed')
+  }
+
+  /**
+   * A false completion counts like a pass once a machine has heard of at most one other member that
+   * follows the rollout, and of no halt. A machine that holds no records yet has not heard the lie either.
+   */
+  #excuseUnopposed(): void {
+    for (const release of this.#praised) {
+      const hex = toHex(fromZ32(release.name))
+      const isOther = (node: { hex: string }): boolean => node.hex !== toHex(this.#liar!.key!)
+      const isUnopposed = ({ pool }: Process): boolean => {
+        const following = [...pool.presence.values()].filter(
+          (node) =>
+            isOther(node) &&
+            hex.startsWith(node.subject) &&
+            this.network.nowMs < node.heardMs + presenceLifetimes * node.everyMs
+        )
+        const halts = pool.finalVerdicts(hex).halted.filter(isOther)
+        return pool.presence.size > 0 && following.length <= 1 && halts.length === 0
+      }
+      if (!this.#processes.some(isUnopposed)) continue
+      release.isImmediate = release.isVouchedFor = release.isFalselyCompleted = true
+      this.#praised.delete(release)
+    }
   }
 
   #sign({ word, isBackdated }: Lie, release: Published): Uint8Array {

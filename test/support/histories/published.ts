@@ -78,6 +78,8 @@ export class Published {
   unopposedMs = -Infinity
   /** That was only minutes ago, or a server completed the rollout in that time. */
   isVouchedFor = false
+  /** A member has signed a false completion, under the conditions in which a node may believe it. */
+  isFalselyCompleted = false
   /** When the signers last accepted its failures. */
   widenedMs = -Infinity
   /** The longest time for which a server has served it. */

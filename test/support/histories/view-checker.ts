@@ -106,6 +106,7 @@ function mayAgree(one: View, other: View): boolean {
   // A forged success can complete a rollout on one server, just before another begins its turn.
   if (finished[1] !== null)
     return (finished[1].seq < followed!.seq ? finished[1] : followed!).forged === 'success'
+  if (followed!.isFalselyCompleted) return true
   // A majority repeats the stages that a minority has completed, or holds for lost canaries.
   // A server that installed the release as its first has no part in the rollout.
   // In an open network nobody adopts a verdict, so a server that was away finishes the rollout alone.
