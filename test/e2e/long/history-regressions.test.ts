@@ -3,6 +3,8 @@ import test from 'brittle'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { drawHistory, drawHistoryIn } from '../../support/histories/hardships.ts'
 import { drawBasicHistory } from '../../support/histories/history.ts'
+import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
+import { playInputs } from '../../support/histories/inputs/input-world.ts'
 import { play } from '../../support/histories/world.ts'
 
 const timeout = 10 * MINUTE
@@ -41,5 +43,17 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
       const { violation } = await play(drawHistoryIn('open', seed))
       t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)
     }
+  }
+})
+
+test('seeds with inputs that once failed pass', { timeout }, async (t) => {
+  for (const [fault, seed] of [
+    ['a node that had moved to another channel was still awaited', 6],
+    ['two nodes of an open network kept following different rollouts', 115],
+    ['--wait reported a staged rollout complete that most members had yet to take', 174],
+    ['a node that waited for its operator left the list of problems for a while', 237]
+  ] as const) {
+    const { violation } = await playInputs(drawInputHistory(seed))
+    t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)
   }
 })

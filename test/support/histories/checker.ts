@@ -54,6 +54,8 @@ export class Checker {
   reliesOnGate = false
   /** The trust lists a beacon, without which nodes wait. */
   needsBeacon = false
+  /** For a world that has premises of its own to bring up to date. */
+  beforeObserve: (() => void) | null = null
   readonly spread: SpreadChecker
   readonly #network: Network
   readonly #count: (state: string) => void
@@ -341,6 +343,11 @@ export class Checker {
     if (truths[result] !== true)
       this.fail('verdict', `--wait says that ${seq} (${build.quality}) ${result}`)
     if (result !== 'completed') return
+    if (this.awaitsMost(release, known))
+      this.fail(
+        'verdict',
+        `--wait says that ${seq} completed, while most members await their turns`
+      )
     for (const server of known) {
       if ((this.find(server.app.pointer?.release)?.seq ?? 0) >= seq) continue
       this.#count('--wait names a server')
@@ -349,8 +356,22 @@ export class Checker {
     }
   }
 
+  /** Whether most of these members still follow a staged rollout, with an older release. */
+  awaitsMost(release: Published, hosts: readonly Host[]): boolean {
+    if (!release.isStaged || release.seq === 1 || this.isOpen) return false
+    const members = this.online.filter((server) => hosts.includes(server))
+    const awaited = members.filter(
+      (server) =>
+        (this.find(server.installed)?.seq ?? Infinity) < release.seq &&
+        !server.isRestrained &&
+        !this.knowledge.knows(server, `${server.name} saw ${release.name} complete`, Infinity)
+    )
+    return 2 * awaited.length > members.length
+  }
+
   /** Call it often, and before every change of the network. */
   observe(): void {
+    this.beforeObserve?.()
     const { nowMs } = this.#network
     const { online, members } = this
     // A beacon that no node can hear holds up every release.
@@ -434,6 +455,8 @@ export class Checker {
     const judged = online.filter(({ isRestrained, app }) => !isRestrained && app.pointer !== null)
     const common = this.find(judged[0]?.runs)
     const isDivided =
+      // A release that has failed on a server is not complete, whatever has made it fail there.
+      online.some((server) => common?.failedOn.has(server) && server.runs !== common.name) ||
       // A server that has returned after a failed rollback has not accepted the release.
       judged.some(({ runs, app }) => runs !== common?.name || app.state.op?.state === 'stuck') ||
       members.some(

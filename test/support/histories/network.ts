@@ -13,6 +13,8 @@ import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { decodeEvidence } from '../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
 import { cached } from '../../../lib/core/base/once.ts'
+import { scaleInterval } from '../../../lib/net/gossip/context.ts'
+import { gossipSettleMs } from '../../../lib/net/replica/network.ts'
 import type { SyncRound } from '../../../lib/net/gossip/evidence/anti-entropy.ts'
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
 import type { Peer } from '../../../lib/net/gossip/peer.ts'
@@ -32,6 +34,9 @@ const latencyMs = 200
 const tickMs = 1_000
 /** A node that has more peers syncs with this many at a time. */
 const syncPeersMax = 12
+/** The interval of the periodic rounds, which a plan with a short `settle` reduces. */
+const roundMs = 30 * SECOND
+const fastRoundMsMax = 3 * SECOND
 /** A dozen releases exceed the first, and their reports from a dozen servers the second. */
 const smallLimits = { statementsMax: 10, evidenceBytesMax: 640 * 1_024 }
 
@@ -261,6 +266,12 @@ export class Process {
     const share = syncPeersMax / this.links.size
     for (const link of this.links.values())
       if (share >= 1 || random.next() < share) this.#round(link)
+    // Under the plan `fast`, the periodic rounds then follow within seconds.
+    const everyMs = scaleInterval(roundMs, gossipSettleMs(this.authority.trustState, null))
+    if (everyMs > fastRoundMsMax) return
+    this.clock.after(everyMs, () => {
+      for (const link of [...this.links.values()].slice(0, syncPeersMax)) this.#round(link)
+    })
   }
 
   /** Records that were refused because of their dates may be accepted now. */

@@ -131,14 +131,16 @@ export class ProblemChecker {
     const newer = checker.releases.slice(checker.releases.indexOf(checker.find(server.runs)!) + 1)
     return newer.findLast((release) => {
       if (release.isStopped || release.isDisputed) return false
-      const users = knowledge
-        .reachableSince(server, knowledge.gossipMs)
-        .filter((peer) => peer instanceof Server && peer.runs === release.name)
+      const peers = knowledge.reachableSince(server, knowledge.gossipMs)
+      const users = peers.filter((peer) => peer instanceof Server && peer.runs === release.name)
       // A release that halts after a later one has replaced it is not announced as halted.
       const hex = toHex(fromZ32(release.name))
       if (server.process!.pool.finalVerdicts(hex).halted.length > 0) return false
       const hasSeen = (peer: Host): boolean =>
         knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
+      // A majority repeats the stages that a minority has completed, and is not behind meanwhile.
+      if (release === checker.releases.at(-1) && checker.awaitsMost(release, [server, ...peers]))
+        return false
       return users.length > 0 && users.every(hasSeen)
     })
   }
