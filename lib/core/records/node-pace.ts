@@ -1,7 +1,7 @@
 /** What a node's status says about its traffic, and about the evidence that it is collecting. */
 import { struct, type Infer } from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
-import { text, uint } from './codec/primitives.ts'
+import { text, u8, uint } from './codec/primitives.ts'
 
 /**
  * - `shadow`, `verify`: the shadow run or the release's `verify` command has yet to end.
@@ -32,7 +32,36 @@ const awaitedEvidence = struct({
   leftMs: opt(uint)
 })
 
-export type NodePace = Infer<typeof nodePace>
+/** How often a reading such as a block height rises. */
+export type RisePace = Infer<typeof risePace>
+const risePace = struct({
+  name: text(64),
+  /** The mean time between two rises, and the gaps behind that mean: 0 if they are too few. */
+  gapMs: uint,
+  gaps: uint,
+  /** The time between two readings. */
+  intervalMs: uint,
+  /** The rises that the running version has yet to show, and the age from which the last one counts. */
+  awaited: u8,
+  fromMs: uint
+})
+
+/** What else sets the time that a node needs for an upgrade. */
+export type NodeTiming = Infer<typeof nodeTiming>
+export const nodeTiming = struct({
+  /** The time since the running release began to serve, if an upgrade brought it. */
+  runningMs: opt(uint),
+  /** How long the last handover of this daemon took. */
+  handoverMs: opt(uint),
+  /** For a program with the library: the mean time between its windows with readings. */
+  readingGapMs: opt(uint),
+  rises: opt(risePace)
+})
+
+export type NodePace = Infer<typeof nodePace> & {
+  /** It has an extension of its own. Nodes before 0.32.0 omit it. */
+  readonly timing?: NodeTiming
+}
 export const nodePace = struct({
   /** The recent rate of successful requests, without health checks. */
   requestsPerHour: uint,

@@ -6,7 +6,7 @@ import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
 import { fixed, id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
-import { nodePace, type NodePace } from './node-pace.ts'
+import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
 import type { RunningProcesses } from './running-processes.ts'
 import { processChecks, type ProcessChecks } from './process-checks.ts'
 import { sharedProcesses, type SharedProcesses } from './shared-processes.ts'
@@ -26,6 +26,7 @@ const processesTag = 153
 const clockTag = 149
 const listenedTag = 156
 const paceTag = 160
+const timingTag = 215
 const checksTag = 175
 const responsibilityTag = 170
 const groupTag = 172
@@ -269,6 +270,11 @@ function checksFields({ checks = [] }: StatusReport): readonly Ext[] {
   return [{ tag: checksTag, bytes: encodeWhole(processChecks, checks, 'status') }]
 }
 
+function timingFields({ pace }: StatusReport): readonly Ext[] {
+  if (pace?.timing === undefined) return []
+  return [{ tag: timingTag, bytes: encodeWhole(nodeTiming, pace.timing, 'status') }]
+}
+
 /** A report that is too large loses its checks, then its last running processes, labels and faults. */
 export function encodeStatusReport(value: StatusReport): Bytes {
   const labels = value.labels.slice(0, labelsMax)
@@ -313,7 +319,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     [...runningFields(value)],
     checksFields(value),
     // Without these, a reader gets the same kinds from the texts. So they displace nothing.
-    encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes }))
+    encodeKinds(value).map((bytes) => ({ tag: kindsTag, bytes })),
+    timingFields(value)
   ]
   for (const choices of optional) {
     const field = choices.find(fits)
@@ -349,12 +356,12 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const listenedMs = read(listenedTag, uint)
   const running = read(runningProcessesTag, runningProcesses)
   const checks = read(checksTag, processChecks)
-  const pace = read(paceTag, nodePace)
+  const [pace, timing] = [read(paceTag, nodePace), read(timingTag, nodeTiming)]
   return {
     ...value,
     ...known,
     ...(running && { runningProcesses: running }),
-    ...(pace && { pace }),
+    ...(pace && { pace: { ...pace, ...(timing && { timing }) } }),
     ...(checks && { checks }),
     ...(responsibility !== null && { responsibility }),
     ...(group && { group }),

@@ -76,6 +76,10 @@ export class CutoverExecutor {
   #persisted: PersistedState
   /** The op whose handover the stop guard has refused. */
   #refusedOp: number | null = null
+  #handover: { readonly sinceMs: number | null; readonly lastMs: number | null } = {
+    sinceMs: null,
+    lastMs: null
+  }
 
   constructor(deps: CutoverExecutorDeps) {
     this.#deps = deps
@@ -107,6 +111,11 @@ export class CutoverExecutor {
 
   get download(): DownloadState {
     return this.#fetcher.download
+  }
+
+  /** How long the last handover took until the new version served. Only estimates use it. */
+  get handoverMs(): number | null {
+    return this.#handover.lastMs
   }
 
   /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
@@ -240,6 +249,7 @@ export class CutoverExecutor {
     // A single write: a crash between the two would leave a canary that never reports.
     await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
     this.#logDecisions(next)
+    this.#timeHandover(next.state.op)
     this.#state = next.state
     this.#persisted = after
     for (const line of next.lines) {
@@ -253,6 +263,16 @@ export class CutoverExecutor {
       if (command.tag === 'gc') await this.#pruneCores(command.keep)
     }
     onChange()
+  }
+
+  #timeHandover(op: Op | null): void {
+    const nowMs = this.#deps.ports.clock.steadyMs()
+    const { sinceMs, lastMs } = this.#handover
+    const hasEnded = sinceMs !== null && op?.state === 'trial'
+    this.#handover = {
+      sinceMs: op?.state === 'cutover' ? (sinceMs ?? nowMs) : null,
+      lastMs: hasEnded ? Math.round(nowMs - sinceMs) : lastMs
+    }
   }
 
   /** A row that decides again and again, as at each exit in an outage, is logged once. */

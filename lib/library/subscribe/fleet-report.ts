@@ -1,12 +1,13 @@
 import { VERSION } from '../../core/base/package-version.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import type { Random } from '../../core/base/ports.ts'
+import type { Clock, Random } from '../../core/base/ports.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
 import { sealToSigners } from '../../core/trust/private/signer-box.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
+import type { NodePace } from '../../core/records/node-pace.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
 import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { isRegressionOpen } from '../../core/rollout/analysis/types.ts'
@@ -26,15 +27,27 @@ const causeTexts: Readonly<Record<FailureCause, string>> = {
   migration: 'the program could not migrate its data'
 }
 
+/** What the program's calls of `metric` have shown. */
+export interface RecordedMetrics {
+  readonly recordsErrors: boolean
+  /** The mean time between its windows with readings; null if it has none. */
+  readonly readingGapMs: number | null
+}
+
+interface StatusPorts {
+  readonly random: Random
+  readonly clock: Clock
+}
+
 /** Gossips a subscription's status and serves its failures, from its first decision on. */
 export class SubscriptionStatus {
-  readonly #random: Random
+  readonly #ports: StatusPorts
   readonly #identity: Pick<StatusReport, 'name' | 'labels'> | null
   readonly #shareFailures: boolean | undefined
-  readonly #recordsErrors: () => boolean
+  readonly #metrics: RecordedMetrics | undefined
   #latest: Decided | null = null
 
-  constructor(random: Random, options: StatusOptions, recordsErrors: () => boolean) {
+  constructor(ports: StatusPorts, options: StatusOptions, metrics?: RecordedMetrics) {
     const { name = '', labels = {}, shareStatus = true, shareFailures } = options
     const texts = typeof labels === 'object' && labels !== null ? Object.values(labels) : [null]
     if ([name, ...texts].some((text) => typeof text !== 'string')) {
@@ -44,10 +57,10 @@ export class SubscriptionStatus {
       throw new OtaError('USAGE', 'the option "shareFailures" must be true or false')
     }
     const list = Object.entries(labels).map(([key, value]) => ({ name: key, value }))
-    this.#random = random
+    this.#ports = ports
     this.#identity = shareStatus ? { name, labels: list } : null
     this.#shareFailures = shareFailures
-    this.#recordsErrors = recordsErrors
+    this.#metrics = metrics
   }
 
   update(components: Components, input: DecideInput, decision: Decision): void {
@@ -64,10 +77,21 @@ export class SubscriptionStatus {
       read: () => ({
         ...shown,
         ...buildReport(this.#latest ?? first),
-        recordsErrors: this.#recordsErrors(),
+        recordsErrors: this.#metrics?.recordsErrors === true,
+        pace: this.#pace(this.#latest ?? first),
         sharesFailures: this.#sharesFailures(authority.trustState.trust?.body)
       })
     })
+  }
+
+  #pace({ input: { node } }: Decided): NodePace {
+    const { upgrade, running } = node
+    const isUpgrade = upgrade !== null && running !== null && equal(upgrade.release, running)
+    const nowMs = this.#ports.clock.wallMs()
+    const runningMs = isUpgrade ? Math.max(0, Math.round(nowMs - upgrade.startedMs)) : null
+    const readingGapMs = this.#metrics?.readingGapMs ?? null
+    const timing = { runningMs, handoverMs: null, readingGapMs, rises: null }
+    return { requestsPerHour: 0, awaits: null, timing }
   }
 
   #sharesFailures(trust: Trust | undefined): trust is Trust {
@@ -79,7 +103,7 @@ export class SubscriptionStatus {
     if (!this.#sharesFailures(trust)) return null
     const failures = (memory.value.notes ?? []).map(toReported).toReversed()
     const report = encodeFailureReport({ node: identity.pair.key, failures })
-    return sealToSigners(trust, report, this.#random)
+    return sealToSigners(trust, report, this.#ports.random)
   }
 }
 

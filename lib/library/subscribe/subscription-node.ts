@@ -33,7 +33,7 @@ import {
 } from './decision-events.ts'
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
-import { SubscriptionStatus } from './fleet-report.ts'
+import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
 import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
 import type {
@@ -93,11 +93,7 @@ export class SubscriptionNode extends Resource {
     this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
     this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
     this.#peerEvents = new PeerEvents(deps.events)
-    this.#status = new SubscriptionStatus(
-      io.random,
-      options,
-      () => deps.driver?.recordsErrors === true
-    )
+    this.#status = new SubscriptionStatus(this.#io, options, deps.driver)
     this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
     this.#fetcher = new TreeFetcher(io.disk)
     this.#driver = deps.driver
@@ -369,10 +365,9 @@ export interface SubscriptionNodeDeps {
 }
 
 /** A caller that times the node's decisions itself. */
-export interface SubscriptionDriver {
+export interface SubscriptionDriver extends RecordedMetrics {
   /** Called before the node opens. */
   open?(): Promise<void>
-  readonly recordsErrors: boolean
   /** Whether fetched releases are prepared for seeding. */
   readonly seeds: boolean
   /** The driver should call `reconcile` soon. */

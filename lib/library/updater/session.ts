@@ -102,6 +102,9 @@ export class Session extends Resource implements OnlineSession {
       get recordsErrors() {
         return metrics.recordsErrors
       },
+      get readingGapMs() {
+        return metrics.readingGapMs
+      },
       onDecisionDue: (): void => {
         this.#isDecisionDue = true
       },

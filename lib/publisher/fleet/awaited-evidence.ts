@@ -1,7 +1,7 @@
 /** Says which evidence a rollout is waiting for, from what its nodes report about their pace. */
 import { formatDuration } from '../../core/base/quantities.ts'
-import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
-import type { AwaitedEvidence, AwaitedKind } from '../../core/records/node-pace.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'
 import type { NodeRow } from './types.ts'
 
 const namedMax = 3
@@ -30,13 +30,6 @@ function describe(awaits: AwaitedEvidence): string {
   return Object.hasOwn(texts, awaits.kind) ? texts[awaits.kind as AwaitedKind](awaits) : ''
 }
 
-/** Each node's successful requests a second. Null unless all that are online have reported theirs. */
-export function requestRates(nodes: readonly NodeRow[]): readonly number[] | null {
-  const online = nodes.filter(({ state }) => state !== 'offline')
-  const rates = online.flatMap(({ pace }) => (pace ? (pace.requestsPerHour * SECOND) / HOUR : []))
-  return rates.length > 0 && rates.length === online.length ? rates : null
-}
-
 export interface Awaited {
   /** For example `web-2: 640 of 1,000 requests`. It quotes names, so escape it for a terminal. */
   readonly text: string | null
@@ -61,10 +54,81 @@ export function findAwaited(
   const times = awaited.flatMap(({ node, awaits: { leftMs } }) =>
     leftMs === null ? [] : Math.max(SECOND, leftMs - node.ageMs)
   )
-  const parts = awaited.map(({ node, awaits }) => `${node.name}: ${describe(awaits)}`)
+  const parts = awaited.map(({ node, awaits }) => `${node.name}: ${describeNode(node, awaits)}`)
   const more = parts.length > namedMax ? [`${parts.length - namedMax} more`] : []
   return {
     text: parts.length === 0 ? null : [...parts.slice(0, namedMax), ...more].join('; '),
     leftMs: times.length > 0 && times.length === pending.size ? Math.max(...times) : null
   }
+}
+
+/** What the nodes of a rollout's current step say about its end. */
+export interface StepFacts {
+  /** As `leftMs` of `findAwaited`. */
+  readonly resultsInMs: number | null
+  /** For how long the step's nodes have served the release, if they say so. */
+  readonly runningMs: number | null
+  /** Whether no node has begun without a result, and whether one that has begun is yet to serve the release. */
+  readonly isIdle: boolean
+  readonly hasUnstarted: boolean
+  /** Whether a node finds that the release looks worse, and whether one cannot time what it awaits. */
+  readonly isInDoubt: boolean
+  readonly isUntimed: boolean
+  /** The nodes that wait for a reading to rise, each with the age of its version. */
+  readonly rises: readonly { readonly rises: RisePace; readonly ageMs: number }[]
+}
+
+interface StepNodes {
+  readonly pending: ReadonlySet<string>
+  /** The keys of the open stage's canaries; null in a small plan, whose step is that of the latest node. */
+  readonly stage: ReadonlySet<string> | null
+}
+
+export function findStepFacts(
+  nodes: readonly NodeRow[],
+  release: string,
+  { pending, stage }: StepNodes
+): StepFacts {
+  const running = nodes.filter((node) => node.release === release)
+  const measured = running.filter(({ key }) => pending.has(key))
+  const kinds = measured.flatMap(({ pace }) => pace?.awaits ?? [])
+  const ages = running
+    .filter(({ key }) => stage?.has(key) ?? true)
+    .flatMap((node) => runningMs(node) ?? [])
+  return {
+    resultsInMs: findAwaited(nodes, release, pending).leftMs,
+    runningMs: ages.length === 0 ? null : stage === null ? Math.min(...ages) : Math.max(...ages),
+    isIdle: pending.size === 0,
+    hasUnstarted: measured.length < pending.size || (stage !== null && ages.length === 0),
+    isInDoubt: kinds.some(({ kind }) => kind === 'doubt'),
+    isUntimed: kinds.some(({ kind, leftMs }) => leftMs === null && kind !== 'idle'),
+    rises: measured.flatMap((node) => {
+      const rises = awaitedRises(node)
+      return rises === null ? [] : { rises, ageMs: runningMs(node) ?? 0 }
+    })
+  }
+}
+
+function runningMs({ pace, ageMs }: NodeRow): number | null {
+  const ms = pace?.timing?.runningMs ?? null
+  return ms === null ? null : ms + ageMs
+}
+
+function awaitedRises({ pace }: NodeRow): RisePace | null {
+  const rises = pace?.timing?.rises
+  return rises && rises.awaited > 0 ? rises : null
+}
+
+/** Completes "rises" or "as it does". */
+export function describeRisePace({ gapMs }: RisePace): string {
+  const unitMs = gapMs < 2 * MINUTE ? SECOND : MINUTE
+  return `about every ${formatDuration(Math.max(1, Math.round(gapMs / unitMs)) * unitMs)}`
+}
+
+function describeNode(node: NodeRow, awaits: AwaitedEvidence): string {
+  const rises = awaits.kind === 'metrics' ? awaitedRises(node) : null
+  if (rises === null) return describe(awaits)
+  const pace = rises.gaps > 0 && rises.gapMs >= MINUTE ? describeRisePace(rises) : null
+  const wait = `waiting for metric ${rises.name} to rise ${rises.awaited > 1 ? 'twice' : 'again'}`
+  return pace === null ? wait : `${wait}, as it does ${pace}`
 }

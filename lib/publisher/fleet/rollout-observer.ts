@@ -35,7 +35,8 @@ import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
 import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
-import { findAwaited, requestRates } from './awaited-evidence.ts'
+import { findAwaited, findStepFacts } from './awaited-evidence.ts'
+import { rolloutPace } from './fleet-pace.ts'
 import { NodePoller } from './node-poller.ts'
 import { combineChecks, combineRates } from './node-rows.ts'
 import {
@@ -76,6 +77,8 @@ interface EvaluatedRollout {
   readonly facts: ReleaseFacts
   readonly view: RolloutView
   readonly elapsedMs: number
+  /** The keys of the open stage's canaries, in a plan with stages. */
+  readonly stage?: ReadonlySet<string>
   readonly network: NetworkRules
 }
 
@@ -228,6 +231,11 @@ export class RolloutObserver {
       facts,
       view: shown,
       network,
+      ...(hasStages && {
+        stage: new Set(
+          canaries.flatMap((node) => (node.stage === view.stage ? toZ32(node.key) : []))
+        )
+      }),
       elapsedMs: sinceMs ? Math.max(0, nowMs - this.steps.startOf(step, sinceMs)) : 0
     }
   }
@@ -421,7 +429,7 @@ function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
 
 function describeProgress(
   observed: ObservedRollout,
-  { facts, view, elapsedMs, network }: EvaluatedRollout,
+  { facts, view, elapsedMs, network, stage }: EvaluatedRollout,
   state: RolloutState,
   rates: Comparison | null
 ): RolloutSummary {
@@ -435,7 +443,9 @@ function describeProgress(
     )
   // Older nodes show their traffic only by their results.
   const seenTraffic = isUnmeasured ? noTraffic : view.good > 0 ? ampleTraffic : null
-  const awaited = findAwaited(observed.nodes, release, observed.pending ?? new Set())
+  const { pending = new Set<string>() } = observed
+  const awaited = findAwaited(observed.nodes, release, pending)
+  const pace = rolloutPace(observed.nodes, rollout.policy)
   const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)
   const delay = delayOf(observed, state)
@@ -458,8 +468,9 @@ function describeProgress(
           nodes,
           network,
           elapsedMs,
-          traffic: requestRates(observed.nodes) ?? seenTraffic,
-          resultsInMs: awaited.leftMs
+          ...pace,
+          traffic: pace.traffic ?? seenTraffic,
+          step: findStepFacts(observed.nodes, release, { pending, stage: stage ?? null })
         })),
     ...(isOpen && { awaited: awaited.text }),
     nodes,

@@ -1,96 +1,144 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatShare } from '../../core/base/quantities.ts'
-import { MINUTE } from '../../core/base/units.ts'
-import type { Rollout } from '../../core/evidence/rollouts.ts'
-import type { RolloutView } from '../../core/rollout/state/decision.ts'
-import {
-  ampleTraffic,
-  noTraffic,
-  preparationMs,
-  stepDurationsMs,
-  stepWidths,
-  type Traffic
-} from '../../core/rollout/plan/duration.ts'
-import type { RolloutState } from './rollout-state.ts'
-import type { RolloutSummary, Stage } from './types.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
 import { planRules } from '../../core/evidence/modes.ts'
+import type { Rollout } from '../../core/evidence/rollouts.ts'
+import type { RisePace } from '../../core/records/node-pace.ts'
+import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
+import type { StepFacts } from './awaited-evidence.ts'
+import {
+  estimateSteps,
+  isNarrow,
+  rangeOf,
+  riseResultMs,
+  totalMs,
+  withGap,
+  type KnownFleet,
+  type Step
+} from './estimate.ts'
+import type { FleetPace } from './fleet-pace.ts'
+import type { RolloutState } from './rollout-state.ts'
+import type { RolloutSummary, Stage } from './types.ts'
 
-interface ProgressInput {
+interface ProgressInput extends Partial<FleetPace> {
   readonly rollout: Pick<Rollout, 'policy' | 'stagePlan'>
   readonly view: Pick<RolloutView, 'stage' | 'good'>
   readonly state: RolloutState
   readonly nodes: number
   /** By default, the rules among members. */
   readonly network?: NetworkRules
-  /** It shortens the steps of a paced plan; null if unknown. */
-  readonly traffic: Traffic | null
-  /** Time spent so far in the current stage's observation period. */
+  /** For how long this home has seen the current step. */
   readonly elapsedMs: number
-  /** When the nodes that are being measured expect their results, if they can tell. */
-  readonly resultsInMs?: number | null
+  /** What the nodes of the current step say. */
+  readonly step?: StepFacts
 }
 
-type KnownInput = ProgressInput & { readonly traffic: Traffic }
+type KnownInput = ProgressInput & KnownFleet
 
-interface Steps {
-  readonly steps: readonly Omit<Stage, 'state'>[]
-  readonly current: number
-}
+/** After its last result, a step ends once the nodes have exchanged their reports. */
+const syncMs = 10 * SECOND
 
 /** A rollout's stages, and the time that they still take if nothing holds them. */
 export function stageProgress(
   input: ProgressInput
 ): Pick<RolloutSummary, 'stages' | 'leftMs' | 'idleLeftMs'> {
-  const { traffic } = input
-  const idleLeftMs = progressAt({ ...input, traffic: traffic ?? noTraffic }).leftMs
-  return { ...progressAt({ ...input, traffic: traffic ?? ampleTraffic }), idleLeftMs }
-}
-
-function progressAt(input: KnownInput): Pick<RolloutSummary, 'stages' | 'leftMs'> {
-  const { state, elapsedMs, resultsInMs = null } = input
-  const { policy } = input.rollout
-  const { hasStages, progress, shadowsEarly } = planRules(policy)
-  const { steps, current } = hasStages ? stagedSteps(input) : batchSteps(input)
-  const stages = steps.map((step, index): Stage => {
-    if (state === 'completed' || index < current) return { ...step, state: 'done' }
-    return { ...step, state: index === current ? 'current' : 'pending' }
-  })
-  // An intermittent stage counts from its planned opening, which slow earlier stages have missed.
-  const plannedMs = steps.slice(0, current + 1).reduce((sum, step) => sum + step.durationMs, 0)
-  const isOverdue =
-    progress === 'by-reports'
-      ? elapsedMs > 2 * plannedMs
-      : elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
-  if (state !== 'filling' && state !== 'baking') return { stages, leftMs: null }
-  const laterMs = steps.slice(current + 1).reduce((sum, { durationMs }) => sum + durationMs, 0)
-  if (!hasStages && resultsInMs !== null) return { stages, leftMs: laterMs + resultsInMs }
-  if (isOverdue) return { stages, leftMs: null }
-  // The first node's turn, from which the time counts, follows its download and its shadow run.
-  const isPrepared = shadowsEarly && current === 0 && elapsedMs > 0
-  const spentMs = elapsedMs + (isPrepared ? preparationMs(policy, { isFirst: true }) : 0)
-  return { stages, leftMs: laterMs + Math.max(0, (steps[current]?.durationMs ?? 0) - spentMs) }
-}
-
-function stagedSteps({ rollout, view, traffic, network }: KnownInput): Steps {
-  const durations = stepDurationsMs(rollout.policy, { traffic, network })
-  const steps = rollout.stagePlan.list.map(({ reachPpm }, i) => ({
-    reach: formatShare(reachPpm),
-    durationMs: durations[i] ?? 0
-  }))
-  return { steps, current: Math.max(0, view.stage - 1) }
-}
-
-/** A small plan has no signed stages, so its batches are shown instead. */
-function batchSteps({ rollout: { policy }, view, nodes, traffic, network }: KnownInput): Steps {
-  const durations = stepDurationsMs(policy, { traffic, nodes, network })
-  const ends: number[] = []
-  for (const width of stepWidths(policy, { traffic, nodes, network })) {
-    ends.push((ends.at(-1) ?? 0) + width)
+  const { traffic, handoverMs = 0, rises = null, programs = null } = input
+  const known = { ...input, handoverMs, rises, programs, traffic: traffic ?? ampleTraffic }
+  return {
+    stages: stagesOf(known),
+    leftMs: timeLeftMs(known),
+    idleLeftMs: timeLeftMs({ ...known, traffic: traffic ?? noTraffic })
   }
-  const steps = ends.map((end, i) => ({
-    reach: pluralize(end, 'node'),
-    durationMs: durations[i] ?? 0
+}
+
+/** A small plan has no signed stages, so its steps are shown instead. */
+function stagesOf(input: KnownInput): readonly Stage[] {
+  const { rollout, state } = input
+  const steps = estimateSteps(rollout.policy, input)
+  const current = currentStep(input, steps)
+  return steps.map(({ durationMs }, index) => ({
+    reach: planRules(rollout.policy).hasStages
+      ? formatShare(rollout.stagePlan.list[index]?.reachPpm ?? 0)
+      : pluralize(reachedNodes(steps, index), 'node'),
+    durationMs: Math.round(durationMs),
+    state:
+      state === 'completed' || index < current ? 'done' : index === current ? 'current' : 'pending'
   }))
-  return { steps, current: ends.filter((end) => end <= view.good && end < nodes).length }
+}
+
+function reachedNodes(steps: readonly Step[], index: number): number {
+  return steps.slice(0, index + 1).reduce((sum, { width }) => sum + width, 0)
+}
+
+function currentStep({ rollout, view, nodes }: KnownInput, steps: readonly Step[]): number {
+  if (planRules(rollout.policy).hasStages) return Math.max(0, view.stage - 1)
+  const ends = steps.map((_, index) => reachedNodes(steps, index))
+  return ends.filter((end) => end <= view.good && end < nodes).length
+}
+
+/** Null if no time can be expected to be right within a factor of two. */
+function timeLeftMs(input: KnownInput): number | null {
+  const { rollout, state, step, rises } = input
+  if ((state !== 'filling' && state !== 'baking') || step?.isInDoubt === true) return null
+  const steps = estimateSteps(rollout.policy, input)
+  const current = currentStep(input, steps)
+  const { awaitsAnalysis, provesFirstNode } = planRules(rollout.policy)
+  const mayWait = awaitsAnalysis || (provesFirstNode && input.view.good === 0)
+  const awaited = Math.max(0, ...(step?.rises ?? []).map((one) => one.rises.awaited))
+  const later = 2 * (steps.length - current - (step?.hasUnstarted === false ? 1 : 0))
+  const range = rangeOf(mayWait ? rises : null, awaited + later, (factor) => {
+    const fleet = withGap(input, factor)
+    const all = estimateSteps(rollout.policy, fleet)
+    return (stepLeftMs(fleet, all, current) ?? NaN) + totalMs(all.slice(current + 1))
+  })
+  return isNarrow(range) ? Math.round(range.ms) : null
+}
+
+/** Null if the step is overdue, or waits for something that has no time. */
+function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number): number | null {
+  const { rollout, step, view, nodes } = input
+  const { policy } = rollout
+  const { hasStages, successCloses } = planRules(policy)
+  const { resultsInMs = null, hasUnstarted = false, isUntimed = false } = step ?? {}
+  const whole = steps[current] ?? { durationMs: 0, leadMs: 0 }
+  const { durationMs, leadMs } = estimateSteps(policy, { ...input, rises: null })[current] ?? whole
+  const risesMs = awaitedRisesMs(input)
+  if (resultsInMs === null && risesMs === 0 && isOverdue(input, steps, current)) return null
+  const isBetweenSteps = step?.isIdle === true && view.good < nodes
+  if (!hasStages && (hasUnstarted || isBetweenSteps))
+    return whole.durationMs - (hasUnstarted ? Math.min(whole.leadMs, input.elapsedMs) : 0)
+  const runningMs = step?.runningMs ?? null
+  const spentMs = Math.max(input.elapsedMs, runningMs === null ? 0 : leadMs + runningMs)
+  const plannedMs = (hasStages && hasUnstarted ? whole.durationMs : durationMs) - spentMs
+  const leftMs = Math.max(
+    risesMs,
+    resultsInMs ?? 0,
+    resultsInMs !== null && successCloses ? 0 : plannedMs
+  )
+  if (leftMs > 0) return leftMs + (step === undefined ? 0 : syncMs)
+  return isUntimed ? null : 0
+}
+
+function awaitedRisesMs({ rollout, step, view, rises: usual }: KnownInput): number {
+  if (usual === null || usual === 'unknown') return 0
+  const waitMs = (rises: RisePace, ageMs: number): number =>
+    riseResultMs(
+      rollout.policy,
+      { ...rises, gapMs: usual.gapMs },
+      { ageMs, isFirst: view.good === 0 }
+    )
+  return Math.max(0, ...(step?.rises ?? []).map(({ rises, ageMs }) => waitMs(rises, ageMs)))
+}
+
+function isOverdue(
+  { rollout, elapsedMs }: KnownInput,
+  steps: readonly Step[],
+  current: number
+): boolean {
+  // An intermittent stage counts from its planned opening, which slow earlier stages have missed.
+  if (planRules(rollout.policy).progress === 'by-reports')
+    return elapsedMs > 2 * totalMs(steps.slice(0, current + 1))
+  return elapsedMs > 2 * (steps[current]?.durationMs ?? 0) + MINUTE
 }

@@ -7,8 +7,7 @@ import type { Operation } from '../context.ts'
 import { isOnlySource, type SyncResult } from '../network/sync-need.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import type { NodeRow } from '../fleet/types.ts'
-import { requestRates } from '../fleet/awaited-evidence.ts'
-import { countedNodes, sampleScale } from '../fleet/rollout-state.ts'
+import { sampleScale } from '../fleet/rollout-state.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { ChannelCount } from '../members/fleet-size.ts'
 import { mergeNodes, readKnownNodes } from '../members/known-nodes.ts'
@@ -74,11 +73,6 @@ export async function countChannel(
   if (installations !== null)
     return { ...count, nodes: installations, counted: [], missing: [], isIntermittent: true }
   return count.nodes === 0 ? null : count
-}
-
-/** The request rates of a channel's nodes, from the reports at hand; null if one is missing. */
-export function channelTraffic(session: PeerSession, channel: string): readonly number[] | null {
-  return requestRates(countedNodes(recentNodes(session, channel)))
 }
 
 export function recentNodes(

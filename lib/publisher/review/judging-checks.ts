@@ -16,6 +16,8 @@ import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { declarationOf, declaredReadings } from '../../core/rollout/analysis/declared/checks.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
+import { describeRisePace } from '../fleet/awaited-evidence.ts'
+import { fleetPace, type FleetPace } from '../fleet/fleet-pace.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 interface Subject {
@@ -25,7 +27,10 @@ interface Subject {
   readonly policy: Policy
   readonly isOpen: boolean
   /** The nodes of the channel, as far as they are known. */
-  readonly nodes?: readonly Pick<NodeRow, 'member' | 'state' | 'release' | 'faults' | 'checks'>[]
+  readonly nodes?: readonly Pick<
+    NodeRow,
+    'member' | 'state' | 'release' | 'faults' | 'checks' | 'pace'
+  >[]
 }
 
 /** The checks that will apply, and why any others will not. */
@@ -63,20 +68,51 @@ export function describeJudging(subject: Subject): readonly string[] {
   ]
 }
 
-/** Why the rollout can take longer than the plan's estimate. */
+/** What sets the pace of the rollout. Without its files, the plan says whether readings judge the release. */
+export function expectedPace({
+  otaJson,
+  policy,
+  nodes = []
+}: Pick<Subject, 'policy' | 'nodes'> & { readonly otaJson?: OtaJson | undefined }): FleetPace {
+  const members = nodes.filter(({ member }) => member)
+  const mayRise =
+    workChecksOf(policy) === 'active' && (!otaJson || risingReadings(otaJson).length > 0)
+  return fleetPace(members.length > 0 ? members : nodes, { mayRise })
+}
+
+function risingReadings(otaJson: OtaJson): readonly string[] {
+  return declaredReadings(otaJson)
+    .filter(
+      ({ bad, source, progress }) => bad === 'down' && source !== 'ratio' && progress !== false
+    )
+    .map(({ name }) => name)
+}
+
+/** Null if no node will wait noticeably for one of these readings to rise. */
+function describeRises(subject: Subject, names: readonly string[]): string | null {
+  const { rises } = expectedPace(subject)
+  const waits = planRules(subject.policy).awaitsAnalysis
+    ? 'each step waits for two rises'
+    : `the first node waits up to ${formatDuration(analysisSettings(subject.policy).maxWarmUpMs)} for two rises`
+  if (rises === null || names.length === 0) return null
+  if (rises === 'unknown')
+    return `longer if ${names.join(' or ')} rises seldom, as a block height can: ${waits}`
+  return `metric ${rises.name} rises ${describeRisePace(rises)}, and ${waits}`
+}
+
+/** What the rollout waits for besides the plan's own times. */
 export function describeDelays(subject: Subject): readonly string[] {
   const { otaJson, policy } = subject
-  if (!planRules(policy).awaitsAnalysis || subject.previous === 'none') return []
+  const { awaitsAnalysis, provesFirstNode } = planRules(policy)
+  if (!(awaitsAnalysis || provesFirstNode) || subject.previous === 'none') return []
   const compared = readings(subject).active
   const working = declaredReadings(otaJson).filter(
     ({ name, bad }) => bad === 'down' && compared.includes(`metric ${name}`)
   )
-  const mayRise = working.filter(({ source }) => source !== 'ratio').map(({ name }) => name)
-  if (mayRise.length > 0) {
-    const names = mayRise.join(' or ')
-    return [`longer if ${names} rises seldom, as a block height can: each step waits for two rises`]
-  }
-  const isAssumed = workChecksOf(policy) === 'active' && !hasVerify(policy)
+  const rising = risingReadings(otaJson).filter((name) => compared.includes(`metric ${name}`))
+  const rises = describeRises(subject, rising)
+  if (rises !== null) return [rises]
+  const isAssumed = awaitsAnalysis && workChecksOf(policy) === 'active' && !hasVerify(policy)
   if (!isAssumed || working.length + peerTest(subject).active.length > 0) return []
   const unchecked = { ...policy, ext: withWorkChecks(policy.ext, false) }
   const minutes = Math.ceil(expectedDuration(unchecked).withoutTrafficMs / MINUTE)

@@ -29,6 +29,7 @@ import {
   type FileChanges
 } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
+import type { FleetPace } from '../fleet/fleet-pace.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'
@@ -83,6 +84,8 @@ export interface ArtifactReview {
   readonly assetWarnings: readonly string[]
   /** What will judge it on the nodes. Empty if `otaJson` is null. */
   readonly judging?: readonly string[]
+  /** What the nodes have reported about the pace of a rollout. */
+  readonly pace?: FleetPace
   /** Why the rollout can take longer than the plan's estimate. */
   readonly delays?: readonly string[]
   /** Download sizes; null unless patches were made locally. */
@@ -92,8 +95,6 @@ export interface ArtifactReview {
 export interface ReleaseReview extends EarlierReleases {
   /** Set by a caller that has asked the nodes for their versions. */
   readonly areNodesNewEnough?: boolean
-  /** The successful requests a second of each node of the channel, if they are known. */
-  readonly traffic?: readonly number[] | null
   /** The rules that set the rollout's pace. By default, those among members. */
   readonly network?: NetworkRules
   readonly followers?: FollowerReview
@@ -242,11 +243,8 @@ async function reviewArtifact(
 ): Promise<ArtifactReview> {
   const { last, build, remember, trustState, isEncrypted, hasOlderNodes, policy, trust } = options
   const pack = build && (await packBuild(publisher, build, artifact, { remember, isEncrypted }))
-  const now = await readTree(
-    publisher,
-    artifact,
-    build && pack && { ...build, manifest: pack.manifest }
-  )
+  const own = build && pack && { ...build, manifest: pack.manifest }
+  const now = await readTree(publisher, artifact, own)
   const { manifest, otaJson } = now
   const before = matchingArtifact(last, artifact)
   const previous = before && (await readTree(publisher, before, null))
@@ -257,7 +255,7 @@ async function reviewArtifact(
     now.image && (await import('./image-review.ts')).reviewImage(previous?.image ?? null, now.image)
   const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
-  const { describeDelays, describeJudging } = await import('./judging-checks.ts')
+  const { describeDelays, describeJudging, expectedPace } = await import('./judging-checks.ts')
   const { describeProgramJudging } = await import('./program-checks.ts')
   const replaced = oldJson ?? (before === null && trustState !== null ? 'none' : 'unknown')
   const nodes = options.nodes?.filter(({ channel }) => channel === last?.body.channel) ?? []
@@ -268,6 +266,7 @@ async function reviewArtifact(
     artifact,
     image,
     judging: subject ? [...describeJudging(subject), ...describeProgramJudging(subject)] : [],
+    pace: expectedPace(subject ?? { policy, nodes }),
     delays: subject ? describeDelays(subject) : [],
     secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
     ownBuild: build?.name ?? null,

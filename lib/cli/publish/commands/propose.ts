@@ -35,7 +35,12 @@ const SEQ_MAX = 0xffff_ffff
 /** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const { publisher, authority, statuses } = await openSyncedHome(context, {
+  const {
+    publisher,
+    authority,
+    statuses,
+    nodes: rows = []
+  } = await openSyncedHome(context, {
     subject: 'releases',
     isOnlineIfNew: true,
     needsFleet: true
@@ -73,11 +78,17 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const { oneWayWarnings } = await import('../../../publisher/review/one-way.ts')
   const known = { publisher, trustState, trust: trustState.trust?.body ?? null }
   const followers = await reviewKnownFollowers(known, release, { isFirst, builds: request.packs })
+  const { expectedPace } = await import('../../../publisher/review/judging-checks.ts')
+  const pace = expectedPace({
+    policy: release.policy,
+    otaJson: request.packs[0]?.otaJson,
+    nodes: rows.filter((node) => node.channel === channel)
+  })
   const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     `release ${out.id(draft.id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`,
-    `plan for ${isFirst ? firstReleaseSentence(release.policy) : planSentence(release.policy, null, network)}`,
+    `plan for ${isFirst ? firstReleaseSentence(release.policy) : planSentence(release.policy, pace, network)}`,
     ...overrides,
     ...(followers.text === null ? [] : [`followers: ${followers.text}`]),
     preceding === null

@@ -31,7 +31,6 @@ import { sendRepeats } from '../keep-revocations.ts'
 import { warnOfEndings } from '../../../publisher/operations/commit.ts'
 import { loadTrusts, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
-import { channelTraffic } from '../../../publisher/release/sync-fleet.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { openHome } from '../home.ts'
 import { writeLine, wroteMessage } from '../io.ts'
@@ -148,7 +147,6 @@ async function reviewRequest(
     statuses,
     hasOlderNodes: olderNodesCheck(trustState, observer.nodes.read(), statuses),
     nodes: observer.nodes.read().nodes,
-    traffic: body.tag === 'release' ? channelTraffic(session, body.release.channel) : null,
     followers: body.tag === 'release' ? countFollowers(session, body.release.channel) : null
   })
   if (body.tag === 'era' && body.era.action === 'date')

@@ -5,7 +5,9 @@ import { formatDuration } from '../../../core/base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
-import { durationMs, expectedDuration, type Traffic } from '../../../core/rollout/plan/duration.ts'
+import { ampleTraffic, noTraffic, type Traffic } from '../../../core/rollout/plan/duration.ts'
+import { estimateRollout, isNarrow } from '../../../publisher/fleet/estimate.ts'
+import { unknownPace, type FleetPace } from '../../../publisher/fleet/fleet-pace.ts'
 import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
 /** Takes the place of `planSentence` for a channel's first release, which has no rollout to time. */
@@ -16,22 +18,28 @@ export function firstReleaseSentence({ plan }: Policy): string {
 /** Says how a plan proceeds and how long it is expected to take. */
 export function planSentence(
   policy: Policy,
-  traffic: Traffic | null = null,
+  fleet: FleetPace = unknownPace,
   network?: NetworkRules
 ): string {
   const pace = isIntermittent(policy) ? ' if each runs twice a day' : ''
-  return `${stepsText(policy)}; about ${durationText(policy, traffic, network)}${pace}${waitsText(policy)}`
+  return `${stepsText(policy)}; ${durationText(policy, fleet, network)}${pace}${waitsText(policy)}`
 }
 
-function durationText(policy: Policy, traffic: Traffic | null, network?: NetworkRules): string {
-  const { withTrafficMs, withoutTrafficMs } = expectedDuration(policy, network)
-  const [busy, idle] = [roughly(withTrafficMs), roughly(withoutTrafficMs)]
-  if (busy === idle) return busy
-  if (traffic === null) return `${busy} with traffic, ${idle} without`
-  const expected = roughly(durationMs(policy, traffic, network))
-  if (expected === idle) return `${idle} with so little traffic, or ${busy} with verify.run`
+function durationText(policy: Policy, fleet: FleetPace, network?: NetworkRules): string {
+  const { traffic, programs } = fleet
+  const at = (rates: Traffic) => estimateRollout(policy, { ...fleet, traffic: rates, network })
+  const range = at(traffic ?? ampleTraffic)
+  const expected = roughly(range.ms)
+  if (range.highMs === Infinity) return `at least ${expected}`
+  if (!isNarrow(range)) return `between ${roughly(range.lowMs)} and ${roughly(range.highMs)}`
+  const [busyMs, idleMs] = [at(ampleTraffic).ms, at(noTraffic).ms]
+  const [busy, idle] = [roughly(busyMs), roughly(idleMs)]
+  if (busy === idle || programs !== null) return `about ${expected}`
+  if (traffic === null) return `about ${busy} with traffic, ${idle} without`
+  if (expected === idle && idleMs < busyMs) return `about ${idle}`
+  if (expected === idle) return `about ${idle} with so little traffic, or ${busy} with verify.run`
   const rate = traffic.reduce((sum, one) => sum + one, 0) / traffic.length
-  return `${expected} at ${pluralize(Number(rate.toPrecision(2)), 'request')} a second on each`
+  return `about ${expected} at ${pluralize(Number(rate.toPrecision(2)), 'request')} a second on each`
 }
 
 /** The estimate of `planSentence` for the steps that remain; null unless the rollout advances. */

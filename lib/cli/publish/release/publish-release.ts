@@ -46,12 +46,7 @@ import { likelyBlocking } from '../../../publisher/release/queue.ts'
 import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
 import { restoreCores } from '../../../publisher/operations/published-trees.ts'
 import { releaseName, selectUnfinished } from '../../../publisher/release/select.ts'
-import {
-  syncFleet,
-  channelTraffic,
-  recentNodes,
-  countChannel
-} from '../../../publisher/release/sync-fleet.ts'
+import { syncFleet, recentNodes, countChannel } from '../../../publisher/release/sync-fleet.ts'
 import {
   labelledReleases,
   resolveReleaseArgument
@@ -412,7 +407,6 @@ async function collectSignatures(
     ...loaded,
     draft: signed(),
     hasOlderNodes: () => (older === null ? null : older > 0),
-    traffic: channelTraffic(session, channel),
     nodes: recentNodes(session, channel),
     followers: countFollowers(session, channel),
     statuses: session.peer.gossip?.names.list(),

@@ -156,7 +156,7 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
 }
 
 function planRows(review: ReleaseReview): readonly Row[] {
-  const { release, previous, last, artifacts, traffic, followers } = review
+  const { release, previous, last, artifacts, followers } = review
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
@@ -164,7 +164,7 @@ function planRows(review: ReleaseReview): readonly Row[] {
   const isFirst = previous === null && last === null && release.seq === 1
   const sentence = isFirst
     ? firstReleaseSentence(policy)
-    : planSentence(policy, traffic, review.network)
+    : planSentence(policy, artifacts[0]?.pace, review.network)
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
     ...(artifacts[0]?.delays ?? []).map((line) => main('', escapeText(line))),

@@ -71,8 +71,6 @@ export interface ReviewResult {
 export interface ReviewInput extends LoadedDraft {
   /** Absent if the nodes were not asked. */
   readonly hasOlderNodes?: OlderNodesCheck
-  /** The successful requests a second of each node of the channel, if they are known. */
-  readonly traffic?: readonly number[] | null
   /** The channel's followers, if peers were asked. Otherwise those that the home remembers count. */
   readonly followers?: FollowerCount | null
   /** The nodes' reports, if they were asked. */
@@ -203,7 +201,7 @@ async function showRelease(
   shown: { readonly release: Release; readonly name: string; readonly builds: readonly OwnBuild[] }
 ): Promise<RenderedReview> {
   const { publisher, draft, trustState, trust, pool } = input
-  const { hasOlderNodes, traffic = null } = input
+  const { hasOlderNodes } = input
   const { release, name, builds } = shown
   const known = { trustState, trust, pool, builds, hasOlderNodes, nodes: input.nodes }
   const options = { ...known, localPlatform: thisPlatform(), remember: !dryRun }
@@ -224,7 +222,6 @@ async function showRelease(
   const withFleet = {
     ...review,
     areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes),
-    traffic,
     network,
     followers
   }

@@ -169,6 +169,20 @@ export class AnalysisController {
   }
 
   get pace(): NodePace {
+    const { executor, ports } = this.#deps
+    const { ownUpgrade } = executor.persisted
+    const running = executor.state.pointer?.release ?? ''
+    const sinceMs = ownUpgrade?.release === running ? ownUpgrade.startedMs : null
+    const timing = {
+      runningMs: sinceMs && Math.max(0, Math.round(ports.clock.wallMs() - sinceMs)),
+      handoverMs: executor.handoverMs,
+      readingGapMs: null,
+      rises: this.#peers?.risePace(running) ?? null
+    }
+    return { ...this.#trafficPace(), timing }
+  }
+
+  #trafficPace(): NodePace {
     const { attempt, history } = this.#store.canary
     const { op, pointer } = this.#deps.executor.state
     const rate = recentRequestRate(history, this.#deps.ports.clock.wallMs())

@@ -1,6 +1,7 @@
 /** Connects a node's canary analysis to the other members, as a canary and as a tester. */
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
+import { noop } from '../../../core/base/noop.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { networkRules, planRules } from '../../../core/evidence/modes.ts'
@@ -8,6 +9,7 @@ import { isWithdrawn } from '../../../core/evidence/reports/reporter.ts'
 import { progressOnlyAgeMs, type ProgressReply } from '../../../core/records/frames/peer-test.ts'
 import type { Release } from '../../../core/records/authority/release.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
+import type { RisePace } from '../../../core/records/node-pace.ts'
 import { hasPassed } from '../../../core/rollout/analysis/analysis.ts'
 import {
   declarationOf,
@@ -26,6 +28,7 @@ import {
   type Enrolments
 } from '../../../core/rollout/analysis/declared/progress-facts.ts'
 import { spanWindows } from '../../../core/rollout/analysis/declared/readings.ts'
+import { slowestRises } from '../../../core/rollout/analysis/declared/rise-pace.ts'
 import { trendsOf, type Trends } from '../../../core/rollout/analysis/declared/usual-readings.ts'
 import {
   observedRelease,
@@ -113,6 +116,12 @@ export class PeerChecks {
   /** The release with which another member should go first. */
   get yieldedRelease(): string | null {
     return this.#tip.yieldedRelease
+  }
+
+  /** How often the running release's slowest reading rises. */
+  risePace(running: string): RisePace | null {
+    const readings = declaredReadings(this.#declared.get(running) ?? null)
+    return slowestRises(readings, this.#deps.store.canary, running)
   }
 
   close(): void {
@@ -209,8 +218,11 @@ export class PeerChecks {
 
   /** Asks what the attempt needs to know, and abandons any other question. */
   follow(attempt: Attempt | null): void {
-    if (!this.#closing.signal.aborted)
-      this.#health.recheck(this.#deps.settledRelease(), this.#closing.signal)
+    const settled = this.#deps.settledRelease()
+    if (!this.#closing.signal.aborted) this.#health.recheck(settled, this.#closing.signal)
+    // `risePace` cannot wait for a file.
+    if (settled !== null && !this.#declared.has(settled))
+      this.#inBackground(this.#declaredBy(settled), null, noop)
     const key = attempt?.analysis.declared
       ? [attempt.id, attempt.release, observedRelease(attempt)].join()
       : ''

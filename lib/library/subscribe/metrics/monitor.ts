@@ -42,6 +42,8 @@ import { defaultWindowMs, type MetricWindow } from './window.ts'
 
 /** A later rise is more likely to have another cause. */
 const comparedMs = 7 * DAY
+/** The pace of readings is that of so many windows. */
+const pacedWindows = 30
 const notCompared: Comparison = { result: 'none', signal: null }
 const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
 const nothingRuns: Versions = {
@@ -76,6 +78,7 @@ export class MetricMonitor {
   #hasNewReadings = false
   #versions = nothingRuns
   #windowMs = defaultWindowMs
+  #windowEndsMs: readonly number[] = []
 
   private constructor(files: MonitorFiles, readings: MetricHistory, canary: Canary) {
     this.#files = files
@@ -112,6 +115,13 @@ export class MetricMonitor {
     return samples.some(({ metrics }) => metrics.has(errorsMetric.name))
   }
 
+  /** The mean time between the latest windows with readings; null until there are two. */
+  get readingGapMs(): number | null {
+    const [firstMs = 0, ...later] = this.#windowEndsMs
+    const lastMs = later.at(-1)
+    return lastMs === undefined ? null : Math.max(0, Math.round((lastMs - firstMs) / later.length))
+  }
+
   /** The length that the analysis wants its windows to have. */
   get windowMs(): number {
     return this.#windowMs
@@ -132,6 +142,8 @@ export class MetricMonitor {
       })
     const before = this.#canary.attempt
     this.#versions = versions
+    const endsMs = windows.map(({ atMs }) => atMs)
+    this.#windowEndsMs = [...this.#windowEndsMs, ...endsMs].slice(-pacedWindows)
     this.#canary = advanceCanary(this.#canary, {
       versions,
       windows,

@@ -53,6 +53,10 @@ export class SubscriptionMetrics implements SubscriptionDriver {
     return this.#monitor?.recordsErrors === true
   }
 
+  get readingGapMs(): number | null {
+    return this.#monitor?.readingGapMs ?? null
+  }
+
   /** Throws `USAGE` for an invalid name. A reading counts for the running release, if there is one. */
   add(name: string, value: number): void {
     if (this.node.closing !== null) return

@@ -5,6 +5,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { sleep } from '../../../../lib/core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
+import type { StatusReport } from '../../../../lib/core/records/status-report.ts'
 import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
 import type { SubscriptionIo } from '../../../../lib/library/subscribe/components.ts'
 import type {
@@ -42,6 +43,8 @@ export class LibraryUser extends AppHost {
   measures = false
   /** The releases that it has given to `failed`. */
   readonly failed = new Set<Published>()
+  /** Set to get its status, which it otherwise does not share. */
+  onStatus: ((read: () => StatusReport) => void) | null = null
   previous: Published | null = null
   readonly #world: ProgramWorld
   readonly #random: SeededRandom
@@ -76,7 +79,8 @@ export class LibraryUser extends AppHost {
       folder,
       channel: this.wishes.channel,
       platform: this.platform,
-      shareStatus: false,
+      shareStatus: this.onStatus !== null,
+      name: this.name,
       eras: [this.#world.eras.name],
       log: noop,
       ...(shipped && { running: shipped.name })
@@ -210,6 +214,11 @@ export class LibraryUser extends AppHost {
     }
     const resource = { ready: noop, close: noop }
     const store = { ...resource, openFeeds: noop, onBlock: () => noop, rebuild: async () => {} }
+    const status = {
+      status: { ...process.status, refresh: noop },
+      failures: { serve: noop },
+      names: { report: ({ read }: { read: () => StatusReport }) => this.onStatus?.(read) }
+    }
     return {
       clock,
       disk: this.disk,
@@ -218,7 +227,8 @@ export class LibraryUser extends AppHost {
       shared: process,
       network: () => ({
         createStore: () => ({ ...store, fetchTree }) as unknown as ReleaseStore,
-        createGossip: async () => Object.assign(process, resource) as unknown as GossipNetwork
+        createGossip: async () =>
+          Object.assign(process, resource, status) as unknown as GossipNetwork
       })
     }
   }

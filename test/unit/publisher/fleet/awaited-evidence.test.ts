@@ -7,7 +7,8 @@ import {
 } from '../../../../lib/core/records/status-report.ts'
 import { durationMs } from '../../../../lib/core/rollout/plan/duration.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
-import { findAwaited, requestRates } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
+import { findAwaited } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
+import { fleetPace, unknownPace } from '../../../../lib/publisher/fleet/fleet-pace.ts'
 import { makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 const awaits = { kind: 'requests', requests: 640, needed: 1_000, leftMs: 45 * SECOND }
@@ -41,11 +42,13 @@ test('an older node, a later kind of wait or another release gives no time', (t)
 })
 
 test("the review uses the servers' traffic only if all have reported it", (t) => {
-  t.alike(requestRates([row('a'), row('b', { state: 'offline', pace: undefined })]), [8])
-  t.is(requestRates([row('a'), row('b', { pace: undefined })]), null)
+  t.alike(fleetPace([row('a'), row('b', { state: 'offline', pace: undefined })]).traffic, [8])
+  t.is(fleetPace([row('a'), row('b', { pace: undefined })]).traffic, null)
   const policy = compilePlan('auto', { nodes: 3 })
   t.alike(
-    [[10, 10, 10], [1, 1, 1], [0, 0, 0], null].map((rates) => planSentence(policy, rates)),
+    [[10, 10, 10], [1, 1, 1], [0, 0, 0], null].map((traffic) =>
+      planSentence(policy, { ...unknownPace, traffic })
+    ),
     [
       '3 nodes, one first; about 5 min at 10 requests a second on each',
       '3 nodes, one first; about 12 min at 1 request a second on each',

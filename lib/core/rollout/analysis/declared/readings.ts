@@ -66,7 +66,10 @@ export function boundedGraceMs(wantedMs: number, { periodMs }: AnalysisSettings)
   return Math.min(2 * periodMs, wantedMs)
 }
 
-export function spanOf({ intervalMs }: DeclaredReading, { windowMs }: AnalysisSettings): number {
+export function spanOf(
+  { intervalMs }: Pick<DeclaredReading, 'intervalMs'>,
+  { windowMs }: AnalysisSettings
+): number {
   return Math.max(spanWindows * windowMs, minScrapes * intervalMs)
 }
 

@@ -9,6 +9,7 @@ import type { PeerCheck } from './peer-test.ts'
 import { wholePauseMs } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { recentValue, type ReadingCheck } from './readings.ts'
+import { typicalGapMs } from './usual-progress.ts'
 
 export function describeReading(check: ReadingCheck): string {
   const value = recentValue(check)
@@ -112,10 +113,11 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
   ]
 }
 
-function describeWait({ name, lag, usual, spanMs }: ProgressCheck): string {
+function describeWait(check: ProgressCheck): string {
+  const { name, lag, usual, spanMs } = check
   if (lag !== null) return `waiting for metric ${name} to catch up`
   const isSlow = usual.kind === 'rising' && usual.gapMs >= spanMs
-  const pace = isSlow ? `, as it does about every ${describePause(usual.gapMs)}` : ''
+  const pace = isSlow ? `, as it does about every ${describePause(typicalGapMs(check))}` : ''
   return `waiting for metric ${name} to rise${pace}`
 }
 
