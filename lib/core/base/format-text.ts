@@ -45,3 +45,23 @@ export function listFirst(items: readonly string[], max: number): string {
   const more = items.length > max ? ` and ${items.length - max} more` : ''
   return `${items.slice(0, max).join(', ')}${more}`
 }
+
+/** A message that quotes an error of the system often has its code already. */
+export function messageWithErrno(failure: {
+  readonly message: string
+  readonly errno: string | null
+}): string {
+  const { message, errno } = failure
+  // oxlint-disable-next-line messages/no-matching -- It looks for the system's code.
+  return errno === null || message.includes(errno) ? message : `${message} (${errno})`
+}
+
+/** Breaks a long text into lines at its semicolons. Show all of them: no line has a meaning of its own. */
+export function clauseLines(text: string | undefined): readonly string[] {
+  return text?.split('; ') ?? []
+}
+
+/** Makes texts equal that differ only in their numbers and durations, whatever their words. */
+export function withoutFigures(text: string, placeholder = ''): string {
+  return text.replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, placeholder)
+}

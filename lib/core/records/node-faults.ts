@@ -148,6 +148,3 @@ export type NodeFaults = {
 
 export const unreachableText =
   'other members cannot reach the app, probably because of NAT or a firewall'
-
-/** Begins the recorded failure of an app that has missed its start timeout. */
-export const startTimeoutPrefix = 'not healthy within'

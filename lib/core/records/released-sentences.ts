@@ -1,10 +1,15 @@
 /**
- * Up to 0.31.0, some facts travelled only as words. This is the one file that reads those words, and it
- * turns them into data. Released publishers read the same words from today's nodes, so `sentences` must
- * never change.
+ * Up to 0.31.0, some facts existed only as words: in a node's status, in the answers of its daemon, in
+ * stored failures and in logs. This is the one file that reads those words. Released programs read the
+ * same words from today's nodes, so `sentences` must never change.
  */
-import { statusReason, type FindingKind, type ReasonKind } from './status-reason.ts'
-import type { StatusReason } from './status-reason.ts'
+import {
+  statusReason,
+  type FailureKind,
+  type FindingKind,
+  type ReasonKind,
+  type StatusReason
+} from './status-reason.ts'
 
 export const sentences = {
   /** Whole texts of a reason. */
@@ -19,7 +24,13 @@ export const sentences = {
   regression: 'regression in ',
   failedTest: 'verify.run ',
   /** The end of a failed test that an outage would explain. */
-  ambiguousTest: ': an outage, or a test that the old version cannot pass'
+  ambiguousTest: ': an outage, or a test that the old version cannot pass',
+  /** The beginning of a stored failure, and the end of one that a newer launcher would not have had. */
+  startTimeout: 'not healthy within',
+  oldLauncher: 'update the package and restart ota-node',
+  /** The beginnings of the lines in which a service names its address. */
+  seeding: 'seeding at ',
+  dashboard: 'dashboard at '
 } as const
 
 const outputSignals = ['error output', 'worker activity']
@@ -61,4 +72,62 @@ export function readReleasedRemedy(command: string): {
   if (program !== 'ota-publish')
     return { audience: 'operator', ...(name === 'rollback' && { kind: 'node-rollback' }) }
   return { audience: 'signers', ...((name === 'abort' || name === 'rollback') && { kind: name }) }
+}
+
+/** The kind of a failure that an older daemon has stored or sent. */
+export function readReleasedFailure(message: string): FailureKind | undefined {
+  if (message.startsWith(sentences.startTimeout)) return 'start-timeout'
+  return message.endsWith(sentences.oldLauncher) ? 'old-launcher' : undefined
+}
+
+/** Whether the failure that an older daemon has stored is a refusal by `hooks.before`. */
+export function readIsBeforeHook(message: string): boolean {
+  return message.startsWith('[hooks] before')
+}
+
+/** An older daemon's shadow report without the app's output, if the run was inconclusive. */
+export function readInconclusiveShadow(lines: readonly string[]): readonly string[] | null {
+  if (lines[0]?.startsWith('shadow inconclusive') !== true) return null
+  return lines.filter((line) => !line.startsWith('| ') && !line.startsWith('probe: '))
+}
+
+/** Whether an older daemon refuses its invite's slot because that was revoked. */
+export function readIsSlotRevoked(slot: number, reason: string): boolean {
+  return reason.startsWith(`slot ${slot} `)
+}
+
+/** What a seeder's log says about its start. A seeder has no control socket to ask. */
+export function readSeederLog(lines: readonly string[]): {
+  readonly lacksPort: boolean
+  readonly addressLine: string | undefined
+} {
+  return {
+    lacksPort: lines.some((line) => line.includes('port unavailable: ')),
+    addressLine: lines.findLast((line) => line.startsWith(sentences.seeding))
+  }
+}
+
+/** The address in the log of a dashboard's service. */
+export function readDashboardUrl(lines: readonly string[]): string | undefined {
+  const line = lines.find((one) => one.startsWith(sentences.dashboard))
+  return line?.slice(sentences.dashboard.length).split(' ')[0]
+}
+
+const signersCommand = /ota-publish(?: [a-z-]+)+/
+const signersAdvice =
+  /ota-publish|--supersedes|\b(?:list|set|remove)\b.*ota\.json|ota\.json must change/
+/** Advice that follows its diagnosis without a semicolon. */
+const adviceAfterColon = /: (?=(?:list|if) [^;]*ota\.json)/
+const appOutput = /^\s*(?:\| |says: |probe: )/
+
+/**
+ * A line of `status` or `why` with `referral` in place of its advice for signers. Released daemons and
+ * stored failures have the diagnosis and its advice in one text. Quoted output of the app stays as it is.
+ */
+export function replaceSignersAdvice(line: string, referral: string): string {
+  if (appOutput.test(line) || !signersAdvice.test(line)) return line
+  const [first = '', ...rest] = line.replace(adviceAfterColon, '; ').split('; ')
+  const kept = rest.filter((clause) => !signersAdvice.test(clause))
+  const head = first.replace(signersCommand, 'the signers')
+  return [head, ...kept, ...(kept.length < rest.length ? [referral] : [])].join('; ')
 }

@@ -33,6 +33,15 @@ export type ReasonKind = (typeof reasonKinds)[number]
 export const findingKinds = ['measurement', 'output', 'test', 'ambiguous-test'] as const
 export type FindingKind = (typeof findingKinds)[number]
 
+/**
+ * The stored failures that a node acts on later:
+ *
+ * - `start-timeout`: the app was not healthy in time, and may still become so.
+ * - `old-launcher`: a newer launcher would not have had the failure.
+ */
+export const failureKinds = ['start-timeout', 'old-launcher'] as const
+export type FailureKind = (typeof failureKinds)[number]
+
 /** Who can end what a reason describes. It is `nobody` if the node only has to wait. */
 export const reasonAudiences = ['operator', 'signers', 'nobody'] as const
 export type ReasonAudience = (typeof reasonAudiences)[number]

@@ -23,6 +23,7 @@ export interface MembershipRefusal {
   readonly tag: 'refused'
   readonly code: Code
   readonly message: string
+  readonly isRevoked?: true
 }
 
 /** Id of a certificate; its first eight bytes stand for the node's key on the wire. */
@@ -76,7 +77,7 @@ export function checkMembershipTerms(
     return refused('NOT_ELIGIBLE', 'the certificate is not covered by its invite')
   }
   if (revokedAtMs(trustState, certificate) === null) return null
-  return refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`)
+  return { ...refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`), isRevoked: true }
 }
 
 /** Identifies a slot. If two node keys claim the same slot, neither counts. */

@@ -232,6 +232,7 @@ async function explain(
     ...(details && { details }),
     params,
     shadow,
+    inconclusiveShadow: machine.inconclusiveShadow ?? null,
     failures,
     ...(finding?.release === (view.release ?? running) && { finding }),
     ...(!release && refusedVariables && { refusedVariables }),
@@ -370,6 +371,7 @@ async function quit(deps: ControlDeps, args: Args): Promise<object> {
 
 async function hold(node: Node, args: Args): Promise<object> {
   const untilMs = args['until'] === undefined ? null : Number(args['until'])
+  // oxlint-disable-next-line messages/no-matching -- These are the operator's words.
   const reason = (args['reason'] ?? '').slice(0, maxReasonLength)
   const changed = await node.hold({ untilMs, reason })
   const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`

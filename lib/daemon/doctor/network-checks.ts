@@ -96,7 +96,9 @@ function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
   const left = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`
   const text = `trust ${version} ${left}`
   if (leftMs > renewalPeriodMs) return finding('trust', 'ok', text)
-  return finding('trust', 'fail', text, 'ask the signers to renew it: ota-publish trust propose')
+  const forOperator = 'ask the signers to renew it'
+  const remedy = `${forOperator}: ota-publish trust propose`
+  return { ...finding('trust', 'fail', text, remedy), forOperator }
 }
 
 function checkFreshness({ freshness: { state, ageMs } }: NodeStatus): Finding {
@@ -136,7 +138,11 @@ function checkPeers(status: NodeStatus, { config }: NetworkFacts): Finding {
     const remedy = 'import releases from a file: ota-node import FILE'
     return finding('peers', 'warn', 'no peers connected, and none configured', remedy)
   }
-  if (why !== null) return finding('peers', 'fail', `no peers connected: ${why.text}`, why.remedy)
+  if (why !== null) {
+    const found = finding('peers', 'fail', `no peers connected: ${why.text}`, why.remedy)
+    const forOperator = "check --peers, or ask the network's signers to keep a node online"
+    return why.cause === 'alone' || why.cause === 'silent' ? { ...found, forOperator } : found
+  }
   const remedy = 'allow outbound UDP, or pass --peers HOST:PORT#KEY to setup or run'
   return finding('peers', 'fail', 'no peers connected', remedy)
 }
@@ -145,7 +151,8 @@ function checkMirrors({ mirrors = [] }: NodeStatus): readonly Finding[] {
   return mirrors.map(({ url, dropped }) => {
     if (dropped === null) return finding('mirror', 'ok', url)
     const remedy = 'check its address, or export it again: ota-publish export --mirror DIR'
-    return finding('mirror', 'warn', `${url}: ${dropped.text}`, remedy)
+    const forOperator = "check its address, or ask the network's signers"
+    return { ...finding('mirror', 'warn', `${url}: ${dropped.text}`, remedy), forOperator }
   })
 }
 
@@ -158,10 +165,11 @@ function checkFiles({ alarms }: NodeStatus): readonly Finding[] {
 function checkInvite({ slot }: NodeStatus): readonly Finding[] {
   const copies = (slot?.inviteFiles ?? []).map((path) => {
     const text = `an invite file is still in ${path}, so revoking this node would not keep it out`
-    const remedy = path.startsWith('/var/lib/cloud/')
-      ? 'user data stays with the provider: give each machine its own invite, from ota-publish invite --count N'
-      : 'delete it'
-    return finding('invite', 'warn', text, remedy)
+    if (!path.startsWith('/var/lib/cloud/')) return finding('invite', 'warn', text, 'delete it')
+    const cause = 'user data stays with the provider'
+    const remedy = `${cause}: give each machine its own invite, from ota-publish invite --count N`
+    const forOperator = `${cause}: ask the network's signers for an invite for each machine`
+    return { ...finding('invite', 'warn', text, remedy), forOperator }
   })
   if (slot?.exposed !== true) return copies
   const text = 'a removed signer can read releases through the invite of this node'

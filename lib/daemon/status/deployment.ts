@@ -47,6 +47,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly limits: LimitsView | null
   /** The formatted shadow report of the next release, or else of the running one. */
   readonly shadow: readonly string[]
+  /** The same without the app's output if the run was inconclusive, or null. Older daemons omit it. */
+  readonly inconclusiveShadow?: readonly string[] | null
   /** Recent failures on this machine, oldest first. */
   readonly failures?: readonly Failure[]
   /** The last failures of readings and of `verify.peer`. Absent if there are none. */
@@ -137,7 +139,7 @@ export async function readDeploymentView(
             { ...capabilities, cgroup: group },
             user
           ),
-    shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
+    ...(await shadowView(disk, home, subject, next !== null)),
     failures: deployer.failures.shown,
     ...(failedChecks.length > 0 && { checkFailures: failedChecks }),
     params: await readActiveParams(disk, home, running),
@@ -159,15 +161,25 @@ function lastFindings(
 }
 
 /** `detailed` adds the output of an inconclusive shadow; a failed one is among the failures. */
-async function shadowLines(disk: Disk, home: Home, release: string, detailed: boolean) {
-  const report = await readShadowReport(disk, home.path, release)
+async function shadowView(
+  disk: Disk,
+  home: Home,
+  release: string | null,
+  detailed: boolean
+): Promise<Pick<DeploymentView, 'shadow' | 'inconclusiveShadow'>> {
+  const report = release === null ? null : await readShadowReport(disk, home.path, release)
   if (report === null) {
-    const spec = await readSpecIfPresent(disk, home, release)
+    const spec = release === null ? null : await readSpecIfPresent(disk, home, release)
     const isOff = spec?.shadow.policy === 'off' && hasProgram(spec)
-    return isOff ? ['shadow skipped: the release turns it off'] : []
+    const shadow = isOff ? ['shadow skipped: the release turns it off'] : []
+    return { shadow, inconclusiveShadow: null }
   }
-  const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
-  return [...formatShadowReport(report), ...details]
+  const lines = formatShadowReport(report)
+  const isUnavailable = report.shadow === 'unavailable'
+  return {
+    shadow: detailed && isUnavailable ? [...lines, ...detailLines(report)] : lines,
+    inconclusiveShadow: isUnavailable && report.inconclusive ? lines : null
+  }
 }
 
 function hasProgram(spec: RunSpec): boolean {

@@ -6,6 +6,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { verifyMembership } from '../../core/trust/membership.ts'
 import { exposedInvites } from '../../core/trust/private/exposed-invites.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { readIsSlotRevoked } from '../../core/records/released-sentences.ts'
 
 /** The invite slot named in this node's certificate. */
 export interface SlotView {
@@ -15,6 +16,8 @@ export interface SlotView {
   /** `waiting`: not yet known. `refused`: revoked, or signed by a retired enrol key. */
   readonly state: 'held' | 'doubled' | 'refused' | 'waiting'
   readonly reason: string
+  /** Whether a refusal is about this slot alone. Older daemons omit it. */
+  readonly isRevoked?: boolean
   /** Files on this machine with an invite that can claim another slot. */
   readonly inviteFiles?: readonly string[]
   /** Set if a removed enroller can read releases through this invite. */
@@ -38,18 +41,19 @@ export function inviteSlotStatus(
   if (trustState.trust === null)
     return { ...base, state: 'waiting', reason: 'no trust received yet' }
   const verified = verifyMembership(trustState, decoded, nowMs)
-  if (verified.tag === 'refused') return { ...base, state: 'refused', reason: verified.message }
+  if (verified.tag === 'refused') {
+    const { message: reason, isRevoked = false } = verified
+    return { ...base, state: 'refused', reason, isRevoked }
+  }
   if (pool.memberOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }
   if (pool.doubledSlots() > 0) return { ...base, state: 'doubled', reason: 'two nodes claim it' }
   return { ...base, state: 'waiting', reason: 'not yet announced to a peer' }
 }
 
-/**
- * Whether the slot is another node's or revoked, so that another slot of the invite would do.
- * Released daemons tell a revoked slot from other refusals only in `reason`.
- */
-export function isSlotTaken({ state, slot, reason }: SlotView): boolean {
-  return state === 'doubled' || (state === 'refused' && reason.startsWith(`slot ${slot} `))
+/** Whether the slot is another node's or revoked, so that another slot of the invite would do. */
+export function isSlotTaken({ state, slot, reason, isRevoked }: SlotView): boolean {
+  if (state !== 'refused') return state === 'doubled'
+  return isRevoked ?? readIsSlotRevoked(slot, reason)
 }
 
 type PoolMethods = 'memberOf' | 'doubledSlots'

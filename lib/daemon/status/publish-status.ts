@@ -50,6 +50,7 @@ import {
 import { ReportedResponsibility } from './reported-responsibility.ts'
 import { ReportedStall } from './reported-stall.ts'
 import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { messageWithErrno } from '../../core/base/format-text.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
@@ -400,12 +401,12 @@ export function reportedFailures(failures: readonly ShownFailure[]): readonly Re
 }
 
 function toReported(failure: ShownFailure): ReportedFailure {
-  const { release, atMs, source, message, errno, probe, fault = null, output } = failure
+  const { release, atMs, source, probe, fault = null, output } = failure
   return {
     release: fromZ32(release),
     atMs: Math.max(0, Math.floor(atMs)),
     source,
-    message: errno === null || message.includes(errno) ? message : `${message} (${errno})`,
+    message: messageWithErrno(failure),
     probe,
     fault,
     routes: [],

@@ -125,12 +125,13 @@ async function runGit(git: string, args: readonly string[], env: Env): Promise<s
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') throw gitMissingError(cause)
     const stderr = cause instanceof Error && 'stderr' in cause ? String(cause.stderr).trim() : ''
-    throw new OtaError('USAGE', `git: ${stderr.split('\n').at(-1) ?? ''}`, { cause })
+    const facts = { isSilent: stderr === '' }
+    throw new OtaError('USAGE', `git: ${stderr.split('\n').at(-1) ?? ''}`, { cause, facts })
   }
 }
 
 function noSource(from: GitBundleSource, cause: OtaError): OtaError {
-  const hint = cause.message === 'git: ' ? 'see: git tag --list, git log' : cause.message
+  const hint = cause.facts['isSilent'] === true ? 'see: git tag --list, git log' : cause.message
   if (from.tag === 'folder') {
     return new OtaError('USAGE', `cannot create a bundle from ${from.folder}`, { hint, cause })
   }

@@ -199,9 +199,8 @@ function locateKey(key: string, context: KeyContext): Omit<ConfigError, 'text'> 
 
 function toConfigError(issue: v.BaseIssue<unknown>, context: KeyContext): ConfigError {
   const key = v.getDotPath(issue) ?? ''
-  const text = issueText(issue)
   const isSecret = key === 'app.env' || key.startsWith('app.env.')
-  return { ...locateKey(key, context), text: isSecret ? text.replace(/, got .*/s, '') : text }
+  return { ...locateKey(key, context), text: issueText(issue, isSecret) }
 }
 
 /** Readable names for valibot's types. */
@@ -220,12 +219,13 @@ const receivedTypeNames: Readonly<Record<string, string>> = {
 }
 
 /** Describes the expected and actual value, using the schema's own message if it has one. */
-function issueText({ type, message, expected, received }: v.BaseIssue<unknown>): string {
+function issueText(issue: v.BaseIssue<unknown>, isSecret: boolean): string {
+  const { type, message, expected, received } = issue
   if (!message.startsWith('Invalid ') || expected === null) {
     // Only strings, numbers and booleans are quoted. Otherwise `received` is a type name or a
     // length.
     const isPlain = /^(?:"|[-\d]|true$|false$)/.test(received) && !type.endsWith('_length')
-    if (!isPlain || message.includes(received)) return message
+    if (isSecret || !isPlain || message.includes(received)) return message
     const value = received.replace(/\/\/.*@/, '//') // Strip credentials from URLs.
     return `${message}, got ${showHidden(value).slice(0, 80)}`
   }
@@ -234,6 +234,7 @@ function issueText({ type, message, expected, received }: v.BaseIssue<unknown>):
   const names = kinds.map((item) => expectedTypeNames[item] ?? item)
   const [last = '', ...first] = names.toReversed()
   const all = first.length === 0 ? last : `${first.toReversed().join(', ')} or ${last}`
+  if (isSecret) return `the value must be ${all}`
   return `the value must be ${all}, got ${receivedTypeNames[received] ?? showHidden(received)}`
 }
 

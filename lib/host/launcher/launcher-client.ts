@@ -6,19 +6,19 @@ import type { SlotName } from '../../core/cutover/state.ts'
 import type { LauncherEvent, LauncherView, SlotView } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 import { socketPath } from './socket-path.ts'
+import { sentences } from '../../core/records/released-sentences.ts'
 
 const requestTimeoutMs = 30_000
-
-/** The advice that ends an error message if a newer launcher would not have had the error. */
-export const restartAdvice = 'update the package and restart ota-node'
 
 /** An error response from the launcher. */
 export class LauncherRefusal extends Error {
   override readonly name = 'LauncherRefusal'
   readonly errno: string
+  readonly kind: 'old-launcher' | undefined
 
-  constructor(message: string, errno: string) {
-    super(message)
+  constructor(message: string, errno: string, kind?: 'old-launcher') {
+    super(kind === undefined ? message : `${message}: ${sentences.oldLauncher}`)
+    this.kind = kind
     this.errno = errno
   }
 }
@@ -108,7 +108,7 @@ export class LauncherClient {
     const request = { ...fields, id, do: command }
     if (JSON.stringify(request).length > this.#lineMax) {
       const text = `the request "${command}" is too long for the running launcher`
-      throw new LauncherRefusal(`${text}: ${restartAdvice}`, 'E2BIG')
+      throw new LauncherRefusal(text, 'E2BIG', 'old-launcher')
     }
     const reply = await new Promise<Record<string, unknown>>((resolve, reject) => {
       const timer = setTimeout(() => {

@@ -8,9 +8,7 @@ import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { EvidenceStore } from './evidence-store.ts'
-import { evictedMessage } from '../../core/trust/intake/admission.ts'
 import { authWantMax } from '../../core/records/frames/authority.ts'
-import { retiredMessage } from '../../core/trust/state/release-order.ts'
 
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01
@@ -142,7 +140,7 @@ export class Replication extends Resource {
       return offer.answer === 'accepted' || offer.answer === 'duplicate'
     }
     const verdict = await authority.intake(bytes, sourceName?.(feed) ?? 'feed')
-    if (verdict.tag === 'refused') return [evictedMessage, retiredMessage].includes(verdict.message)
+    if (verdict.tag === 'refused') return verdict.isObsolete === true
     onFeedStatement?.(feed, verdict.id)
     return true
   }

@@ -17,7 +17,7 @@ export async function readingImage<T>(subject: string, read: () => Promise<T>): 
   }
 }
 
-export function withMessage(cause: OtaError, message: string): OtaError {
+function withMessage(cause: OtaError, message: string): OtaError {
   const { code, hint, facts } = cause
   return new OtaError(code, message, { ...(hint !== null && { hint }), facts, cause })
 }

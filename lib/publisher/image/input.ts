@@ -11,7 +11,7 @@ import type { SuggestedOtaJson } from '../suggest/suggest-ota-json.ts'
 import { withWorkFolder } from '../home/work-folder.ts'
 import { paramsFile } from '../pack/pack.ts'
 import { rememberStaged } from '../pack/pack-work.ts'
-import { readingImage, showPath, withMessage } from './errors.ts'
+import { readingImage, showPath } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
 import { pullImage } from './pull.ts'
 import { holdsImage, selectImage, type SelectedImage } from './select.ts'
@@ -19,6 +19,7 @@ import type { Losses } from './tree-plan.ts'
 import { readSmall } from './documents.ts'
 import { stageBuild, type StagedBuild } from './stage-build.ts'
 import { listFirst } from '../../core/base/format-text.ts'
+import { FileError } from '../../core/records/ota-json/strict-json.ts'
 
 const maxShownPaths = 20
 const lossNames: Readonly<Record<keyof Losses, string>> = {
@@ -277,11 +278,8 @@ async function readOtaJsonFrom(
   if (range === null) return null
   const bytes = await readSmall(range, path)
   const otaJson = attempt(() => decodeOtaJson(bytes))
-  if (isOtaError(otaJson)) {
-    // Say which of the possible files it was.
-    const message = otaJson.message.replace('ota.json', () => path)
-    throw withMessage(otaJson, message)
-  }
+  // Say which of the possible files it was.
+  if (isOtaError(otaJson)) throw otaJson instanceof FileError ? otaJson.inFile(path) : otaJson
   const files = new Map([['ota.json', bytes]])
   const params = otaJson.params.size === 0 ? null : await from(paramsFile)
   if (params !== null) files.set(paramsFile, await readSmall(params, paramsFile))

@@ -7,6 +7,7 @@ import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import type { Reading } from '../../host/deploy/measure/metric-scraper.ts'
 import type { ScratchNode } from '../../host/deploy/scratch-node.ts'
+import { messageWithErrno } from '../../core/base/format-text.ts'
 
 export interface TriedCheck extends Pick<Failure, 'probe' | 'output' | 'fault'> {
   /** `start`, `probe`, `metric NAME`, `verify.run`, `verify.peer.address` or `verify.peer.run`. */
@@ -138,8 +139,8 @@ async function appFailure({ deployer }: ScratchNode, hasStarted: boolean): Promi
   await deployer.failures.settled()
   const failure = deployer.failures.all.findLast(({ source }) => source !== 'hook' || !hasStarted)
   if (failure === undefined) return checkResult('start', false, 'the app could not be installed')
-  const { message, errno, probe, output, fault } = failure
-  const cause = errno === null || message.includes(errno) ? message : `${message} (${errno})`
+  const { probe, output, fault } = failure
+  const cause = messageWithErrno(failure)
   const text = hasStarted ? `after passing its probe, the app failed: ${cause}` : cause
   return {
     check: probe === null ? 'start' : 'probe',

@@ -2,7 +2,7 @@
 import { fromText, type Bytes } from '../../core/base/bytes.ts'
 import { attempt, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
-import { parseJson, type Json } from '../../core/records/ota-json/strict-json.ts'
+import { FileError, parseJson, type Json } from '../../core/records/ota-json/strict-json.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 
 /** Without one of these, the checks that protect an app and its data would pass wrongly. */
@@ -20,7 +20,7 @@ export function decodePublishedOtaJson(bytes: Bytes): PublishedOtaJson {
   for (let rest = bytes; ;) {
     const result = attempt(() => decodeOtaJson(rest), 'BAD_TREE')
     if (!isOtaError(result)) return { otaJson: result, ignored }
-    const [, key] = /: unknown key "(.*)"$/s.exec(result.message) ?? []
+    const key = result instanceof FileError ? result.unknownKey : undefined
     const location = String(result.facts['path'] ?? '')
     const file = parseJson(rest)
     const path = removeKey(file, '', key === undefined ? location : joinPath(location, key))

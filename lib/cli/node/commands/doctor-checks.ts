@@ -14,7 +14,6 @@ import { resolveConfigFile, resolveHome, askDaemon } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
-import { remedyForOperator } from '../views/operator-hints.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
 import { withInviteSettings } from '../../../daemon/identity/invite-settings.ts'
@@ -71,8 +70,10 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
     ...dht
   ]
   const trust = trustState?.trust?.body
-  if (trust === undefined || isPrivate(trust)) return all
-  return all.map((found) => ({ ...found, next: found.next && remedyForOperator(found.next) }))
+  const isPublic = trust !== undefined && !isPrivate(trust)
+  return all.map(({ forOperator, ...found }) =>
+    isPublic && forOperator !== undefined ? { ...found, next: forOperator } : found
+  )
 }
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */

@@ -273,6 +273,7 @@ async function saveInviteFlags(context: CommandContext, log: Log): Promise<void>
 export async function seed(context: CommandContext): Promise<CommandResult> {
   const { config } = await loadOnlineConfig(context)
   const { runSeeder } = await import('../../../daemon/run/run-seeder.ts')
+  const { sentences } = await import('../../../core/records/released-sentences.ts')
   const { signal, out } = context
   const log = await createLog(context)
   await logIgnoredDropIns(context, log)
@@ -286,7 +287,7 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
     log,
     signal,
     onOpen: (address, tcp) => {
-      const text = `seeding at ${address ?? 'no address yet'}${tcp === null ? '' : ` and ${tcp}`}`
+      const text = `${sentences.seeding}${address ?? 'no address yet'}${tcp === null ? '' : ` and ${tcp}`}`
       out.result('address', { address, ...(tcp !== null && { tcp }) }, text)
     }
   })

@@ -8,6 +8,7 @@ import type { ProcessRow } from '../../../daemon/processes/process-status.ts'
 import { describeInstances } from '../../shared/process-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
+import { readInconclusiveShadow } from '../../../core/records/released-sentences.ts'
 
 /** A row without a name continues the one before it. */
 export type Row = readonly [name: string, text: string]
@@ -72,12 +73,12 @@ function unfollowedText(hook: NonNullable<DeploymentView['unfollowedHook']>): st
   return `${ran}, and no hook followed; if its work must be undone, set hooks.finally`
 }
 
-/**
- * A skipped and an inconclusive shadow run have the same verdict. The status of released daemons
- * tells them apart only in the first line of the report.
- */
-export function isShadowInconclusive({ shadow }: DeploymentView): boolean {
-  return shadow[0]?.startsWith('shadow inconclusive') === true
+/** A skipped and an inconclusive shadow run have the same verdict. Null unless it was inconclusive. */
+export function inconclusiveReport({
+  shadow = [],
+  inconclusiveShadow = readInconclusiveShadow(shadow)
+}: Partial<Pick<DeploymentView, 'shadow' | 'inconclusiveShadow'>>): readonly string[] | null {
+  return inconclusiveShadow
 }
 
 const processStates: Readonly<Record<ProcessRow['state'], string>> = {

@@ -6,15 +6,11 @@
 import { remedy, type Remedy } from '../../../core/problems/remedy.ts'
 import type { Problem } from '../../../core/problems/types.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import { readReleasedRemedy } from '../../../core/records/released-sentences.ts'
-
-const signersCommand = /ota-publish(?: [a-z-]+)+/
-const signersAdvice =
-  /ota-publish|--supersedes|\b(?:list|set|remove)\b.*ota\.json|ota\.json must change/
-/** Advice that follows its diagnosis without a semicolon. */
-const adviceAfterColon = /: (?=(?:list|if) [^;]*ota\.json)/
-const appOutput = /^\s*(?:\| |says: |probe: )/
-const referral = "only the network's signers can change that"
+import {
+  readReleasedRemedy,
+  replaceSignersAdvice
+} from '../../../core/records/released-sentences.ts'
+import { signersOnlyText } from '../../../host/deploy/diagnostics/finding.ts'
 
 const explain = remedy('to see the details', { kind: 'node-why' })
 const rollBack = remedy('to return this node to the previous version', { kind: 'node-rollback' })
@@ -39,21 +35,6 @@ function withOwnRemedies(problem: Problem, { running, previous, wayBack }: NodeS
   return { ...problem, remedies: remedies.length === 0 ? [explain] : remedies }
 }
 
-/** One line of output without its advice for signers. Quoted output of the app stays as it is. */
 export function withoutSignersAdvice(line: string): string {
-  if (appOutput.test(line) || !signersAdvice.test(line)) return line
-  const [first = '', ...rest] = line.replace(adviceAfterColon, '; ').split('; ')
-  const kept = rest.filter((clause) => !signersAdvice.test(clause))
-  const head = first.replace(signersCommand, 'the signers')
-  return [head, ...kept, ...(kept.length < rest.length ? [referral] : [])].join('; ')
-}
-
-/** The remedy of a finding of `doctor`, which can consist of nothing but advice for signers. */
-export function remedyForOperator(advice: string): string {
-  if (!signersAdvice.test(advice)) return advice
-  const request = /^(ask [^:]*): ota-publish/.exec(advice)?.[1]
-  const [first = ''] = advice.split(/[;:,] /)
-  return (
-    request ?? (signersAdvice.test(first) ? referral : `${first}, or ask the network's signers`)
-  )
+  return replaceSignersAdvice(line, signersOnlyText)
 }

@@ -9,7 +9,7 @@ import type {
   RollbackView,
   EraView
 } from '../../../daemon/node/views/views.ts'
-import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { pluralize, escapeText, formatTable, clauseLines } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
@@ -17,20 +17,18 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
-import {
-  probeFault,
-  startTimeoutPrefix,
-  unreachableText
-} from '../../../core/records/node-faults.ts'
+import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
-import { deploymentRows, isShadowInconclusive, namedRows, type Row } from './deployment.ts'
+import { deploymentRows, inconclusiveReport, namedRows, type Row } from './deployment.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import { describeApprovalNeed } from '../../../core/rollout/eligibility/version-step.ts'
 import { describeVariables } from '../../../core/problems/fault-text.ts'
+import { readReleasedFailure } from '../../../core/records/released-sentences.ts'
+import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
@@ -58,7 +56,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   }
   if (view.rehearsal !== null) {
     const { shadow, phoneHome } = view.rehearsal
-    const inconclusive = view.machine !== undefined && isShadowInconclusive(view.machine)
+    const inconclusive = view.machine !== undefined && inconclusiveReport(view.machine) !== null
     const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
     rows.push(['rehearsal', `shadow ${outcome}, egress ${phoneHome}`])
   }
@@ -70,7 +68,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view))
-  rows.push(...namedRows('analysis', view.analysis?.text.split('; ').map(escapeText) ?? []))
+  rows.push(...namedRows('analysis', clauseLines(view.analysis?.text).map(escapeText)))
   rows.push(...namedRows('judged by', checkTexts(view)))
   if (view.faults?.peerTest?.state === 'unreachable')
     rows.push(['peer tests', `${unreachableText}; that is normal, and the node upgrades untested`])
@@ -133,10 +131,10 @@ function approvalText(need: NonNullable<StatusView['awaitsApproval']>): string {
 /** A start that was late is no longer a failure once that release is healthy. */
 function isOvercome(
   { running, app }: StatusView,
-  { release, message }: { readonly release: string; readonly message: string }
+  { release, message, kind = readReleasedFailure(message) }: Failure
 ): boolean {
   const isHealthy = release === running?.release && app?.health === 'well'
-  return isHealthy && message.startsWith(startTimeoutPrefix)
+  return isHealthy && kind === 'start-timeout'
 }
 
 function rolloutRows({ rollout, peers }: StatusView): Row[] {

@@ -5,7 +5,7 @@ import type {
   PositionView,
   QueuedView
 } from '../../../daemon/node/views/views.ts'
-import { escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { escapeText, formatTable, messageWithErrno } from '../../../core/base/format-text.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
 import {
   printable,
@@ -21,7 +21,7 @@ import { formatShare } from '../../../core/base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { ReleaseDetails } from '../../../daemon/status/release-details.ts'
 import { withoutSignersAdvice } from './operator-hints.ts'
-import { formatParamChanges } from './deployment.ts'
+import { formatParamChanges, inconclusiveReport } from './deployment.ts'
 
 /** The response to `GET /why` on the control socket. */
 export interface NodeWhy extends WhyView {
@@ -29,6 +29,7 @@ export interface NodeWhy extends WhyView {
   readonly params?: ParamsChange | null
   /** The shadow report as lines. Older daemons omit this and `failures`. */
   readonly shadow?: readonly string[]
+  readonly inconclusiveShadow?: readonly string[] | null
   readonly failures?: readonly Failure[]
   readonly finding?: ShownFailure
   readonly refusedVariables?: ShownFailure
@@ -60,7 +61,7 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
     ...next,
     ...(params == null ? [] : formatParamChanges(params))
   ]
-  const shadow = shadowLines(view.shadow ?? [], long).map(
+  const shadow = shadowLines(view, long).map(
     (line, index) => `${index === 0 ? '' : '  '}${printable(line)}`
   )
   const failures = [
@@ -80,10 +81,10 @@ function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly
 }
 
 /** An app that cannot reach its database from the shadow run prints errors that mean nothing. */
-function shadowLines(lines: readonly string[], isLong: boolean): readonly string[] {
-  const report = lines.filter((line) => !line.startsWith('| ') && !line.startsWith('probe: '))
-  const isInconclusive = lines[0]?.startsWith('shadow inconclusive') === true
-  if (isLong || !isInconclusive || report.length === lines.length) return lines
+function shadowLines(view: NodeWhy, isLong: boolean): readonly string[] {
+  const { shadow: lines = [] } = view
+  const report = inconclusiveReport(view)
+  if (isLong || report === null || report.length === lines.length) return lines
   return [...report, "--long shows the app's output"]
 }
 
@@ -169,8 +170,8 @@ export function formatPosition({ release, place }: WhyView): readonly string[] {
 /** Formats recent failures as table rows for `status` and `why`. */
 export function failureRows(failures: readonly ShownFailure[] = []): (readonly [string, string])[] {
   return failures.flatMap((failure) => {
-    const { release, atMs, source, message, errno } = failure
-    const cause = errno === null || message.includes(errno) ? message : `${message} (${errno})`
+    const { release, atMs, source } = failure
+    const cause = messageWithErrno(failure)
     const head = `${release.slice(0, 8)} ${source} at ${formatTime(atMs)}: ${printable(cause)}`
     return [['failure', head] as const, ...detailLines(failure).map((line) => ['', line] as const)]
   })

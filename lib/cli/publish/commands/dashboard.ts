@@ -17,6 +17,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import { revokesVersion } from '../../../core/trust/revocations.ts'
+import { sentences } from '../../../core/records/released-sentences.ts'
 
 /** Events wait this long after startup, so that they do not describe an outdated home. */
 const syncMs = 8 * SECOND
@@ -44,7 +45,7 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     try {
       if (!server.isLoopback)
         warn('the dashboard has no login: anyone who can reach it can read it')
-      out.result('dashboard', { url }, `dashboard at ${url} (Ctrl-C stops it)`)
+      out.result('dashboard', { url }, `${sentences.dashboard}${url} (Ctrl-C stops it)`)
       while (!signal.aborted) {
         if (revokes !== revokesVersion(authority.trustState)) {
           revokes = revokesVersion(authority.trustState)

@@ -23,6 +23,7 @@ import { Webhook, type WebhookOptions } from '../../../publisher/dashboard/webho
 import { privateAuthorities } from '../../shared/private-authorities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { planMonitorHome, prepareMonitorHome, type MonitorHome } from './prepare-home.ts'
+import { readDashboardUrl } from '../../../core/records/released-sentences.ts'
 
 const program = [
   process.execPath,
@@ -152,8 +153,7 @@ async function start(
   do {
     await sleep(clock, SECOND / 2, signal)
     signal.throwIfAborted()
-    const log = await journalTail(unit, sinceMs, 1_000)
-    const [, url] = /^dashboard at (\S+)/m.exec(log.join('\n')) ?? []
+    const url = readDashboardUrl(await journalTail(unit, sinceMs, 1_000))
     if (url !== undefined) return url
   } while (clock.steadyMs() < untilMs && (await isActive(unit)))
   const lines = await journalTail(unit, sinceMs)

@@ -1,8 +1,7 @@
 import { fromText } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
 import { showHidden } from '../../base/user-text.ts'
 import { SECOND } from '../../base/units.ts'
-import type { Json } from './strict-json.ts'
+import { FileError, type Json } from './strict-json.ts'
 
 /** Names in `ota.json` follow the same rules as names in signed records. */
 export const namePattern = /^[a-z0-9][a-z0-9.-]*$/
@@ -47,7 +46,8 @@ export class Field {
       if (known.includes(key) || key.startsWith('x-')) continue
       this.fail(
         `unknown key "${key}"`,
-        `valid keys: ${keys.join(', ')}; custom keys start with "x-"`
+        `valid keys: ${keys.join(', ')}; custom keys start with "x-"`,
+        key
       )
     }
     return (key) =>
@@ -114,12 +114,12 @@ export class Field {
   }
 
   /** Throws `BAD_TREE` with the path. */
-  fail(reason: string, customHint?: string): never {
-    const location = this.path === '' ? this.file : `${this.file}: ${this.path}`
+  fail(reason: string, customHint?: string, unknownKey?: string): never {
+    const { file, path } = this
     const hint = customHint ?? `correct ${this.file} at the top of the tree and pack again`
     // Keys are the user's text.
-    const message = showHidden(`${location}: ${reason}`)
-    throw new OtaError('BAD_TREE', message, { hint, facts: { path: this.path } })
+    const problem = showHidden(path === '' ? reason : `${path}: ${reason}`)
+    throw new FileError(file, { path, problem, hint, unknownKey })
   }
 
   #map(): ReadonlyMap<string, Json> {

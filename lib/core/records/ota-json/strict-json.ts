@@ -1,6 +1,5 @@
 /** A strict JSON parser whose errors have a line, a column and a hint. */
 import type { Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
 import { otaJsonBytesMax } from '../../base/limits.ts'
 import {
   decodeLossy,
@@ -12,6 +11,37 @@ import {
   showHidden,
   type ParseError
 } from '../../base/user-text.ts'
+import { OtaError } from '../../base/errors.ts'
+
+interface Mistake {
+  /** The field, or empty for the whole file. */
+  readonly path: string
+  /** The message without the name of the file. */
+  readonly problem: string
+  readonly hint: string
+  /** The key in that field which this version does not know. */
+  readonly unknownKey?: string | undefined
+}
+
+/** A mistake in `ota.json` or a similar file. */
+export class FileError extends OtaError {
+  readonly #mistake: Mistake
+
+  constructor(file: string, mistake: Mistake) {
+    const { path, problem, hint } = mistake
+    super('BAD_TREE', `${file}: ${problem}`, { hint, facts: { path } })
+    this.#mistake = mistake
+  }
+
+  get unknownKey(): string | undefined {
+    return this.#mistake.unknownKey
+  }
+
+  /** The same mistake under another name of its file, such as the whole path. */
+  inFile(file: string): FileError {
+    return new FileError(file, this.#mistake)
+  }
+}
 
 /** A JSON value. Objects are maps, so keys cannot collide with prototype properties. */
 export type Json = null | boolean | number | string | readonly Json[] | ReadonlyMap<string, Json>
@@ -33,7 +63,7 @@ export function parseJson(
   prepare = (text: string): string => text
 ): Json {
   const reject = (reason: string, hint: string): never => {
-    throw new OtaError('BAD_TREE', `${file}: ${reason}`, { hint, facts: { path: '' } })
+    throw new FileError(file, { path: '', problem: reason, hint })
   }
   const rejectSyntax: Reject = (error) => reject(formatParseError(error), error.hint)
   const { byteLength } = bytes

@@ -105,10 +105,10 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
       query.mode === 'restore'
         ? result(true, 'the release in service, in place of a stopped one')
         : orderCondition(context),
-    quarantine: result(
-      blocking === undefined,
-      blocking === undefined ? 'not quarantined' : `quarantined: ${blocking.why}`
-    ),
+    quarantine:
+      blocking === undefined
+        ? result(true, 'not quarantined')
+        : { ...result(false, `quarantined: ${blocking.why}`), fault: blocking.why },
     queue: result(query.behind === null, query.behind ?? 'no rollout before it')
   }
 }

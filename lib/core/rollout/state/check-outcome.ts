@@ -1,4 +1,5 @@
 import type { Code } from '../../base/error-codes.ts'
+import type { QuarantineReason } from '../../records/journal-line.ts'
 
 /**
  * Why a check has failed, where its id leaves that open. Three kinds are those of a node's reason.
@@ -10,6 +11,8 @@ export type CheckKind = 'download' | 'follower-turn' | 'rolled-back' | 'schema' 
 export interface CheckOutcome {
   readonly ok: boolean
   readonly kind?: CheckKind
+  /** For a quarantine, the party at fault. */
+  readonly fault?: QuarantineReason
   readonly text: string
   readonly have?: number
   readonly need?: number

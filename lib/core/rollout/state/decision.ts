@@ -5,7 +5,7 @@ import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'
 import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
-import type { CheckKind } from './check-outcome.ts'
+import type { CheckOutcome } from './check-outcome.ts'
 
 /** The node's next action. */
 export type RolloutAction =
@@ -75,10 +75,9 @@ export const conditionOrder = [
 export type ConditionId = (typeof conditionOrder)[number]
 
 /** One line of `why`. `ok` is null if the condition was not evaluated. */
-export interface Condition {
+export interface Condition extends Pick<CheckOutcome, 'kind' | 'fault'> {
   readonly id: ConditionId
   readonly ok: boolean | null
-  readonly kind?: CheckKind
   readonly text: string
   readonly have?: number
   readonly need?: number

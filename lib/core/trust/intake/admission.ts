@@ -143,7 +143,7 @@ export class Admission {
     const { status } = held
     switch (status.tag) {
       case 'admitted':
-        if (!isHeld) return overLimit(id, evictedMessage)
+        if (!isHeld) return { ...evicted, id }
         if (before?.status.tag === 'admitted') return { tag: 'improved', id }
         return { tag: 'admitted', id, alarm }
       case 'kept':
@@ -159,7 +159,7 @@ export class Admission {
       }
       case 'refused':
       default:
-        return { tag: 'refused', code: status.code, message: status.message, id }
+        return { ...status, id }
     }
   }
 }
@@ -167,8 +167,13 @@ export class Admission {
 /** Entries always allowed, so that a single-signer release tolerates a few unknown keys. */
 const minEntryLimit = 4
 
-/** Refusal message for a valid statement that was evicted immediately. */
-export const evictedMessage = 'older than all retained statements'
+/** The refusal of a valid statement that was evicted immediately. */
+export const evicted = {
+  tag: 'refused',
+  code: 'OVER_LIMIT',
+  message: 'older than all retained statements',
+  isObsolete: true
+} as const
 
 interface Change {
   readonly hex: string

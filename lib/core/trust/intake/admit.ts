@@ -1,7 +1,7 @@
 import { toHex } from '../../base/bytes.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { TrustState } from '../state/trust-state.ts'
-import { Admission, evictedMessage, type AdmissionResult } from './admission.ts'
+import { Admission, evicted, type AdmissionResult } from './admission.ts'
 
 type ResultOf<T extends AdmissionResult['tag']> = Extract<AdmissionResult, { readonly tag: T }>
 
@@ -49,7 +49,7 @@ export function toAdmissionVerdict(
     }
     case 'admitted':
       if (trustState.held.has(toHex(result.id))) return { ...result, trustState }
-      return { tag: 'refused', code: 'OVER_LIMIT', message: evictedMessage, id: result.id }
+      return { ...evicted, id: result.id }
     case 'improved':
     case 'kept':
     default:

@@ -28,7 +28,7 @@ import { unlinkedAncestors } from './unlinked-ancestors.ts'
 import { isImmediate } from '../../records/authority/pace-extension.ts'
 import { keptChangesOf } from '../../records/authority/kept-changes.ts'
 import { changeRef } from './variable-changes.ts'
-import { retiredMessage, retires } from './release-order.ts'
+import { retires } from './release-order.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
 export function evaluateStatement(
@@ -133,8 +133,10 @@ function evaluateRelease(
     const message = `${describe(known)} needs a trust of epoch ${body.epoch}, have epoch ${epoch}`
     return { tag: 'pending', code: 'WRONG_EPOCH', message, have: count.have, need: count.need }
   }
-  if (context.retirements.some((control) => retires(control, body)))
-    return { tag: 'refused', code: 'OVER_LIMIT', message: retiredMessage }
+  if (context.retirements.some((control) => retires(control, body))) {
+    const message = 'its channel has been retired'
+    return { tag: 'refused', code: 'OVER_LIMIT', message, isObsolete: true }
+  }
   const named = findTrust(context.chain.path, body.head.trustId)
   const draws = named === null ? null : checkDraws(known, named.body)
   if (draws?.tag === 'invalid') {

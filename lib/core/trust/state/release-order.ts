@@ -69,8 +69,6 @@ export function byNumber(a: WithBody, b: WithBody): number {
   return compareOrder(b.body, a.body)
 }
 
-export const retiredMessage = 'its channel has been retired'
-
 /**
  * Whether the control retires the release's channel up to this release. Like any refusal, a
  * retirement does not affect releases of a later trust. A release with a higher number opens the

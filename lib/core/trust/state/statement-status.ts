@@ -17,7 +17,13 @@ export type StatementStatus =
       readonly have: number
       readonly need: number
     }
-  | { readonly tag: 'refused'; readonly code: Code; readonly message: string }
+  | {
+      readonly tag: 'refused'
+      readonly code: Code
+      readonly message: string
+      /** It is valid, but no longer of use: too old to retain, or for a retired channel. */
+      readonly isObsolete?: true
+    }
 
 export interface EvaluationContext {
   readonly network: Bytes

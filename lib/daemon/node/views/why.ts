@@ -183,7 +183,7 @@ function withQuarantineDetails(
   const entries = state.quarantine.filter((item) => item.active && item.release === release)
   return conditions.map((item) => {
     if (item.id !== 'quarantine') return item
-    const found = entries.find(({ why }) => item.text === `quarantined: ${why}`)
+    const found = entries.find(({ why }) => why === item.fault)
     return { ...item, text: spaceText ?? (found === undefined ? item.text : quarantineText(found)) }
   })
 }

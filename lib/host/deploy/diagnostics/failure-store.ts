@@ -11,15 +11,25 @@ import { MIB } from '../../../core/base/units.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import { readLogTail } from './log-tail.ts'
 import { readOnlyNote, type HealthyOutput } from './read-only-note.ts'
+import { readReleasedFailure } from '../../../core/records/released-sentences.ts'
+import { failureKinds } from '../../../core/records/status-reason.ts'
 
 const failuresMax = 32
 const outputMax = 4_096
+
+/** A kind that a later version has added must not make the file unreadable. */
+const kindFormat = json.converted(
+  json.string,
+  (stored) => failureKinds.find((kind) => kind === stored),
+  (kind) => kind ?? ''
+)
 
 const failureFormat = json.struct({
   release: json.string,
   atMs: json.number,
   source: json.oneOf('app', 'shadow', 'hook', 'install'),
   message: json.string,
+  kind: json.optional(kindFormat),
   exitCode: json.withDefault(json.nullable(json.number), null),
   signal: json.withDefault(json.nullable(json.string), null),
   errno: json.withDefault(json.nullable(json.string), null),
@@ -39,7 +49,7 @@ const fileFormat = json.struct({
 
 export type Failure = json.Infer<typeof failureFormat>
 export type FailureInput = Pick<Failure, 'release' | 'source' | 'message'> & {
-  readonly [K in 'exitCode' | 'signal' | 'errno' | 'probe' | 'output' | 'fault']?:
+  readonly [K in 'kind' | 'exitCode' | 'signal' | 'errno' | 'probe' | 'output' | 'fault']?:
     | Failure[K]
     | undefined
 }
@@ -99,7 +109,10 @@ export class FailureStore {
     const bytes = await orNull(() => this.#disk.read(this.#path))
     const parsed = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
     if (parsed === null) return
-    this.#failures = parsed.failures
+    this.#failures = parsed.failures.map((failure) => {
+      const kind = failure.kind ?? readReleasedFailure(failure.message)
+      return kind === undefined ? failure : { ...failure, kind }
+    })
     this.#areSettingsStored = parsed.settings === this.#settings
     this.haveSettingsChanged = !this.#areSettingsStored
   }

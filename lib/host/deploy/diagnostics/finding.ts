@@ -5,9 +5,13 @@ export interface Finding {
   readonly text: string
   /** The suggested fix, if any. */
   readonly next: string | null
+  /** Replaces `next` in a public network, whose operators have no keys. Absent if `next` needs none. */
+  readonly forOperator?: string
   /** The commands in `next` that must be run on another machine. */
   readonly forOthers?: readonly string[]
 }
+
+export const signersOnlyText = "only the network's signers can change that"
 
 export function finding(
   id: string,

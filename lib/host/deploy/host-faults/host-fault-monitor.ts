@@ -14,7 +14,6 @@ import type { CutoverState } from '../../../core/cutover/state.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import { isSystemError } from '../../system/system-errors.ts'
-import { restartAdvice } from '../../launcher/launcher-client.ts'
 import { systemPath } from '../../sandbox/jail/system-mounts.ts'
 import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure-store.ts'
 import { reportsMissingService } from '../../launcher/measure/missing-service.ts'
@@ -99,8 +98,8 @@ export class HostFaultMonitor {
   /** Requests a retry of the releases for which an earlier launcher was too old. */
   onCurrentLauncher(): void {
     const { failures } = this.#deps
-    for (const { release, message } of failures.all) {
-      if (!message.endsWith(restartAdvice)) continue
+    for (const { release, kind } of failures.all) {
+      if (kind !== 'old-launcher') continue
       failures.clear(release)
       this.forward({ tag: 'retry', release, isRepaired: true })
     }

@@ -140,7 +140,9 @@ export class FileExecutor {
       const message = error instanceof Error ? error.message : String(error)
       this.#options.log?.('release-refused', { release, reason, message })
       const errno = error instanceof Error ? errnoOf(error.cause) : null
-      this.#options.failures?.record({ release, source: 'install', message, errno })
+      const isLauncherOld = isOtaError(error) && error.facts['kind'] === 'old-launcher'
+      const kind = isLauncherOld ? 'old-launcher' : undefined
+      this.#options.failures?.record({ release, source: 'install', kind, message, errno })
       if (command.tag === 'verify' && isOtaError(error, 'HASH_MISMATCH')) {
         await this.#home.discard(op)
         return { tag: 'hash-differs', op }

@@ -52,6 +52,8 @@ export interface ReadFailure {
   readonly exceedsLimit?: true
   /** The page lacks the series. */
   readonly isMissing?: true
+  /** The reading's command has failed. */
+  readonly isOfCommand?: true
 }
 
 export interface Reading {
@@ -71,7 +73,8 @@ interface ScraperOptions extends Pick<HomeContext, 'clock' | 'log'> {
 
 const commandTimeoutMs = 10 * SECOND
 const printedMax = 256
-const tooLarge = 'the page is larger than 4 MiB'
+
+class PageTooLarge extends Error {}
 
 /** Takes the readings of one version from its Prometheus endpoint and its commands, until it is gone. */
 export class MetricScraper {
@@ -144,7 +147,7 @@ export class MetricScraper {
     for (const source of sources) {
       if (!('run' in source)) continue
       const result = await this.#runCommand(source.run)
-      if (typeof result !== 'number') return failed(result)
+      if (typeof result !== 'number') return failed({ ...result, isOfCommand: true })
       printed.set(source, result)
     }
     const series = sources.findLast((source) => 'name' in source)
@@ -154,7 +157,7 @@ export class MetricScraper {
       return failed({
         cause,
         output: '',
-        ...(lines.message === tooLarge && { exceedsLimit: true })
+        ...(lines instanceof PageTooLarge && { exceedsLimit: true })
       })
     }
     const scraped = scrape(lines, metric, clock.steadyMs(), printed)
@@ -198,7 +201,7 @@ export class MetricScraper {
     const missing = readings.flatMap(({ metric, failure }) =>
       failure?.isMissing ? metric.name : []
     )
-    const commands = readings.filter(({ failure }) => failure?.cause.startsWith('its command'))
+    const commands = readings.filter(({ failure }) => failure?.isOfCommand)
     const request = `GET ${address}${endpoint.path}`
     const message = [
       ...(page instanceof Error ? [`${request}: ${page.message}`] : []),
@@ -268,7 +271,7 @@ export async function fetchMetrics(
     let text = ''
     for await (const part of response.setEncoding('utf8')) {
       text += String(part)
-      if (text.length > pageBytesMax) throw new Error(tooLarge)
+      if (text.length > pageBytesMax) throw new PageTooLarge('the page is larger than 4 MiB')
     }
     return text
   } finally {

@@ -4,7 +4,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { socketLineBytesMax } from '../../../core/base/limits.ts'
 import { KIB } from '../../../core/base/units.ts'
 import { needsNewerLauncher } from '../../../core/records/ota-json/commands.ts'
-import { restartAdvice } from '../../launcher/launcher-client.ts'
+import { sentences } from '../../../core/records/released-sentences.ts'
 import { commandViolation } from '../../sandbox/privileges/launcher-policy.ts'
 import { spawnOrder } from './environment.ts'
 import type { Installation } from './installation.ts'
@@ -48,7 +48,9 @@ export function checkWithoutStopSettings({ spec }: Installation): void {
 
 function refuseOlderLauncher(feature: string): never {
   const text = `the running launcher is too old for ${feature}`
-  throw new OtaError('HELD', `${text}: ${restartAdvice}`)
+  throw new OtaError('HELD', `${text}: ${sentences.oldLauncher}`, {
+    facts: { kind: 'old-launcher' }
+  })
 }
 
 function newerFeature({ spec, gen, paths }: Installation): string | null {

@@ -10,6 +10,7 @@ import type { Disk } from '../../../core/base/ports.ts'
 import type { FailureStore } from '../diagnostics/failure-store.ts'
 import type { Home } from '../home/home.ts'
 import type { HookMoment, LocalApp } from '../spec/runspec.ts'
+import { readIsBeforeHook } from '../../../core/records/released-sentences.ts'
 
 export interface HookMomentDeps {
   readonly disk: Pick<Disk, 'read' | 'stat' | 'makeFolder' | 'writeDurable'>
@@ -49,7 +50,7 @@ async function inheritedMoment({
   if ((await disk.stat(join(home.path, 'daemon', 'masked.json'))) === null) return 'stopped'
   // A hook that has never run, or that is blocking an upgrade, may have been written for 0.18.0.
   const last = failures?.all.at(-1)
-  const isBlocking = last?.message.startsWith('[hooks] before') && last.release !== pointer.release
+  const isBlocking = last && readIsBeforeHook(last.message) && last.release !== pointer.release
   return pointer.prev === null || isBlocking ? 'either' : 'running'
 }
 

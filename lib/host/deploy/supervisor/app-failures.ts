@@ -1,4 +1,4 @@
-import { startTimeoutPrefix } from '../../../core/records/node-faults.ts'
+import { sentences } from '../../../core/records/released-sentences.ts'
 import type { LocalApp } from '../spec/runspec.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
@@ -58,8 +58,9 @@ export class AppFailures {
     }
   }
 
-  onStartError(release: string, { message, errno }: { message: string; errno: string }): void {
-    this.#deps.failures?.record({ source: 'app', release, message, errno })
+  onStartError(release: string, error: Pick<FailureInput, 'kind' | 'message' | 'errno'>): void {
+    const { kind, message, errno } = error
+    this.#deps.failures?.record({ source: 'app', release, kind, message, errno })
   }
 
   /** Call before acting on the change: the launcher discards the output of a stopped process. */
@@ -76,11 +77,12 @@ export class AppFailures {
       change === 'unhealthy'
         ? `unhealthy for ${spec.badForMs} ms`
         : withNote(
-            `${startTimeoutPrefix} ${spec.startTimeoutMs} ms of its start${source}`,
+            `${sentences.startTimeout} ${spec.startTimeoutMs} ms of its start${source}`,
             wrongAddress(spec, probed)
           )
     const probe = report.bad === null ? prober?.failure : `the app reports: ${report.bad}`
-    this.#record(slot, { release: spec.release, message, probe })
+    const kind = change === 'unhealthy' ? undefined : 'start-timeout'
+    this.#record(slot, { release: spec.release, kind, message, probe })
   }
 
   /** `slot` is null after an exit: the event has all that the launcher knows. */

@@ -5,7 +5,6 @@ import type { ServingMode, SlotView } from '../../launcher/types.ts'
 import {
   LauncherRefusal,
   type LauncherClient,
-  restartAdvice,
   unlessRefused
 } from '../../launcher/launcher-client.ts'
 import { readListeners, type TcpListener } from '../../system/proc.ts'
@@ -62,8 +61,8 @@ export class Listeners {
   async #checkProxyProtocol(): Promise<void> {
     const view = await this.#client.request('list', {})
     if (view['proxyProtocol'] === true) return
-    const message = `the launcher is too old for proxyProtocol: ${restartAdvice}`
-    throw new LauncherRefusal(message, 'ENOTSUP')
+    const message = 'the launcher is too old for proxyProtocol'
+    throw new LauncherRefusal(message, 'ENOTSUP', 'old-launcher')
   }
 
   /** Whether no other program has taken a private port. An older launcher cannot tell. */

@@ -2,19 +2,13 @@
 import test from 'brittle'
 import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
 import { withKills } from '../../../../lib/cli/node/views/history.ts'
-import {
-  forOperator,
-  remedyForOperator,
-  withoutSignersAdvice
-} from '../../../../lib/cli/node/views/operator-hints.ts'
+import { forOperator, withoutSignersAdvice } from '../../../../lib/cli/node/views/operator-hints.ts'
 import { formatReleaseDetails } from '../../../../lib/cli/node/views/release-details.ts'
 import { DAY } from '../../../../lib/core/base/units.ts'
 import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { killWarnings } from '../../../../lib/daemon/status/local-notices.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
 import { listenNote } from '../../../../lib/host/deploy/diagnostics/listen-note.ts'
-
-const referral = "only the network's signers can change that"
 
 test('advice for signers is left out, and the diagnosis stays', (t) => {
   const opened = [{ address: '7f000001', port: 5002, socket: '', uid: 0 }]
@@ -42,15 +36,6 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
   }
   for (const line of ['   | done; now run ota-publish', 'it failed; the tree has no ota.json'])
     t.is(withoutSignersAdvice(line), line)
-  t.is(
-    remedyForOperator('ask the signers to renew it: ota-publish trust propose'),
-    'ask the signers to renew it'
-  )
-  t.is(remedyForOperator('set handover.trustedProxies in ota.json to the ranges'), referral)
-  t.is(
-    remedyForOperator('check its address, or export it again: ota-publish export'),
-    "check its address, or ask the network's signers"
-  )
 })
 
 const commandsFor = (facts: object): readonly string[] => {

@@ -6,7 +6,7 @@ import { execErrno } from '../../../sandbox/privileges/drop.ts'
 import { portExpander } from '../../../launcher/ports.ts'
 import type { CommandResult } from '../../../system/run-bounded.ts'
 import { systemPath } from '../../../sandbox/jail/system-mounts.ts'
-import { finding } from '../../diagnostics/finding.ts'
+import { signersOnlyText } from '../../diagnostics/finding.ts'
 import type { Runner, CommandBounds, RunningApp } from '../../runner/runner.ts'
 import { runShadow, type JailRunResult } from '../../shadow/jail-run.ts'
 import { everyPeerWarning, trustsEveryPeer } from '../../spec/default-proxies.ts'
@@ -155,7 +155,7 @@ export const processRunner: Runner = {
   suspects: processSuspects,
   doctor: async (site, installed) =>
     installed !== null && (await trustsEveryPeer(site, installed))
-      ? [finding('proxies', 'warn', everyPeerWarning.text, everyPeerWarning.next)]
+      ? [{ id: 'proxies', state: 'warn', ...everyPeerWarning, forOperator: signersOnlyText }]
       : [],
   program: {
     spawnOrder: async (_app, order) => order,
