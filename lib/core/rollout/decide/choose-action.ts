@@ -14,6 +14,7 @@ import {
 } from '../progress/context.ts'
 import { isCounted, openEarlyStage, placeInPlan, type Place } from '../stages/upgrade-turn.ts'
 import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evidence.ts'
+import { withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
 import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
 import { evaluateTurn, groupNeed, noPlace, type Turn } from './turn.ts'
@@ -313,7 +314,8 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const enrolled =
     chosen.act.tag === 'upgrade' || claimsPlace
       ? enrolAsCanary(context, run, position)
-      : enrolWithoutUpgrade(context, run, position, turn)
+      : (withdrawOutOfTurn(context, run, position) ??
+        enrolWithoutUpgrade(context, run, position, turn))
   if (enrolled !== null) {
     builder.update(facts.hex, enrolled)
     return chosen

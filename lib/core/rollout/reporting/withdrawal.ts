@@ -7,13 +7,15 @@ import { firstPlaceBlock } from '../progress/first-place.ts'
 import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { suspectedHarm } from '../progress/failing-member.ts'
+import { includesId } from '../state/input.ts'
 import { hasHostFault } from './fault-attribution.ts'
 
 const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
 
 /** A withdrawn node takes part again as soon as this is no longer true. */
 export function mustWithdraw(context: RolloutContext): boolean {
-  if (hasHostFault(context) || hasFailedFirstShadow(context)) return true
+  if (hasHostFault(context) || hasFailedFirstShadow(context) || hasFailedOutOfTurn(context))
+    return true
   if (context.input.node.health?.isUnprobed === true) return true
   // A stage waits only for its quota, and withdrawals would displace its reporters.
   return context.facts.rollout.rules.awaitsEveryMember && isIneligible(context)
@@ -42,6 +44,12 @@ export function isStandingBy(context: RolloutContext): boolean {
   const run = input.memory.runs[facts.hex]
   if (run === undefined || !hasWithdrawn(run)) return false
   return hasYieldedTurn(context) || mustWithdraw(context)
+}
+
+/** Whether the operator has applied the release at once, and it has been rolled back and stays out. */
+export function hasFailedOutOfTurn({ input: { self, node }, facts }: RolloutContext): boolean {
+  if (!includesId(facts.id, self.appliedNow) || node.busy !== null) return false
+  return node.quarantine.some(({ release }) => equal(release, facts.id))
 }
 
 /** That failure was published as a shadow result, and must not count twice. */
