@@ -192,7 +192,7 @@ export class RolloutObserver {
 
   isFirst({ id, body }: KnownRelease): boolean {
     return channelReleases(this.#authority.trustState, body.channel).some(
-      (facts) => facts.first && equal(facts.id, id)
+      (facts) => isFirstInstall(this.#peer.pool, facts) && equal(facts.id, id)
     )
   }
 
@@ -254,7 +254,7 @@ export class RolloutObserver {
     const observed: ObservedRollout = {
       release: toZ32(id),
       label: label || toShortZ32(id),
-      isFirst: facts.first,
+      isFirst: isFirstInstall(pool, facts),
       peers: list.peers,
       isRefused: list.isRefused,
       rivals: conflictingReleases(trustState, release).map(
@@ -273,7 +273,7 @@ export class RolloutObserver {
     const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
     const channelFacts = this.#channelFacts(observed, facts, inService?.release)
     const problems = listProblems({ channels: [channelFacts] })
-    const isSpreading = state === 'completed' && !facts.first && facts.widenTo === 0
+    const isSpreading = state === 'completed' && !observed.isFirst && facts.widenTo === 0
     const followers = summarizeFollowers(list, { ...observed, channel }, isSpreading ? facts : null)
     const progress = {
       ...describeProgress({ ...observed, problems }, evaluated, state, this.#ratesOf(observed)),
@@ -305,8 +305,8 @@ export class RolloutObserver {
   }
 
   #channelFacts(
-    { release, outcome, nodes }: ObservedRollout,
-    { hex, first, known, rollout }: ReleaseFacts,
+    { release, outcome, nodes, isFirst }: ObservedRollout,
+    { hex, known, rollout }: ReleaseFacts,
     inService: string | undefined
   ): ChannelFacts {
     const { channel } = known.body
@@ -322,7 +322,7 @@ export class RolloutObserver {
       releases: releaseFacts(this.#authority.trustState, channel),
       rollout: {
         release,
-        outcome: outcome ?? (first ? 'completed' : null),
+        outcome: outcome ?? (isFirst ? 'completed' : null),
         admitsEveryNode: rollout.rules.admitsEveryNode,
         retrying: new Set(retrying.map(({ key }) => toZ32(key)))
       },
@@ -412,9 +412,15 @@ export class RolloutObserver {
   }
 }
 
+/** A channel's first release has no rollout, unless it replaces another, as after a raised epoch. */
+function isFirstInstall(pool: PoolView, { first, hex }: ReleaseFacts): boolean {
+  return first && pool.aggregate(hex).n === 0
+}
+
 /** Whether the observer has found a staged rollout complete that most members have yet to take. */
 function isAheadOfFleet(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  const hasStages = !facts.first && facts.rollout.rules.progress === 'by-stage'
+  const hasStages =
+    !isFirstInstall(fleet.pool, facts) && facts.rollout.rules.progress === 'by-stage'
   return hasStages && networkRules(fleet.pool).hasVerdicts && awaitsMostMembers(fleet, facts)
 }
 
@@ -435,7 +441,7 @@ function describeProgress(
 ): RolloutSummary {
   const { release, label } = observed
   const { nodes, running } = adoption(observed)
-  const { rollout, first, known } = facts
+  const { rollout, known } = facts
   const isUnmeasured =
     (view.unmeasured ?? 0) > 0 ||
     observed.nodes.some(
@@ -459,7 +465,7 @@ function describeProgress(
     summary: summarizeRollout(observed, state),
     processes: combineChecks(observed.nodes, release),
     ...offlineCount(observed),
-    ...(first
+    ...(observed.isFirst
       ? { stages: [], leftMs: null }
       : stageProgress({
           rollout,
@@ -526,9 +532,9 @@ function followFleet(
 ): RolloutMemory {
   const { pool, nowMs } = fleet
   const index = releases.findLastIndex(
-    ({ hex, first }, at) =>
-      !first &&
-      (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0) &&
+    (facts, at) =>
+      !isFirstInstall(pool, facts) &&
+      (pool.aggregate(facts.hex).n > 0 || pool.verdicts(facts.hex).voters > 0) &&
       isStartCredible(fleet, releases, at)
   )
   const started = releases[index]

@@ -68,7 +68,7 @@ type Status = Pick<
   | 'attested'
   | 'attestNeed'
 > &
-  Partial<Pick<ChannelStatus, 'releases' | 'unresolved'>>
+  Partial<Pick<ChannelStatus, 'releases' | 'unresolved' | 'view'>>
 
 /**
  * Returns null while the release is queued or rolling out. `status` describes its channel, and
@@ -95,9 +95,14 @@ export function rolloutVerdict(
   return { result, code: stallCode(status), message: escapeText(summary), summary, lacking }
 }
 
-/** A first release has no old version to compare it with, and is judged by `firstInstallResult`. */
-function isUndecided({ id }: KnownRelease, { nodeRows, releases }: Status): boolean {
-  return releases?.length !== 1 && undecidedMembers(nodeRows, toZ32(id)).length > 0
+/** A first install has no old version to compare it with, and is judged by `firstInstallResult`. */
+function isUndecided({ id }: KnownRelease, status: Status): boolean {
+  return !isFirstInstall(status) && undecidedMembers(status.nodeRows, toZ32(id)).length > 0
+}
+
+/** After a raised epoch, a channel's only release replaces another, and has canaries. */
+function isFirstInstall({ releases, view }: Status): boolean {
+  return releases?.length === 1 && (view?.canaries ?? 0) === 0
 }
 
 /** The channel has no release left that nodes accept, so none can have replaced this one. */
@@ -184,7 +189,7 @@ function rolloutResult(
     if (order === 0) return outcome
     return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
-  if (state === 'completed' && status.releases?.length === 1) return firstInstallResult(status)
+  if (state === 'completed' && isFirstInstall(status)) return firstInstallResult(status)
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
     return state
   if (state === 'ended') return 'replaced'
@@ -193,10 +198,10 @@ function rolloutResult(
   if (release.body.policy.mode.level === 'notify') return nodes.length > 0 ? 'announced' : null
   if (state === 'stalled') return status.stateAgeMs >= stallConfirmMs ? state : null
   // Nodes without an app take no part in a rollout, so it has no other end if they are all there is.
-  const isFirstInstall =
+  const hasOnlyEmptyNodes =
     state === 'installing' ||
     countedNodes(status.nodeRows).every((node) => node.release === null || node.state === 'offline')
-  return isFirstInstall && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+  return hasOnlyEmptyNodes && nodes.some((node) => node.state === 'failed') ? 'failed' : null
 }
 
 /** A first release is installed without a rollout, so only the nodes' status shows whether it works. */
