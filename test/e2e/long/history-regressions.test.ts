@@ -51,7 +51,10 @@ test('seeds with inputs that once failed pass', { timeout }, async (t) => {
     ['a node that had moved to another channel was still awaited', 6],
     ['two nodes of an open network kept following different rollouts', 115],
     ['--wait reported a staged rollout complete that most members had yet to take', 174],
-    ['a node that waited for its operator left the list of problems for a while', 237]
+    ['a node that waited for its operator left the list of problems for a while', 237],
+    ['the queue waited for a node on which the release had failed out of turn', 257],
+    ['--wait took the first release of a new epoch for a first install', 260],
+    ['a follower never took the first release of a channel without members', 294]
   ] as const) {
     const { violation } = await playInputs(drawInputHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)

@@ -7,10 +7,11 @@ import { DAY } from '../../base/units.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
+import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { isVotedDown } from '../approval/vote-result.ts'
 import { expectedDuration } from '../plan/duration.ts'
-import { channelMembers } from '../state/channel-members.ts'
+import { channelMembers, hasMembers } from '../state/channel-members.ts'
 import { followersOf } from '../state/liveness.ts'
 import type { DecideInput } from '../state/input.ts'
 import { cached } from '../../base/once.ts'
@@ -50,7 +51,7 @@ type Question =
   /** Which release may the signers of an open network name as in service? Nodes act on that. */
   | 'name'
 
-type Knowledge = FleetKnowledge & Partial<Pick<DecideInput, 'memory' | 'node'>>
+type Knowledge = FleetKnowledge & Partial<Pick<DecideInput, 'memory' | 'node' | 'self'>>
 type Source = (input: Knowledge, facts: ReleaseFacts) => RolloutStatus | null
 
 const sources: readonly (readonly [Source, ...Question[]])[] = [
@@ -122,10 +123,18 @@ function ownRun(input: Knowledge, { hex, rollout }: ReleaseFacts): RolloutStatus
   return phase === 'waiting' && isVotedDown(input, hex, rollout.policy) ? 'ended' : 'open'
 }
 
-/** The first release has no baseline to compare with, so it has no rollout. */
-function firstRelease({ node }: Knowledge, { first, id }: ReleaseFacts): Outcome | null {
-  const running = node?.running ?? null
-  return first && (running === null || equal(running, id)) ? 'completed' : null
+/**
+ * The first release has no baseline to compare with, so it has no rollout. A follower that comes from
+ * another channel would wait for ever if this one has no members, and takes it as a new node does.
+ */
+function firstRelease(input: Knowledge, facts: ReleaseFacts): Outcome | null {
+  if (!facts.first) return null
+  const running = input.node?.running ?? null
+  if (running === null || equal(running, facts.id)) return 'completed'
+  const { channel } = facts.known.body
+  const hasMoved = (findHeldRelease(input.trustState, running)?.body.channel ?? channel) !== channel
+  const isAlone = input.self?.member === false && !hasMembers(input, facts.rollout)
+  return hasMoved && isAlone && !wasHaltedByFleet(input, facts) ? 'completed' : null
 }
 
 /** The reports on an intermittent plan give the same answer whenever a machine reads them. */

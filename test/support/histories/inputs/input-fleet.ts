@@ -107,6 +107,7 @@ export class InputFleet extends World {
 
   /** Stops a machine that will come back. */
   async takeDown(host: AppHost): Promise<void> {
+    this.checker.observe()
     if (host instanceof Server && host.role === 'server') {
       await this.stop(host, true)
       this.checker.onUnreachable(host)

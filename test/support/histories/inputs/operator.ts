@@ -96,5 +96,7 @@ export class Operator {
     host.wishes.changedMs = this.#world.network.nowMs
     await this.#world.network.run(SECOND)
     await host.boot()
+    // An app that has outlived its daemon serves again without a start.
+    this.#world.network.clock.after(2 * SECOND, () => this.#world.checker.observe())
   }
 }
