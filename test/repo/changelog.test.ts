@@ -65,7 +65,8 @@ test('warnings are grouped by reader, and each begins with who is affected', (t)
 })
 
 test('the table of requirements names only versions that have an entry', (t) => {
-  const versions = changelog.match(/(?<=^\| )\d\S+/gm) ?? []
+  const versions =
+    readFileSync('docs/reference/versions.md', 'utf8').match(/(?<=^\| )\d\S+/gm) ?? []
   t.ok(versions.length > 0)
   t.alike(
     versions.filter((version) => !entries.map(titleOf).includes(version)),
