@@ -186,13 +186,15 @@ export interface OldVersionBackFacts {
   readonly hasServed: boolean
   /** An earlier attempt has failed without a sign of an outage. */
   readonly hasFailedBefore: boolean
+  /** By what is known so far, the rows for processes would blame the release. */
+  readonly wouldBeBlamed: boolean
 }
 
 /** Is one passed probe of the old version enough after a rollback? */
 export const oldVersionBackRows: Rows<OldVersionBackFacts, 'judge' | 'observe'> = [
   {
     name: 'old-version-tested',
-    when: { wasTested: true },
+    when: { wasTested: true, wouldBeBlamed: true },
     action: 'judge',
     explanation:
       'The previous version has just been tested, so the node judges the release at once.'
@@ -223,6 +225,13 @@ export const oldVersionBackRows: Rows<OldVersionBackFacts, 'judge' | 'observe'> 
     action: 'observe',
     explanation:
       'A second failure is final, so the node observes the previous version to rule out an outage.'
+  },
+  {
+    name: 'observe-in-doubt',
+    when: { wouldBeBlamed: false },
+    action: 'observe',
+    explanation:
+      'An outage may explain the failure, so the node observes the previous version before it judges the release.'
   },
   {
     name: 'probe-is-enough',
@@ -300,6 +309,8 @@ export const lateTestFailedRows: Rows<LateTestFailedFacts, 'test-again' | 'keep'
 ]
 
 export interface LateRetryFacts {
+  /** The release has been started once more since the test, and has failed again. */
+  readonly hasRetried: boolean
   /** The rollout is complete. */
   readonly isCompleted: boolean
   /** The release keeps exiting, and no fault of the machine explains that. */
@@ -309,15 +320,22 @@ export interface LateRetryFacts {
 /** How does a release get its second attempt after the old version has passed that test? */
 export const lateRetryRows: Rows<LateRetryFacts, 'restart' | 'roll-back'> = [
   {
+    name: 'failed-after-test',
+    when: { hasRetried: true },
+    action: 'roll-back',
+    explanation:
+      'The previous version works, and the release has failed again, so the node rolls back.'
+  },
+  {
     name: 'restart-completed',
-    when: { isCompleted: true },
+    when: { hasRetried: false, isCompleted: true },
     action: 'restart',
     explanation:
       'The previous version works, but an outage may just have ended, so the node starts the completed release once more.'
   },
   {
     name: 'restart-after-crashes',
-    when: { isCompleted: false, isCrashLoop: true },
+    when: { hasRetried: false, isCompleted: false, isCrashLoop: true },
     action: 'restart',
     explanation:
       'The previous version works, but an outage may just have ended, so the node starts the release once more.'

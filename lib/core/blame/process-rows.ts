@@ -51,8 +51,12 @@ export interface ProcessFacts {
    * failed for far longer than a failover takes. `unknown`: neither, so far.
    */
   readonly group: 'none' | 'unknown' | 'healthy' | 'down'
+  /** A member's release on trial still runs, and the member has yet to ask its group for a turn to stop. */
+  readonly needsTurn: boolean
   /** The release was installed while its group was down. */
   readonly isOutageFix: boolean
+  /** The node keeps a previous version, and may start it. */
+  readonly canRollBack: boolean
 }
 
 export interface ProcessRow extends Row<
@@ -60,6 +64,10 @@ export interface ProcessRow extends Row<
   'roll-back' | 'test-previous' | 'retry' | 'wait'
 > {
   readonly fault: Fault
+  /** In a trial, the node holds the failure, and asks the table again as its group answers. */
+  readonly isHeld?: true
+  /** After a trial, the answer stands for as long as the failure lasts. */
+  readonly excuse?: 'host' | 'dependency' | 'restart'
 }
 
 const hasWorked = ['here', 'elsewhere'] as const
@@ -131,6 +139,14 @@ const withOldVersion: readonly ProcessRow[] = [
       'An earlier attempt met an outage, which may have returned, so the release gets another attempt.'
   },
   {
+    name: 'first-install-failed',
+    when: { oldVersion: 'untestable', isFirstInstall: true },
+    action: 'wait',
+    fault: 'release',
+    explanation:
+      'The release failed its trial and the node has no other version, so it reports the failure and keeps restarting the release.'
+  },
+  {
     name: 'no-way-to-test',
     when: { oldVersion: 'untestable', symptom: ['present', 'lasting'], hasWorked },
     action: 'wait',
@@ -153,8 +169,16 @@ const withOldVersion: readonly ProcessRow[] = [
       'The node cannot roll back, and a service may only be restarting, so it restarts the release for a minute before it blames it.'
   },
   {
+    name: 'fails-without-rollback',
+    when: { oldVersion: 'untestable' },
+    action: 'wait',
+    fault: 'release',
+    explanation:
+      'The release failed and nothing points to an outage, so it is blamed, although the previous version cannot take over.'
+  },
+  {
     name: 'only-new-fails',
-    when: { oldVersion: ['works', 'untestable'] },
+    when: { oldVersion: 'works' },
     action: 'roll-back',
     fault: 'release',
     explanation: 'The release failed, and nothing points to an outage, so the release is blamed.'
@@ -208,6 +232,14 @@ const afterConversion: readonly ProcessRow[] = [
     explanation:
       'The release has converted the data and keeps failing, so it is blamed, and it stays because the previous version cannot read that data.'
   },
+  {
+    name: 'conversion-without-rollback',
+    when: { oldVersion: 'incompatible', symptom: 'lasting', hasRun: false, canRollBack: false },
+    action: 'wait',
+    fault: 'release',
+    explanation:
+      'The release has converted the data and keeps failing, so it is blamed, and it stays because the previous version must not run.'
+  },
   // The old version starts by itself once the operator has restored the data.
   {
     name: 'conversion-failed',
@@ -226,6 +258,7 @@ const beforeTest: readonly ProcessRow[] = [
     when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, hasHostFault: true },
     action: 'wait',
     fault: 'host',
+    excuse: 'host',
     explanation:
       'A fault of this machine explains the failure of a completed release, so the node only restarts the app.'
   },
@@ -239,6 +272,7 @@ const beforeTest: readonly ProcessRow[] = [
     },
     action: 'wait',
     fault: 'outage',
+    excuse: 'dependency',
     explanation:
       'The completed release says that it cannot reach another service, so the node only restarts the app.'
   },
@@ -247,6 +281,7 @@ const beforeTest: readonly ProcessRow[] = [
     when: { oldVersion: 'untested', stage: 'completed', isInTrial: false, followsNodeStart: true },
     action: 'wait',
     fault: 'host',
+    excuse: 'restart',
     explanation:
       'The completed release began to fail soon after the node started, when a service may be late, so the node only restarts the app.'
   },
@@ -255,6 +290,7 @@ const beforeTest: readonly ProcessRow[] = [
     when: { oldVersion: 'untested', isOutageFix: true },
     action: 'wait',
     fault: 'outage',
+    isHeld: true,
     explanation: 'The release was installed while the cluster was down, so the node keeps it.'
   },
   {
@@ -262,6 +298,7 @@ const beforeTest: readonly ProcessRow[] = [
     when: { oldVersion: 'untested', signal: 'probe', group: 'unknown' },
     action: 'wait',
     fault: 'unknown',
+    isHeld: true,
     explanation:
       'Other members of the cluster may be down too, so the node waits for their answers.'
   },
@@ -284,8 +321,18 @@ const beforeTest: readonly ProcessRow[] = [
     },
     action: 'wait',
     fault: 'outage',
+    isHeld: true,
     explanation:
       'Other members of the cluster are down too, so the node keeps its first release running.'
+  },
+  {
+    name: 'unready-member',
+    when: { oldVersion: 'untested', signal: 'probe', group: ['healthy', 'down'], needsTurn: true },
+    action: 'wait',
+    fault: 'unknown',
+    isHeld: true,
+    explanation:
+      'The release fails its probe but may still vote, so the node waits for its turn in the cluster before it stops the release.'
   },
   {
     name: 'worker-connection-error',
@@ -294,6 +341,7 @@ const beforeTest: readonly ProcessRow[] = [
       process: 'worker',
       stage: ['rolling-out', 'completed'],
       hasWorked: 'here',
+      isFirstInstall: false,
       loggedConnectionError: true
     },
     action: 'wait',
@@ -310,12 +358,22 @@ const beforeTest: readonly ProcessRow[] = [
       process: 'worker',
       stage: ['rolling-out', 'completed'],
       hasWorked,
+      isFirstInstall: false,
       symptom: 'present'
     },
     action: 'wait',
     fault: 'unknown',
     explanation:
       'A worker has only just begun to crash, so the node restarts it before it tests the previous version.'
+  },
+  {
+    name: 'serving-member',
+    when: { oldVersion: 'untested', needsTurn: true },
+    action: 'wait',
+    fault: 'unknown',
+    isHeld: true,
+    explanation:
+      'A process keeps crashing while the member serves, so the node waits for its turn in the cluster before it stops the release.'
   },
   {
     name: 'recent-crash-loop',
@@ -326,7 +384,8 @@ const beforeTest: readonly ProcessRow[] = [
       isRecent: true,
       group: 'none',
       hasHostFault: false,
-      loggedConnectionError: false
+      loggedConnectionError: false,
+      canRollBack: true
     },
     action: 'test-previous',
     fault: 'unknown',

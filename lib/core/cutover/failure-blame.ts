@@ -11,6 +11,7 @@ import { runsOutageFix } from './guard/member-failure.ts'
 import type { CutoverState, FailedAttempt, Op, ProcessFinding } from './state.ts'
 import { isRestartOp } from './edges/operation.ts'
 import { hasFailedBefore } from './quarantine.ts'
+import { findRollbackTarget } from './rollback-target.ts'
 import { versionHealth } from './version-health.ts'
 import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
@@ -36,6 +37,8 @@ const signals: Readonly<Partial<Record<Reason, ProcessFacts['signal']>>> = {
 export type Observation =
   /** The web process has failed in its trial. */
   | { readonly tag: 'trial-failure'; readonly reason: Reason }
+  /** Such a failure has been held. The stop guard gives a rollback its turn. */
+  | { readonly tag: 'held-failure'; readonly reason: Reason }
   /** A process fails while the web process serves. */
   | {
       readonly tag: 'finding'
@@ -75,8 +78,10 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
   const isWorker = found !== null && found.finding.process !== mainProcess
   const isInTrial = op?.state === 'trial'
   const compared = comparison(state, seen)
+  const signal = observedSignal(state, seen)
+  const isRunning = found !== null || (seen.tag === 'trial-failure' && signal === 'probe')
   return {
-    signal: observedSignal(state, seen),
+    signal,
     process: suspected?.process ?? (isWorker ? 'worker' : 'web'),
     stage: isCompleted(state) ? 'completed' : isInTrial ? 'trial' : 'rolling-out',
     ...compared,
@@ -99,8 +104,20 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
     followsNodeStart:
       late !== null && recoveredMs !== null && late.failure.sinceMs < recoveredMs + bootMs,
     group: groupOf(state),
-    isOutageFix: runsOutageFix(state)
+    needsTurn: isInTrial && isRunning && state.group !== null,
+    isOutageFix: runsOutageFix(state),
+    canRollBack: canRollBack(state, seen)
   }
+}
+
+function canRollBack(state: CutoverState, seen: Observation): boolean {
+  // The app is down, so a floor does not stand in the way.
+  if ('op' in seen) return !state.forbiddenTargets.includes(seen.op.from?.release ?? '')
+  return findRollbackTarget(state, reasonOf(seen)) !== null
+}
+
+function reasonOf(seen: Exclude<Observation, { op: Op }>): Reason {
+  return ('failure' in seen ? seen.failure : 'finding' in seen ? seen.finding : seen).reason
 }
 
 function loggedConnectionError(seen: Observation): boolean {
@@ -115,15 +132,8 @@ function observedSignal(state: CutoverState, seen: Observation): ProcessFacts['s
     const isProbe = !seen.failure.isCrashLoop || versionHealth(state).status === 'unready'
     return isProbe ? 'probe' : 'crash-loop'
   }
-  const { reason } =
-    'op' in seen
-      ? seen.op
-      : 'failure' in seen
-        ? seen.failure
-        : 'finding' in seen
-          ? seen.finding
-          : seen
-  return signalOf(reason)
+  if (seen.tag === 'finding' && seen.finding.status === 'unready') return 'probe'
+  return signalOf('op' in seen ? seen.op.reason : reasonOf(seen))
 }
 
 /** What is known about the old version, and how the failure has developed. */
@@ -134,6 +144,7 @@ function comparison(
   const { healthPeriod: period } = state
   switch (seen.tag) {
     case 'trial-failure':
+    case 'held-failure':
     case 'late-event':
       return { oldVersion: 'untested', symptom: 'present' }
     case 'finding': {

@@ -1,6 +1,6 @@
 /**
  * What a node is doing about a failure. It is in at most one of these states, each of which carries
- * its own times and counters. spec/failures.md has the diagram.
+ * its own times and counters. spec/failures.md has the diagram, and `failure-transitions.ts` asserts it.
  */
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
@@ -9,7 +9,7 @@ import type { Reason } from './failure-reasons.ts'
 export type Failure = InstalledFailure | OldVersionCheck
 
 /** The installed version fails. The state of the op determines which of these it can be. */
-export type InstalledFailure = HeldFailure | LateFailure | FailedRollback
+export type InstalledFailure = HeldFailure | LateFailure | NoOtherVersion | FailedRollback
 
 /** A failure in a trial that awaits the group's verdict. */
 export interface HeldFailure {
@@ -54,7 +54,16 @@ export interface LateFailure {
   readonly healthyMs: number | null
 }
 
-/** A rollback whose old version does not serve. The op is `stuck` for as long as this lasts. */
+/**
+ * The op is `stuck`, and the node only restarts the installed version. `cannot-roll-back`: that is the
+ * release, which has no usable predecessor. `cannot-return`: it is the old version, which does not
+ * serve, and the release has never run, is blamed, or was rejected by the operator.
+ */
+export interface NoOtherVersion {
+  readonly kind: 'cannot-roll-back' | 'cannot-return'
+}
+
+/** The op is `stuck`, because the old version does not serve. The node tries both versions in turn. */
 export interface FailedRollback {
   readonly kind: 'rollback-failed'
   /** The release that was to be rolled back. */
@@ -106,6 +115,11 @@ export function failedRollbackOf(state: State): FailedRollback | null {
   return failure?.kind === 'rollback-failed' ? failure : null
 }
 
+/** Whether the op is stuck because no rollback was possible. */
+export function neverLeftRelease(state: State): boolean {
+  return installedFailureOf(state)?.kind === 'cannot-roll-back'
+}
+
 export function oldVersionCheckOf({ failure }: State): OldVersionCheck | null {
   return failure?.kind === 'checking-old-version' ? failure : null
 }
@@ -128,9 +142,8 @@ export function mapFailureTimes(
     dueMs: due(one.dueMs)
   })
   const mapInstalled = (one: InstalledFailure): InstalledFailure => {
-    if (one.kind === 'held') return one
     if (one.kind === 'rollback-failed') return mapRollback(one)
-    return mapTimes(one, past, ['sinceMs', 'phaseMs', 'healthyMs'])
+    return one.kind === 'late' ? mapTimes(one, past, ['sinceMs', 'phaseMs', 'healthyMs']) : one
   }
   const [check, installed] = [oldVersionCheckOf(state), installedFailureOf(state)]
   const failure = mapTimes(check, past, ['sinceMs'])

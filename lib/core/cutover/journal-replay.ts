@@ -60,6 +60,7 @@ function failureAfter(
   if (failure.kind === 'held') return line.state === 'trial' ? {} : ended
   if (failure.kind === 'rollback-failed')
     return line.state === 'stuck' ? {} : { ...ended, lastFailedRollback: failure }
+  if (failure.kind !== 'late') return line.state === 'stuck' ? {} : ended
   const isOver =
     line.state === 'trial' || line.state === 'stuck' || line.edge === edgeNumbers.finishRollback
   return isOver ? ended : {}

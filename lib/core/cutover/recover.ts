@@ -1,6 +1,6 @@
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/current-pointer.ts'
-import { stopForDownMigration, beginRollback } from './edges/rollback.ts'
+import { stopForDownMigration } from './edges/rollback.ts'
 import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
@@ -13,7 +13,7 @@ import {
 import { isRestartOp, isBefore, interruptedChecksMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { restartLiveSlot } from './edges/previous-version-test.ts'
-import { commit, finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
+import { commit, finishCommit, onExitInTrial, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, SlotName, CutoverState } from './state.ts'
 import { isUp, otherSlot, StepBuilder, type Step, slotHolding } from './step-builder.ts'
 import { failedRollbackOf } from './failure-state.ts'
@@ -159,7 +159,10 @@ function recoverStuck(step: StepBuilder, op: Op): void {
   const { pointer } = step.state
   if (op.next !== null)
     step.edge(pointer?.seq === op.next.seq ? 'rollbackFailed' : 'updateOp', { ...op, next: null })
-  if (!trackFailedRollback(step, op)) return
+  if (!trackFailedRollback(step, op)) {
+    const isOnRelease = pointer?.release === op.release && !isBackOnRelease(step.state)
+    return step.failure({ kind: isOnRelease ? 'cannot-roll-back' : 'cannot-return' })
+  }
   // The installed version starts in the other version's slot, once that process has ended.
   const other = slotHolding(
     step.state,
@@ -244,7 +247,7 @@ function resumeTrial(step: StepBuilder, op: Op): void {
     const isOver = current !== null && current.release === op.release
     // The start was journaled but never happened, so the release has not failed.
     const isFirst = op.handover === 'exclusive' && !isOver
-    if (warm && !isFirst) beginRollback(step, 'rollBackOnFailure', 'exit')
+    if (warm && !isFirst) onExitInTrial(step)
     else startOnTrial(step)
     return
   }

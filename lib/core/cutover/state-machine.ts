@@ -27,6 +27,7 @@ import { onGroupEvent } from './edges/group-events.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as preInstall from './edges/pre-install-check.ts'
 import { onFirstInstallEvent } from './edges/late-first-install.ts'
+import { followLateWait } from './edges/late-failure.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
 import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
 import { beginTrial, finishCommit, onTraffic, scheduleFlipRetry } from './edges/trial.ts'
@@ -59,6 +60,7 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
   trackHealth(builder)
   if (!handle(builder, event)) return { ...builder.result(true), state }
   trackHealth(builder)
+  followLateWait(builder)
   watchOldVersion(builder)
   endRequestedWaits(builder)
   return builder.result(false)

@@ -15,6 +15,7 @@ import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
 import type { Op, ReleaseDecision, Slot, SlotName, CutoverState } from './state.ts'
 import { withInstalledFailure, type InstalledFailure } from './failure-state.ts'
+import { assertFailureFitsOp, assertFailureTransition } from './failure-transitions.ts'
 
 /** The result of one event. Persist `lines` before executing `commands`. */
 export interface Step {
@@ -39,17 +40,27 @@ interface StartOptions {
 /** Accumulates the state changes, journal lines and commands of a single step. */
 export class StepBuilder {
   readonly nowMs: number
-  state: CutoverState
+  #state: CutoverState
   readonly #lines: JournalDraft[] = []
   readonly #commands: Command[] = []
   readonly #decisions: ReleaseDecision[] = []
 
   constructor(state: CutoverState, nowMs: number) {
-    this.state = state
+    this.#state = state
     this.nowMs = nowMs
   }
 
+  get state(): CutoverState {
+    return this.#state
+  }
+
+  #enter(state: CutoverState): void {
+    assertFailureTransition(this.#state, state)
+    this.#state = state
+  }
+
   result(ignored: boolean): Step {
+    assertFailureFitsOp(this.#state)
     const [lines, commands, decisions] = [this.#lines, this.#commands, this.#decisions]
     return { state: this.state, lines, commands, decisions, ignored }
   }
@@ -67,7 +78,7 @@ export class StepBuilder {
 
   line(line: JournalDraft): void {
     this.#lines.push(line)
-    this.state = applyLine(this.state, line)
+    this.#enter(applyLine(this.state, line))
   }
 
   lines(lines: readonly JournalDraft[]): void {
@@ -82,7 +93,7 @@ export class StepBuilder {
 
   /** Changes the state without journaling. */
   set(change: Partial<CutoverState>): void {
-    this.state = { ...this.state, ...change }
+    this.#enter({ ...this.state, ...change })
   }
 
   /** Sets or ends the failure of the installed version. */

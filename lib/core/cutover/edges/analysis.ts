@@ -3,11 +3,12 @@ import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { mayRollBackByItself } from '../failure-blame.ts'
 import type { Reason } from '../failure-reasons.ts'
+import { findRollbackTarget } from '../rollback-target.ts'
 import type { CutoverState } from '../state.ts'
-import { StepBuilder } from '../step-builder.ts'
+import type { StepBuilder } from '../step-builder.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
-import { beginRollback, findRollbackTarget } from './rollback.ts'
+import { beginRollback } from './rollback.ts'
 import { delaysNextRollback } from './failed-rollback.ts'
 
 const suspected = 'suspected-regression'
@@ -68,6 +69,6 @@ export function canRollBackRegression(state: CutoverState, nowMs: number): boole
     isFree &&
     mayRollBackByItself(state) &&
     !delaysNextRollback(state, nowMs) &&
-    findRollbackTarget(new StepBuilder(state, 0), suspected) !== null
+    findRollbackTarget(state, suspected) !== null
   )
 }

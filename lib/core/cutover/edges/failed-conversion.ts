@@ -63,8 +63,7 @@ export function blameConversion(step: StepBuilder, op: Op): void {
   step.line(firstFailureLine(op.release, op.reason ?? 'exit'))
   step.edge('updateOp', blamed)
   step.report(op, 'failed', op.reason, { isConfirmed: true })
-  const mayGoBack = !step.state.forbiddenTargets.includes(op.from?.release ?? '')
-  if (action === 'roll-back' && mayGoBack) switchVersion(step, blamed)
+  if (action === 'roll-back') switchVersion(step, blamed)
 }
 
 /**

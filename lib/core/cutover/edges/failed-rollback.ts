@@ -21,7 +21,7 @@ import { versionHealth } from '../version-health.ts'
 import { ensureServing } from './handover.ts'
 import { isRestartOp } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
-import { failedRollbackOf, type FailedRollback } from '../failure-state.ts'
+import { failedRollbackOf, neverLeftRelease, type FailedRollback } from '../failure-state.ts'
 
 /** A single exit may have a temporary cause, such as a lock that was not free yet. */
 const exitsMax = 3
@@ -73,14 +73,15 @@ export function isBlamed(op: Op): boolean {
   return op.deadline === null
 }
 
-/** Whether the rollback never left the release. */
-export function neverLeftRelease(state: CutoverState, op: Op): boolean {
-  return state.pointer?.release === op.release && !isBackOnRelease(state)
-}
-
 /** Whether the node may by itself start a release again that it has left for this reason. */
 export function mayReturnTo(reason: Reason | null): boolean {
   return judgeReturn(reason, null).action === 'switch'
+}
+
+/** Logs the row that forbids a return, if one does. A release that has never run needs none. */
+export function followRefusedReturn(step: StepBuilder, op: Op): void {
+  const row = judgeReturn(op.reason, null)
+  if (row.action === 'keep') step.follow(row)
 }
 
 /** `exit` is null unless the live process has just exited. */
@@ -124,7 +125,7 @@ export function isOtherServing({ slots, live, routed }: CutoverState): boolean {
 export function recoveryDueMs(state: CutoverState): number | null {
   const { op, healthPeriod } = state
   if (op?.state !== 'stuck' || isBlamed(op) || op.from === null) return null
-  return neverLeftRelease(state, op) && healthPeriod?.isWorking === true
+  return neverLeftRelease(state) && healthPeriod?.isWorking === true
     ? healthPeriod.sinceMs + provenMs
     : null
 }
@@ -350,7 +351,7 @@ export function overlaps(state: CutoverState, op: Op): boolean {
 
 /** The node has settled on a version, so a later rollback begins anew. */
 export function forgetFailedRollback(step: StepBuilder): void {
-  if (failedRollbackOf(step.state) !== null) step.failure(null)
+  if (failedRollbackOf(step.state) !== null) step.failure({ kind: 'cannot-return' })
   step.set({ lastFailedRollback: null })
 }
 

@@ -3,24 +3,32 @@
  * `maxUnavailable`, such a failure is therefore held: the process keeps running, and nothing is
  * reported, until the group's answers show whose fault it is. `guard/outage.ts` has that rule.
  */
+import type { ProcessRow } from '../../blame/process-rows.ts'
 import type { Reason } from '../failure-reasons.ts'
+import { mainProcessState } from '../guard/app-state.ts'
 import { heldReason, runsOutageFix } from '../guard/member-failure.ts'
+import type { CutoverState } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { beginRollback } from './rollback.ts'
 import { blameFailure, isProcessFailure, signalOf } from '../failure-blame.ts'
 
-/** Rolls back, unless the failure is held. A member that still serves also needs its turn to stop. */
-export function failTrial(step: StepBuilder, reason: Reason, { isRunning = false } = {}): void {
-  const { op, group } = step.state
-  const needsTurn = isRunning || signalOf(reason) === 'probe'
-  const row = blameFailure(step.state, { tag: 'trial-failure', reason })
-  if (isProcessFailure(reason)) step.follow(row)
-  const isHeld = needsTurn || row.action === 'wait'
-  if (op === null || group === null || !isHeld)
-    return beginRollback(step, 'rollBackOnFailure', reason)
+/** Asks the table about a failure of the web process in its trial, and carries out the answer. */
+export function failTrial(step: StepBuilder, reason: Reason): void {
+  followInTrial(step, blameFailure(step.state, { tag: 'trial-failure', reason }), reason)
+}
+
+export function followInTrial(step: StepBuilder, row: ProcessRow, reason: Reason): void {
+  if (row.action !== 'wait') return endTrial(step, row, reason)
+  step.follow(row)
+  if (row.isHeld !== true) return
   step.failure({ kind: 'held', reason })
   resetStartCount(step)
+}
+
+/** A reason that names its own cause needs no test of the old version, so no row is logged for it. */
+function endTrial(step: StepBuilder, row: ProcessRow, reason: Reason): void {
+  beginRollback(step, 'rollBackOnFailure', reason, isProcessFailure(reason) ? row : undefined)
 }
 
 /** An outage can outlast any number of reboots, which must not add up to a crash loop. */
@@ -31,12 +39,22 @@ export function resetStartCount(step: StepBuilder): void {
     step.edge('updateOp', { ...op, starts: 1 })
 }
 
+/** The row that ends the trial after a held failure. Null unless the group's answers allow that. */
+export function heldTrialVerdict(state: CutoverState): ProcessRow | null {
+  if (heldReason(state) === null) return null
+  const hasCrashed =
+    versionHealth(state).status === 'crashing' && mainProcessState(state) !== 'unready'
+  const reason = hasCrashed ? 'crash-loop' : 'health'
+  const row = blameFailure(state, { tag: 'held-failure', reason })
+  return row.action === 'wait' ? null : row
+}
+
 /** Rolls back after the group's verdict. In an outage, a slow start is only another failed probe. */
 export function rollBackHeldTrial(step: StepBuilder): boolean {
-  const reason = heldReason(step.state)
-  if (reason === null) return false
+  const [reason, row] = [heldReason(step.state), heldTrialVerdict(step.state)]
+  if (reason === null || row === null) return false
   const isOutage = step.state.group?.verdict === 'lasting' && signalOf(reason) === 'probe'
-  beginRollback(step, 'rollBackOnFailure', isOutage ? 'health' : reason)
+  endTrial(step, row, isOutage ? 'health' : reason)
   return true
 }
 

@@ -5,7 +5,7 @@
  */
 import { backoffMs } from '../../base/backoff.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
-import { findRow } from '../../blame/blame.ts'
+import { findRow, type Decision } from '../../blame/blame.ts'
 import { lateReportRows, lateRetryRows, lateTestRows, trafficRows } from '../../blame/other-rows.ts'
 import type { SlotEvent } from '../events.ts'
 import { quarantineKind } from '../failure-reasons.ts'
@@ -26,8 +26,14 @@ import {
   updateLateFailure
 } from './previous-version-test.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
-import { findRollbackTarget, type RollbackTarget } from './rollback.ts'
-import { blameFailure, bootMs, isCompleted, whereItWorked } from '../failure-blame.ts'
+import { findRollbackTarget, type RollbackTarget } from '../rollback-target.ts'
+import {
+  blameFailure,
+  bootMs,
+  isCompleted,
+  mayRollBackByItself,
+  whereItWorked
+} from '../failure-blame.ts'
 import { commit } from './trial.ts'
 import { lateFailureOf, type LateFailure } from '../failure-state.ts'
 
@@ -66,18 +72,26 @@ export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   const failure = { ...base, reason, cycleMs, isCrashLoop: loops, healthyMs: null }
   step.failure(failure)
   const row = blameFailure(step.state, { tag: 'late-event', failure, event })
-  const excuse = row.action === 'wait' ? excuses[row.name] : undefined
-  if (excuse !== undefined) {
+  if (row.excuse !== undefined) {
     step.follow(row)
-    excuseRelease(step, excuse)
+    excuseRelease(step, row.excuse)
   } else if (isRetry) enterPhase(step, 'confirmed')
 }
 
-/** The rows whose answer stands for as long as the failure lasts. */
-const excuses: Readonly<Record<string, LateFailure['excuse']>> = {
-  'host-fault': 'host',
-  'connection-error': 'dependency',
-  'node-start': 'restart'
+/** Call it after each event. Any event can change the row for which the node leaves the app alone. */
+export function followLateWait(step: StepBuilder): void {
+  const row = waitingRow(step.state)
+  if (row !== null && row !== step.state.lastDecision?.row) step.follow(row)
+}
+
+/** The row that keeps the node from testing the previous version, if one does. */
+function waitingRow(state: CutoverState): Decision | null {
+  const failure = lateFailureOf(state)
+  if (failure?.healthyMs !== null || !isSupervising(state)) return null
+  const { phase } = failure
+  if (phase !== 'observing' && phase !== 'both-fail' && phase !== 'no-target') return null
+  const row = blameFailure(state, { tag: 'late-failure', failure })
+  return row.action === 'wait' ? row : null
 }
 
 /** Begins the test that the release has just been stopped for. False if there is none. */
@@ -85,7 +99,7 @@ export function testInsteadOfRestart(step: StepBuilder): boolean {
   const { op } = step.state
   const lateFailure = lateFailureOf(step.state)
   if (lateFailure?.phase !== 'stopping') return false
-  const target = findRollbackTarget(step, lateFailure.reason)
+  const target = findRollbackTarget(step.state, lateFailure.reason)
   const mayTest = target !== null && isSupervising(step.state) && op?.turn !== 'upgrade'
   if (mayTest) beginTest(step, target.pair)
   else enterPhase(step, 'observing')
@@ -100,9 +114,7 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   if (phase === 'confirming') return phaseMs + confirmationMs(state, lateFailure)
   if (phase === 'confirmed') return phaseMs
   if (phase === 'no-target') return phaseMs + MINUTE
-  if (phase !== 'observing' && phase !== 'both-fail') return null
-  if (blameFailure(state, { tag: 'late-failure', failure: lateFailure }).action === 'wait')
-    return null
+  if ((phase !== 'observing' && phase !== 'both-fail') || waitingRow(state) !== null) return null
   // Wait for the slot that the previous version needs, and for a fix that may be about to take it.
   const isUpgradeDue = state.op?.turn === 'upgrade'
   if (state.slots[otherSlot(state.live)] !== null || isUpgradeDue) return null
@@ -125,23 +137,30 @@ export function onLateFailureDeadline(step: StepBuilder): void {
   const lateFailure = lateFailureOf(step.state)
   if (lateFailure === null) return
   const { reason, phase, healthyMs } = lateFailure
-  const target = hasOldFailedOnData(step.state) ? null : findRollbackTarget(step, reason)
+  const target = hasOldFailedOnData(step.state) ? null : findRollbackTarget(step.state, reason)
   if (healthyMs !== null) clear(step)
   else if (target === null) {
     stopTest(step)
     enterPhase(step, 'no-target')
   } else if (phase === 'no-target') enterPhase(step, 'observing')
   else if (phase === 'observing' || phase === 'both-fail') testOrRollBack(step, lateFailure, target)
-  else if (phase === 'confirming' && retriesInPlace(step, lateFailure)) retryRelease(step)
-  else rollBack(step, lateFailure)
+  else retryOrRollBack(step, lateFailure)
 }
 
-/** Whether the release's second attempt is a restart, and not a new trial after a rollback. */
-function retriesInPlace(step: StepBuilder, failure: LateFailure): boolean {
+/** The previous version has passed its test. A second attempt is a restart, or a new trial. */
+function retryOrRollBack(step: StepBuilder, failure: LateFailure): void {
   const { state } = step
-  if (blameFailure(state, { tag: 'late-failure', failure }).action !== 'retry') return false
-  const facts = { isCompleted: isCompleted(state), isCrashLoop: failure.reason === 'crash-loop' }
-  return step.follow(findRow(lateRetryRows, facts)).action === 'restart'
+  const hasRetried = failure.phase === 'confirmed'
+  const verdict = hasRetried ? null : blameFailure(state, { tag: 'late-failure', failure })
+  if (verdict?.action === 'roll-back') return rollBack(step, failure, verdict)
+  const row = findRow(lateRetryRows, {
+    hasRetried,
+    isCompleted: isCompleted(state),
+    isCrashLoop: failure.reason === 'crash-loop'
+  })
+  if (row.action === 'roll-back') return rollBack(step, failure, row)
+  step.follow(row)
+  retryRelease(step)
 }
 
 /**
@@ -153,7 +172,7 @@ export function endTrialForTest(step: StepBuilder, { tag }: SlotEvent): void {
   if (op?.state !== 'trial' || op.warm || group !== null || !isCompleted(step.state)) return
   const hasFailed =
     tag === 'unhealthy' || (tag === 'exited' && isCrashLoop(slots[live]?.exits ?? []))
-  const isTestable = findRollbackTarget(step, 'health')?.how === 'code'
+  const isTestable = findRollbackTarget(step.state, 'health')?.how === 'code'
   if (hasFailed && isTestable && whereItWorked(step.state, op.release) === 'here') commit(step)
 }
 
@@ -182,9 +201,9 @@ function testOrRollBack(step: StepBuilder, failure: LateFailure, target: Rollbac
     sharesState: target.how === 'code',
     isCompleted: isCompleted(step.state)
   })
+  if (row.action === 'roll-back') return rollBack(step, failure, row)
   const { action } = step.follow(row)
   if (action === 'test-beside') beginTest(step, target.pair)
-  else if (action === 'roll-back') rollBack(step, failure)
   else if (action === 'keep') excuseRelease(step, 'untestable')
   else {
     enterPhase(step, 'stopping')
@@ -192,10 +211,16 @@ function testOrRollBack(step: StepBuilder, failure: LateFailure, target: Rollbac
   }
 }
 
-function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: LateFailure): void {
+function rollBack(step: StepBuilder, failure: LateFailure, row: Decision): void {
+  const { phase, reason, isCrashLoop: loops } = failure
+  // The release has become its cluster's fix during the test, so the table is asked anew.
+  if (!mayRollBackByItself(step.state)) {
+    stopTest(step)
+    return enterPhase(step, 'observing')
+  }
   enterPhase(step, phase)
   if (loops) restartLiveSlot(step)
-  rollBackCommitted(step, reason)
+  rollBackCommitted(step, reason, row)
 }
 
 /** Whether failed requests say nothing about the release, because of a reboot or an outage. */
@@ -211,7 +236,7 @@ export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
 }
 
 /** Whether a committed release should be serving, with no handover or rollback in progress. */
-function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState): boolean {
+export function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState): boolean {
   if (pointer === null || suspended.includes(pointer.release)) return false
   return fault === null && pending === null && (op === null || isBefore(op.state, 'cutover'))
 }

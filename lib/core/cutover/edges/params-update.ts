@@ -2,8 +2,8 @@ import { assert } from '../../base/assert.ts'
 import type { Pair, ReleaseName } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Op, Slot } from '../state.ts'
-import { continueRollback, beginRollback, finishRollback } from './rollback.ts'
-import { startOnTrial } from './trial.ts'
+import { continueRollback, finishRollback } from './rollback.ts'
+import { onExitInTrial, startOnTrial } from './trial.ts'
 import { isUp, otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /**
@@ -44,7 +44,7 @@ export function resendParams(step: StepBuilder, op: Op): void {
   if (slot !== null && isUp(slot.status)) sendParams(step, op, slot)
   else if (slot !== null && op.warm) {
     step.slot(live, { ...slot, release: op.release })
-    beginRollback(step, 'rollBackOnFailure', 'exit')
+    onExitInTrial(step)
   } else {
     step.edge('endWarmPeriod', { ...op, restarts: true, warm: false })
     coldStart(step)

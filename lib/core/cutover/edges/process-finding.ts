@@ -3,11 +3,11 @@ import type { Event } from '../events.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { isWorking } from '../version-health.ts'
 import { noteFailureOutput } from './failed-conversion.ts'
-import { endHeldFailure, failTrial } from './held-failure.ts'
+import { endHeldFailure, followInTrial } from './held-failure.ts'
+import { isSupervising } from './late-failure.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
 import { blameFailure } from '../failure-blame.ts'
-import { runsOutageFix } from '../guard/member-failure.ts'
 import { lateFailureOf } from '../failure-state.ts'
 
 /** In a rollback, a healthy main process serves until the old version is back. */
@@ -30,15 +30,12 @@ export function onProcessFinding(
   }
   const { reason } = finding
   noteFailureOutput(step, release, facts.loggedConnectionError === true)
-  const seen = { tag: 'finding', finding, facts, nowMs: step.nowMs } as const
-  const { action } = step.follow(blameFailure(step.state, seen))
-  if (op?.state === 'trial') {
-    // A member holds the failure, and asks the table again as its group answers.
-    const isHeld =
-      step.state.group !== null && (finding.status === 'unready' || runsOutageFix(step.state))
-    if (action !== 'wait' || isHeld || op.from === null)
-      failTrial(step, reason, { isRunning: true })
-  } else if (action !== 'wait' && lateFailureOf(step.state) === null)
-    rollBackCommitted(step, reason)
+  // While the node switches versions, or handles a failure of the web process, those rows decide.
+  const isSettled = isSupervising(step.state) && lateFailureOf(step.state) === null
+  if (op?.state !== 'trial' && !isSettled) return true
+  const row = blameFailure(step.state, { tag: 'finding', finding, facts, nowMs: step.nowMs })
+  if (op?.state === 'trial') followInTrial(step, row, reason)
+  else if (row.action === 'wait') step.follow(row)
+  else rollBackCommitted(step, reason, row)
   return true
 }

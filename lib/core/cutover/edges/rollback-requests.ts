@@ -1,12 +1,14 @@
 /** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
+import type { Decision } from '../../blame/blame.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { mayRollBackByItself } from '../failure-blame.ts'
 import { heldReason } from '../guard/member-failure.ts'
 import { lifted, liftedByResume } from '../quarantine.ts'
+import { findRollbackTarget } from '../rollback-target.ts'
 import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
 import { cancelRestart } from './baseline-restart.ts'
-import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
+import { beginRollback, finishRollback } from './rollback.ts'
 import { onHalted } from './staging.ts'
 import { isBefore, opDefaults } from './operation.ts'
 import { commit, endWarmPeriod } from './trial.ts'
@@ -25,7 +27,7 @@ export function scheduleRollback(
   if (pointer?.release !== release) return onHalted(step, release, why)
   if (step.state.scheduledRollback?.release === release) return false
   if (op?.state === 'back' || op?.state === 'stuck') return false
-  if (findRollbackTarget(step, why) === null) {
+  if (findRollbackTarget(step.state, why) === null) {
     reportNoTarget(step, { release, atMs, why })
     return true
   }
@@ -95,7 +97,7 @@ export function onManualRollback(
   }
   if (pointer === null || op?.state === 'back' || (op?.state === 'stuck' && op.next !== null))
     return false
-  if (findRollbackTarget(step, 'operator', acceptLoss) === null || !cancelRestart(step))
+  if (findRollbackTarget(step.state, 'operator', acceptLoss) === null || !cancelRestart(step))
     return false
   return rollBackNow(
     step,
@@ -116,7 +118,7 @@ export function rollBackNow(
     if (op.state === 'cutover') return false
     if (op.state !== 'stuck') step.drop('superseded', 'superseded')
   }
-  if (findRollbackTarget(step, due.why, acceptsDataLoss) === null) {
+  if (findRollbackTarget(step.state, due.why, acceptsDataLoss) === null) {
     reportNoTarget(step, due)
     return true
   }
@@ -130,15 +132,15 @@ export function rollBackNow(
  * Rolls back a committed release that has failed. Drops an upgrade that has not begun its
  * handover. Returns false if there is no rollback target or a handover is in progress.
  */
-export function rollBackCommitted(step: StepBuilder, reason: Reason): boolean {
+export function rollBackCommitted(step: StepBuilder, reason: Reason, row?: Decision): boolean {
   const { pointer, op, pending, fault } = step.state
   const isBusy = pending !== null || (op !== null && !isBefore(op.state, 'cutover'))
   if (pointer === null || isBusy || fault !== null || !mayRollBackByItself(step.state)) return false
-  if (findRollbackTarget(step, reason) === null) return false
+  if (findRollbackTarget(step.state, reason) === null) return false
   step.drop('superseded', 'superseded')
   // A failing process cannot be relied on to restore its old parameters.
   step.set({ op: { ...committedOp(step, pointer.release, pointer.gen), restarts: true } })
-  beginRollback(step, 'rollBackOnFailure', reason)
+  beginRollback(step, 'rollBackOnFailure', reason, row)
   return true
 }
 

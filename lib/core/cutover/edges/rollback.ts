@@ -1,18 +1,19 @@
 /** Transitions that carry out a rollback to the previous version. */
 import { assert } from '../../base/assert.ts'
-import type { Ground } from '../../grounds/grounds.ts'
-import { findGround } from '../../grounds/switch-rule.ts'
+import type { Decision } from '../../blame/blame.ts'
 import type { Pair, Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
-import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
+import { quarantineKind, type Reason } from '../failure-reasons.ts'
+import { neverLeftRelease } from '../failure-state.ts'
+import { rollbackTargetForOp } from '../rollback-target.ts'
 import type { CutoverState, Op, Slot, SlotName } from '../state.ts'
 import {
+  followRefusedReturn,
   forgetFailedRollback,
   hasRun,
   isBlamed,
   isOtherServing,
   keepsServing,
-  neverLeftRelease,
   onStuckSlotEvent,
   trackFailedRollback,
   mayReturnTo
@@ -29,61 +30,24 @@ import { isWorking } from '../version-health.ts'
 /** How often the node asks again whether a stuck op's release is to blame. */
 const unblamedMs = { bothFail: 10 * MINUTE, withoutTest: MINUTE }
 
-/** The release and generation to roll back to, and how the app's state is handled. */
-export interface RollbackTarget {
-  readonly pair: Pair
-  /** `code`: state unchanged; `down`: migrated down; `loss`: the old generation as it was left. */
-  readonly how: 'code' | 'down' | 'loss'
-  /** Absent in a baseline restart, which switches to no other release. */
-  readonly ground?: Ground
-}
-
-/** Null if there is no usable previous version, for example because of a floor. */
-export function findRollbackTarget(
-  step: StepBuilder,
-  reason: Reason,
-  acceptsDataLoss = false
-): RollbackTarget | null {
-  const { pointer, noRollbackTo, forbiddenTargets } = step.state
-  const prev = pointer?.prev ?? null
-  if (prev === null) return null
-  const { ground } = findGround({
-    to: 'previous',
-    isBarred: noRollbackTo.includes(prev.release),
-    isForbidden: forbiddenTargets.includes(prev.release),
-    isAppDown: isLivenessFailure(reason)
-  })
-  if (ground === null) return null
-  const pair = { release: prev.release, gen: prev.gen }
-  if (prev.back === 'code') return { pair, how: 'code', ground }
-  if (prev.back === 'snapshot') return { pair, how: 'down', ground }
-  return acceptsDataLoss ? { pair, how: 'loss', ground } : null
-}
-
-/** Like `findRollbackTarget`, except that a baseline restart returns to its old process. */
-export function rollbackTargetForOp(
-  step: StepBuilder,
-  op: Op,
-  reason: Reason
-): RollbackTarget | null {
-  const { from } = op
-  return from !== null && isRestartOp(op)
-    ? { pair: from, how: 'code' }
-    : findRollbackTarget(step, reason, op.acceptsDataLoss)
-}
-
 /**
  * Moves the op to `back`, or to `stuck` if there is no target. Signatures are not checked:
- * the previous version stays runnable after its signer is revoked.
+ * the previous version stays runnable after its signer is revoked. `row` has asked for the rollback.
+ * Without a target the table is asked again with that fact, and its new answer is the one logged.
  */
-export function beginRollback(step: StepBuilder, edge: EdgeName, reason: Reason): void {
+export function beginRollback(
+  step: StepBuilder,
+  edge: EdgeName,
+  reason: Reason,
+  row?: Decision
+): void {
   const { op, pointer } = step.state
   assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
   const recordedReason =
     edge === 'rollBackOnFailure' && op.reason === 'baseline-bad' && !isUnblamed(reason)
       ? 'baseline-bad'
       : reason
-  const destination = rollbackTargetForOp(step, op, reason)
+  const destination = rollbackTargetForOp(step.state, op, reason)
   const slot = outgoingSlot(step, op)
   step.command({ tag: 'disarm' })
   if (destination === null) {
@@ -93,6 +57,7 @@ export function beginRollback(step: StepBuilder, edge: EdgeName, reason: Reason)
     if (slot === step.state.live) step.end(otherSlot(slot), true)
     return
   }
+  if (row !== undefined) step.follow(row)
   suspectRelease(step, op, recordedReason)
   if (!mayReturnTo(recordedReason)) step.command({ tag: 'keep', slot, restart: false })
   const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
@@ -248,6 +213,7 @@ function onOldVersionFailed(step: StepBuilder, event: SlotEvent): void {
   const mayReturn = trackFailedRollback(step, op)
   // The release has run at an earlier attempt, whose counters still apply.
   if (!mayReturn && isRepeat) step.failure(step.state.lastFailedRollback)
+  else if (!mayReturn) followRefusedReturn(step, op)
   // In a handover that overlaps, the new version serves on until the old one does.
   if (!mayReturn || !keepsServing(step.state, op, slot)) step.end(slot, false)
   onStuckSlotEvent(step, event)
@@ -285,16 +251,16 @@ export function finishIfRecovered(step: StepBuilder): void {
 export function onOutageDeadline(step: StepBuilder, op: Op): void {
   const { state } = step
   // A new daemon does not know whether the release had worked.
-  const isLasting = neverLeftRelease(state, op) && !isWorking(state) && state.recoveredMs === null
+  const isLasting = neverLeftRelease(state) && !isWorking(state) && state.recoveredMs === null
   const seen = { tag: 'rollback-impossible', op, isLasting } as const
   if (isLasting && step.follow(blameFailure(state, seen)).fault === 'release') {
     step.edge('updateOp', { ...op, deadline: null })
     step.report(op, 'failed', op.reason)
-  } else step.set({ op: { ...op, deadline: outageDeadlineMs(step, op) } })
+  } else step.set({ op: { ...op, deadline: step.nowMs + reviewMs(neverLeftRelease(state)) } })
 }
 
-function outageDeadlineMs({ state, nowMs }: StepBuilder, op: Op): number {
-  return nowMs + unblamedMs[neverLeftRelease(state, op) ? 'withoutTest' : 'bothFail']
+function reviewMs(isOnRelease: boolean): number {
+  return isOnRelease ? unblamedMs.withoutTest : unblamedMs.bothFail
 }
 
 /** The old version is serving, or (`isKept`) an operator has chosen to keep it. */
@@ -335,13 +301,15 @@ function markStuck(
   const { op } = seen
   const { forbiddenTargets, noRollbackTo, pointer } = step.state
   const { release, reason: why } = op
-  const isJudged = isProcessFailure(why) && op.from !== null && !step.state.isDaemon
+  const isOnRelease = pointer?.release === release
+  const isJudged = isProcessFailure(why) && !step.state.isDaemon
   const waits = isJudged && step.follow(blameFailure(step.state, seen)).fault !== 'release'
-  const deadline = waits ? outageDeadlineMs(step, op) : null
+  const deadline = waits ? step.nowMs + reviewMs(isOnRelease) : null
   // Otherwise the fleet's rollback would be tried again, and would displace the next release.
-  if ((why === 'halted' || why === 'aborted') && pointer?.release === release)
+  if ((why === 'halted' || why === 'aborted') && isOnRelease)
     step.set({ scheduledRollback: { release, atMs: null, why } })
   step.edge(edge, { ...op, state: 'stuck', next: null, deadline })
+  step.failure({ kind: isOnRelease ? 'cannot-roll-back' : 'cannot-return' })
   const prev = pointer?.prev?.release ?? ''
   const isForbidden = forbiddenTargets.includes(prev) || noRollbackTo.includes(prev)
   step.command({ tag: 'alarm', what: isForbidden ? 'kept' : 'stuck', release: op.release })

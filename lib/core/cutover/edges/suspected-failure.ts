@@ -7,7 +7,6 @@ import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
 import { oldVersionBackRows } from '../../blame/other-rows.ts'
-import type { ProcessRow } from '../../blame/process-rows.ts'
 import { mainProcess } from '../../records/ota-json/process-names.ts'
 import {
   attemptsMax,
@@ -93,31 +92,27 @@ export function testOldVersion(step: StepBuilder, op: Op, reason: Reason): Reaso
     }
   })
   if (reason === 'baseline-bad') return reason
-  if (
-    needsObservation(step, attempt) ||
-    judge(step, attempt, hasOldVersionFailed).fault !== 'release'
-  )
-    return 'suspected-failure'
+  if (!isBlamedAtOnce(step, attempt, hasOldVersionFailed)) return 'suspected-failure'
   forgetAttempt(step)
   return reason
 }
 
-/** Whether a passed probe says too little about the old version. */
-function needsObservation(step: StepBuilder, { release, process }: FailedAttempt): boolean {
+/** Whether a passed probe says enough about the old version. Otherwise the node observes it first. */
+function isBlamedAtOnce(step: StepBuilder, failure: FailedAttempt, hasFailed: boolean): boolean {
   const { state } = step
+  const { release, process } = failure
+  const verdict = blameFailure(state, { tag: 'old-version-observed', failure, hasFailed })
   const row = findRow(oldVersionBackRows, {
     wasTested: lateFailureOf(state)?.phase === 'confirmed',
     process,
     hasWorked: whereItWorked(state, release) !== 'nowhere',
     hasServed: state.lastServed === release,
-    hasFailedBefore: hasFailedBefore(state, release)
+    hasFailedBefore: hasFailedBefore(state, release),
+    wouldBeBlamed: verdict.fault === 'release'
   })
-  return step.follow(row).action === 'observe'
-}
-
-function judge(step: StepBuilder, failure: FailedAttempt, hasFailed: boolean): ProcessRow {
-  const row = blameFailure(step.state, { tag: 'old-version-observed', failure, hasFailed })
-  return step.follow(row, failure.release)
+  if (step.follow(row).action === 'observe') return false
+  step.follow(verdict, release)
+  return true
 }
 
 /** Call it after each event. A single crash of the old version only prolongs its observation. */
@@ -164,8 +159,9 @@ export function onSuspicionDeadline(step: StepBuilder): void {
     if (attempts < attemptsMax) step.lines(lifted(step.state, release, 'host', 'retry'))
     return
   }
-  const hasOldVersionFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
-  const { action, fault } = judge(step, attempt, hasOldVersionFailed)
+  const hasFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
+  const seen = { tag: 'old-version-observed', failure: attempt, hasFailed } as const
+  const { action, fault } = step.follow(blameFailure(step.state, seen), release)
   if (action === 'retry') {
     // The frequent retries within one outage do not use up the release's attempts.
     const isSameOutage = healthPeriod?.isWorking !== true && mayHaveBrokenOld(step.state, release)

@@ -8,7 +8,8 @@ import type { Event, SlotEvent } from '../events.ts'
 import { runsOutageFix } from '../guard/member-failure.ts'
 import { defaultBackoff, isCrashLoop } from '../restart-backoff.ts'
 import type { Op, SlotName } from '../state.ts'
-import { beginRollback, rollbackTargetForOp } from './rollback.ts'
+import { rollbackTargetForOp } from '../rollback-target.ts'
+import { beginRollback } from './rollback.ts'
 import { failureReason } from './failure-reason.ts'
 import { newSlot, abortHandover } from './handover.ts'
 import { failTrial } from './held-failure.ts'
@@ -60,7 +61,7 @@ function activate(step: StepBuilder, slot: SlotName): void {
   assert(op?.state === 'trial', 'expected a trial in progress')
   const status = slots[slot]?.status
   if (op.from !== null && op.handover === 'exclusive' && status === undefined) startOnTrial(step)
-  else if (status === 'down' || status === undefined) onExit(step)
+  else if (status === 'down' || status === undefined) onExitInTrial(step)
   else if (status === 'bad') failTrial(step, 'health')
   else if (op.from !== null && op.level === 2) step.takeOver(slot)
   else step.route(slot)
@@ -71,7 +72,7 @@ export function onNewSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): v
   const failure = failureReason(event)
   // Host memory may have recovered, so the `exited` event that follows restarts the process.
   if (event.tag === 'starved' && !shouldFailFast(step, op)) return
-  if (event.tag === 'exited') onExit(step, event.fault)
+  if (event.tag === 'exited') onExitInTrial(step, event.fault)
   else if (failure !== null) failTrial(step, failure)
   else if (event.tag === 'primary') onPrimary(step, op)
   else if (event.tag === 'healthy') onServing(step)
@@ -183,10 +184,7 @@ export function startOnTrial(step: StepBuilder): void {
     isOutageFix: runsOutageFix(step.state),
     hasUsedStarts: op.starts >= startsMax
   })
-  if (row.action === 'roll-back') {
-    step.follow(row)
-    return beginRollback(step, 'rollBackOnFailure', 'crash-loop')
-  }
+  if (row.action === 'roll-back') return beginRollback(step, 'rollBackOnFailure', 'crash-loop', row)
   // At the exit, the launcher may have let the standby take its lock again.
   if (isDown && !op.warm && op.handover === 'exclusive' && old) {
     step.end(otherSlot(slot), true)
@@ -202,7 +200,8 @@ export function scheduleFlipRetry(step: StepBuilder): void {
   if (op !== null) step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
 }
 
-function onExit(step: StepBuilder, fault?: Reason): void {
+/** The web process has exited. `fault` is the host fault that explains the exit. */
+export function onExitInTrial(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const { exits = [], isExitPlanned = false } = step.state.slots[newSlot(step, op)] ?? {}
@@ -215,11 +214,11 @@ function onExit(step: StepBuilder, fault?: Reason): void {
     hasHostFault: fault !== undefined,
     hasUsedStarts: op.starts >= startsMax
   })
-  const { action } = step.follow(row)
-  if (action === 'roll-back') {
+  if (row.action === 'roll-back') {
     const reason = fault ?? (shouldFailFast(step, op) ? 'exit' : 'crash-loop')
-    return beginRollback(step, 'rollBackOnFailure', reason)
+    return beginRollback(step, 'rollBackOnFailure', reason, row)
   }
+  const { action } = step.follow(row)
   if (isExitPlanned) return onPlannedExit(step, op)
   if (action === 'hold') failTrial(step, fault ?? 'crash-loop')
   step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length), defaultBackoff) })
@@ -241,7 +240,7 @@ function shouldFailFast(step: StepBuilder, op: Op): boolean {
 
 /** Whether a restart would prolong a service gap that a rollback can end. */
 function prolongsPause(step: StepBuilder, op: Op): boolean {
-  return step.state.gap !== null && rollbackTargetForOp(step, op, 'exit') !== null
+  return step.state.gap !== null && rollbackTargetForOp(step.state, op, 'exit') !== null
 }
 
 /** The service gap exceeded the release's limit: aborts or rolls back if possible. */
@@ -249,7 +248,7 @@ export function onGapDeadline(step: StepBuilder): void {
   const { op } = step.state
   step.set({ gap: op?.state === 'trial' ? { endMs: null } : null })
   if (op?.state === 'cutover') abortHandover(step, 'pause')
-  else if (op?.state === 'trial' && rollbackTargetForOp(step, op, 'pause') !== null)
+  else if (op?.state === 'trial' && rollbackTargetForOp(step.state, op, 'pause') !== null)
     failTrial(step, 'pause')
 }
 

@@ -2,9 +2,9 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { heldReason, isFailing, runsOutageFix } from '../../../core/cutover/guard/member-failure.ts'
+import { heldTrialVerdict } from '../../../core/cutover/edges/held-failure.ts'
 import { isBefore, isRestartOp } from '../../../core/cutover/edges/operation.ts'
 import type { Event } from '../../../core/cutover/events.ts'
-import { mainProcessState } from '../../../core/cutover/guard/app-state.ts'
 import { countMembers, type GroupView } from '../../../core/cutover/guard/group-view.ts'
 import {
   judgeFailure,
@@ -19,7 +19,6 @@ import { versionHealth } from '../../../core/cutover/version-health.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import type { PersistedState } from '../persisted-state.ts'
 import type { StopCauses } from './stop-causes.ts'
-import { blameFailure } from '../../../core/cutover/failure-blame.ts'
 
 /** A start that takes longer may be waiting for the other members. */
 const usualStartMs = 10 * SECOND
@@ -162,13 +161,7 @@ export class OutageMonitor {
 
   /** It is repeated until the guard permits the stop. */
   #trialEvent(): Event | null {
-    const state = this.#deps.state()
-    if (heldReason(state) === null) return null
-    const hasCrashed =
-      versionHealth(state).status === 'crashing' && mainProcessState(state) !== 'unready'
-    const reason = hasCrashed ? 'crash-loop' : 'health'
-    const { action } = blameFailure(state, { tag: 'trial-failure', reason })
-    return action === 'wait' ? null : { tag: 'roll-back-trial' }
+    return heldTrialVerdict(this.#deps.state()) === null ? null : { tag: 'roll-back-trial' }
   }
 
   /** An abort's rollbacks are spread over minutes, which only prolongs an outage. */

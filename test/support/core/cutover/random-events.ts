@@ -1,12 +1,15 @@
 /**
  * Gives one node's cutover random failures, recoveries, commands and restarts. The simulated host
- * throws if one of its invariants is broken, for example by two writers.
+ * throws if one of its invariants is broken, for example by two writers. So does a step that logs one
+ * decision and takes another.
  */
 import { createHash } from 'node:crypto'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
 import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
+import type { Step } from '../../../../lib/core/cutover/step-builder.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
+import { checkDecisions } from './decision-checker.ts'
 import {
   installed,
   releaseA,
@@ -25,15 +28,18 @@ const plans: readonly Partial<HandoverPlan>[] = [
   { handover: 'exclusive', transition: true, back: 'none' }
 ]
 
-/** Returns a hash of every journal line and command, with its time. */
-export function playRandomEvents(seed: number): string {
+/** Returns a hash of every journal line and command, with its time. `onStep` sees each step. */
+export function playRandomEvents(seed: number, onStep?: (step: Step) => void): string {
   const random = new SeededRandom(seed)
   const pick = <const T>(...values: readonly T[]): T =>
     values[Math.floor(random.next() * values.length)]!
   const rules = { plan: pick(...plans), ...pick({}, {}, { releaseCommand: 'done' }) }
   const sim = pick(true, true, true, false) ? installed(releaseA, rules) : new SimulatedHost(rules)
   const hash = createHash('sha256')
-  sim.onStep = ({ lines, commands }) => {
+  sim.onStep = (before, step) => {
+    const { lines, commands } = step
+    checkDecisions(before, step)
+    onStep?.(step)
     if (lines.length + commands.length > 0)
       hash.update(JSON.stringify([sim.nowMs, lines, commands]))
     // The host keeps every state for other tests.

@@ -98,7 +98,7 @@ export class SimulatedHost {
   stopsDelivered = Infinity
   rules: HostBehavior
   /** Sees each step before it takes effect. */
-  onStep: (result: Step) => void = () => undefined
+  onStep: (before: CutoverState, result: Step) => void = () => undefined
   #queue: Event[] = []
   #seq = 0
   /** The op whose release command succeeded, which a new daemon forgets. */
@@ -201,7 +201,7 @@ export class SimulatedHost {
   }
 
   #applyStep(result: Step): void {
-    this.onStep(result)
+    this.onStep(this.state, result)
     if (result.lines.length > 0) {
       this.#append(result.lines)
       this.writes++

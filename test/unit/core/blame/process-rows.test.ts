@@ -7,7 +7,7 @@ import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
 import { isTrafficExcused } from '../../../../lib/core/cutover/edges/late-failure.ts'
 import { affectedMembers, trackDowntimes } from '../../../../lib/core/cutover/guard/group-harm.ts'
 import { canRollBackRegression } from '../../../../lib/core/cutover/edges/analysis.ts'
-import { blameFailure, isFailureExcused } from '../../../../lib/core/cutover/failure-blame.ts'
+import { isFailureExcused } from '../../../../lib/core/cutover/failure-blame.ts'
 import type { GroupFacts, HandoverPlan } from '../../../../lib/core/cutover/state.ts'
 import { appHealth, unexplainedFault } from '../../../../lib/daemon/node/app-health.ts'
 import { rollBack } from '../../../../lib/daemon/node/operator/cutover-commands.ts'
@@ -22,67 +22,24 @@ import {
   upgrade,
   SimulatedHost
 } from '../../../support/core/cutover/simulated-host.ts'
+import {
+  after,
+  breakStarts,
+  completed,
+  crash,
+  exclusive,
+  failProbe,
+  member,
+  oneWay,
+  outcome,
+  rebooted,
+  repaired,
+  retried,
+  upgraded
+} from '../../../support/core/cutover/situations.ts'
 import { Conversion } from '../../../support/core/cutover/conversion.ts'
 import { Server, type Worker } from '../../../support/core/judged-server.ts'
 import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
-
-const exclusive = { handover: 'exclusive' } as const
-const oneWay = { ...exclusive, transition: true, back: 'none' } as const
-
-function upgraded(minutes: number, plan: Partial<HandoverPlan> = exclusive): SimulatedHost {
-  const sim = installed(releaseA, { plan })
-  upgrade(sim, releaseB)
-  sim.advance(minutes * MINUTE)
-  return sim
-}
-
-function completed(minutes = 12): SimulatedHost {
-  const sim = upgraded(minutes)
-  sim.dispatch({ tag: 'completed', release: releaseB })
-  return sim
-}
-
-function member(facts: Partial<GroupFacts>): SimulatedHost {
-  const sim = upgraded(12)
-  sim.dispatch({
-    tag: 'group',
-    group: { verdict: 'open', outageFixes: [], sharesOutage: false, needsFix: false, ...facts }
-  })
-  return sim
-}
-
-/** From now on these releases exit at every start, and the others work. */
-function breakStarts(sim: SimulatedHost, ...releases: readonly string[]): SimulatedHost {
-  sim.rules = { ...sim.rules, start: Object.fromEntries(releases.map((name) => [name, 'exit'])) }
-  return sim
-}
-
-function after(ms: number, sim: SimulatedHost): SimulatedHost {
-  sim.advance(ms)
-  return sim
-}
-
-function crash(sim: SimulatedHost, ...releases: readonly string[]): SimulatedHost {
-  breakStarts(sim, ...releases).exit(sim.state.live)
-  return after(2 * MINUTE, sim)
-}
-
-function failProbe(sim: SimulatedHost, cause: object = {}): SimulatedHost {
-  breakStarts(sim, releaseB).dispatch({ tag: 'unhealthy', slot: sim.state.live, ...cause })
-  return after(5 * MINUTE, sim)
-}
-
-const repaired = (sim: SimulatedHost): SimulatedHost => after(15 * MINUTE, breakStarts(sim))
-
-function retried(sim: SimulatedHost): SimulatedHost {
-  upgrade(sim, releaseB)
-  return after(2 * MINUTE, sim)
-}
-
-function rebooted(sim: SimulatedHost): SimulatedHost {
-  sim.restart(false)
-  return sim
-}
 
 function withOutages(attempts: number, sim: SimulatedHost): SimulatedHost {
   for (let left = attempts; left > 0; left--)
@@ -112,14 +69,6 @@ function workerCrashes(
 
 /** The trial ends after 20 seconds. */
 const shortTrial = (): SimulatedHost => upgraded(0, { warmMs: 0, observeMs: 20 * SECOND })
-
-/** The installed version, and the party blamed for each failure that was reported. */
-function outcome({ pointer, done }: SimulatedHost): string {
-  const blamed = done.flatMap((one) =>
-    one.tag === 'report' && one.result === 'failed' ? [one.why] : []
-  )
-  return [pointer?.release === releaseA ? 'old' : 'new', ...blamed].join(' ')
-}
 
 function oldVersionExits(cause: object): SimulatedHost {
   const sim = upgraded(2)
@@ -267,18 +216,33 @@ function failedTwice(): SimulatedHost {
   return sim
 }
 
-function workerFailsAtOnce(): SimulatedHost {
-  const sim = upgraded(0, {})
+function workerFailsAtOnce(sim = upgraded(0, {})): SimulatedHost {
   const finding = { status: 'crashing', process: 'jobs', reason: 'crash-loop' } as const
   sim.dispatch({ tag: 'process-finding', live: 'b', release: releaseB, finding, facts: {} })
   return sim
 }
 
-function firstInstallInOutage(): string {
+function firstInstallInOutage(): string | undefined {
   const sim = inGroup({ verdict: 'lasting' }, new SimulatedHost())
   upgrade(sim, releaseA)
-  return blameFailure(unhealthy(sim).state, { tag: 'trial-failure', reason: 'health' }).action
+  unhealthy(sim).dispatch({ tag: 'roll-back-trial' })
+  return sim.state.failure?.kind
 }
+
+function failedFirstInstall(): SimulatedHost {
+  const sim = new SimulatedHost()
+  upgrade(sim, releaseA)
+  return unhealthy(sim)
+}
+
+/** The previous version is aborted and below a floor by the time of the verdict. */
+function conversionAboveFloor(): Conversion {
+  const node = new Conversion().crashes().run(30 * SECOND)
+  node.sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], forbiddenTargets: [releaseA] })
+  return node
+}
+
+const memberInTrial = (): SimulatedHost => inGroup({ verdict: 'own' }, upgraded(0, {}))
 
 type Scenario = readonly [row: string, expected: unknown, play: () => unknown]
 
@@ -312,7 +276,7 @@ const scenarios: readonly Scenario[] = [
   ['only-new-fails', 'old own', () => outcome(crash(completed(2), releaseB))],
   ['brief-crashes-without-rollback', 'new', () => outcome(migratedInOutage(25 * SECOND))],
   ['brief-crashes-without-rollback', null, () => migratedInOutage(25 * SECOND).state.op],
-  ['only-new-fails', 'new own', () => outcome(migratedInOutage(80 * SECOND))],
+  ['fails-without-rollback', 'new own', () => outcome(migratedInOutage(80 * SECOND))],
   ['late-host-fault', true, () => isUnreported(unhealthy(upgraded(12), { fault: 'mount' }))],
   ['late-after-completion', true, () => isUnreported(unhealthy(completed()))],
   ['late-failure-counts', false, () => isUnreported(unhealthy(upgraded(12)))],
@@ -357,7 +321,21 @@ const scenarios: readonly Scenario[] = [
   ],
   ['old-connection-error', 'old', () => outcome(oldVersionExits({ loggedConnectionError: true }))],
   ['old-cannot-start', 'new', () => outcome(oldVersionExits({}))],
-  ['group-down-at-first-install', 'wait', firstInstallInOutage],
+  ['group-down-at-first-install', 'held', firstInstallInOutage],
+  ['first-install-failed', 'old own', () => outcome(failedFirstInstall())],
+  ['unready-member', 'held', () => unhealthy(memberInTrial()).state.failure?.kind],
+  ['serving-member', 'held', () => workerFailsAtOnce(memberInTrial()).state.failure?.kind],
+  ['conversion-without-rollback', 'new confirmed', () => converted(conversionAboveFloor())],
+  ['failed-after-test', 'old own', () => outcome(failProbe(completed()))],
+  [
+    'observe-in-doubt',
+    'suspected-failure',
+    () => {
+      const sim = breakStarts(withOutages(1, fresh()), releaseB)
+      upgrade(sim, releaseB)
+      return lastReason(sim)
+    }
+  ],
   ['planned-exit', 'new', () => outcome(exited(upgraded(0, {}), { isPlanned: true }))],
   ['outage-fix-exit', 'new', () => outcome(crash(outageFix(2), releaseB))],
   ['exit-beside-standby', 'old own', () => outcome(exited(upgraded(0, {})))],
@@ -500,7 +478,7 @@ const wrongAnswers: Readonly<Record<ProcessRow['action'], object>> = {
   'roll-back': { action: 'retry', fault: 'outage' },
   'test-previous': { action: 'wait', fault: 'release' },
   retry: { action: 'roll-back', fault: 'release' },
-  wait: { action: 'retry', fault: 'release' }
+  wait: { action: 'retry', fault: 'release', excuse: undefined }
 }
 
 function isCaught(row: Decision, wrong: object): boolean {
