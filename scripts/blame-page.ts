@@ -55,6 +55,7 @@ export function blamePage(describe: Describe): Row {
         ],
         ['retry', 'gives the new version another attempt'],
         ['new-baseline', 'does so too, and compares it with the previous version as that is now'],
+        ['new-readings', 'does the same, but only for the readings that `ota.json` declares'],
         [
           'ask',
           'blocks the rollout and switches no version, until the symptom ends or the signers answer'

@@ -29,7 +29,7 @@ export interface AnalysisFacts {
   readonly change: 'release' | 'variables'
   /**
    * How the previous version, or the previous variables, fared under the same check. `unclear`: the
-   * check ran without a result. `untestable`: the node cannot roll back.
+   * check ran without a result. `untestable`: the node cannot roll back, or has not been able to since the finding.
    */
   readonly oldVersion: 'untested' | 'works' | 'fails' | 'unclear' | 'untestable'
   /**
@@ -45,6 +45,10 @@ export interface AnalysisFacts {
   readonly isRollback: boolean
   /** The release has a release command, which may have changed a database that both versions use. */
   readonly hasReleaseCommand: boolean
+  /** The old version has served for two more windows since it was known to fail. */
+  readonly hasHadTurn: boolean
+  /** A check that `ota.json` declares has failed on the old version for a whole period. */
+  readonly isDeclared: boolean
   /** The old version showed the same finding before the release began on any node. */
   readonly predatesRelease: boolean
   /** The rollout is complete, or the signers have widened it to all nodes. */
@@ -59,7 +63,14 @@ export interface AnalysisFacts {
 
 export interface AnalysisRow extends Row<
   AnalysisFacts,
-  'roll-back' | 'test-previous' | 'retry' | 'new-baseline' | 'ask' | 'wait' | 'continue'
+  | 'roll-back'
+  | 'test-previous'
+  | 'retry'
+  | 'new-baseline'
+  | 'new-readings'
+  | 'ask'
+  | 'wait'
+  | 'continue'
 > {
   readonly fault: Fault
 }
@@ -94,7 +105,7 @@ const withOldVersion: readonly AnalysisRow[] = [
   // An old version that a migration has broken would never show the end of the outage.
   {
     name: 'migration-or-outage',
-    when: { oldVersion: 'fails', symptom: 'present', hasReleaseCommand: true },
+    when: { oldVersion: 'fails', symptom: 'present', hasReleaseCommand: true, hasHadTurn: true },
     action: 'retry',
     fault: 'outage',
     explanation:
@@ -108,6 +119,15 @@ const withOldVersion: readonly AnalysisRow[] = [
     explanation:
       'The previous version measures worse too, so the node assumes an outage and waits for its end.'
   },
+  // A restart or a lull can change a reading for good.
+  {
+    name: 'readings-changed',
+    when: { oldVersion: 'fails', symptom: 'lasting', isLastAttempt: false, isDeclared: true },
+    action: 'new-readings',
+    fault: 'outage',
+    explanation:
+      "The previous version has failed a declared check for a whole period, so the node tries the release again and compares it with that version's present readings."
+  },
   // Otherwise the release may have caused the change, and would pass against what it has broken.
   {
     name: 'change-before-release',
@@ -120,6 +140,7 @@ const withOldVersion: readonly AnalysisRow[] = [
   {
     name: 'change-after-widening',
     when: {
+      signal: [...measuredSignals, ...guessedSignals].filter((signal) => signal !== 'verify'),
       oldVersion: 'fails',
       symptom: 'lasting',
       isLastAttempt: false,

@@ -4,7 +4,7 @@ import { hasPassed, type Analysis } from '../rollout/analysis/analysis.ts'
 import { baselineOf, samplesOf } from '../rollout/analysis/baseline.ts'
 import { beginAnalysis, type Canary } from '../rollout/analysis/driver.ts'
 import { beginOutputChecks } from '../rollout/analysis/error-output.ts'
-import { blameFor, blameSignalOf, defaultContext } from '../rollout/analysis/finding.ts'
+import { blameFor, blameSignalOf, type AnalysisContext } from '../rollout/analysis/finding.ts'
 import {
   beginActivityCheck,
   isIdlenessUndecided,
@@ -15,6 +15,20 @@ import type { AnalysisSettings } from '../rollout/plan/analysis-settings.ts'
 
 /** `idle`: a worker has fallen idle, and only the previous values can show whether it has jobs. */
 export type TrialOutcome = 'pending' | 'passed' | 'failed' | 'idle'
+
+/** New values have no rollout and no release command, and the previous values can always return. */
+export const variablesContext: AnalysisContext = {
+  canRollBack: true,
+  isCompleted: false,
+  isWidened: false,
+  isOutageFix: false,
+  widenAgeMs: Infinity,
+  failsOnOldNodes: false,
+  accepted: [],
+  isHotfix: false,
+  isRollback: false,
+  hasReleaseCommand: false
+}
 
 /** An app without traffic passes after this time, if it prints no errors. */
 const quietMs = 30 * SECOND
@@ -69,7 +83,7 @@ export function trialOutcome(analysis: Analysis): TrialOutcome {
     const tested = confirmations > 0 ? 'works' : 'fails'
     const oldVersion = state === 'regressed' ? 'untested' : tested
     const seen = { of: 'variables', oldVersion } as const
-    const { action, fault } = blameFor(blameSignalOf(analysis), seen, defaultContext)
+    const { action, fault } = blameFor(blameSignalOf(analysis), seen, variablesContext)
     if (fault === 'release') return 'failed'
     return action === 'test-previous' ? 'idle' : 'passed'
   }

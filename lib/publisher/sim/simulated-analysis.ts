@@ -11,6 +11,7 @@ import {
   type Attempt,
   type Canary
 } from '../../core/rollout/analysis/driver.ts'
+import type { AnalysisContext } from '../../core/rollout/analysis/finding.ts'
 import { isMeasurable } from '../../core/rollout/analysis/measuring.ts'
 import type { Sample } from '../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
@@ -30,6 +31,20 @@ const windowsMax = 10_000
 const [release, previous] = ['new', 'old']
 /** What a `verify` command would find cannot be modelled, so it passes within a window. */
 const verifyPass = { failure: null, hasOwnCommand: true }
+
+/** The model has an ordinary release in an open rollout, and no commands. */
+const context: AnalysisContext = {
+  canRollBack: true,
+  isCompleted: false,
+  isWidened: false,
+  isOutageFix: false,
+  widenAgeMs: Infinity,
+  failsOnOldNodes: false,
+  accepted: [],
+  isHotfix: false,
+  isRollback: false,
+  hasReleaseCommand: false
+}
 
 /** Runs one node's production analysis on modelled traffic. */
 export class SimulatedAnalysis {
@@ -73,7 +88,8 @@ export class SimulatedAnalysis {
       running: release,
       upgrade,
       verifies: this.#verifies,
-      precedent: () => precedent
+      precedent: () => precedent,
+      context: () => context
     }
     let attempt = followInstallation(this.#canary(startMs), installation)
     this.#upgradedMs = Math.min(this.#upgradedMs, startMs)
@@ -90,9 +106,9 @@ export class SimulatedAnalysis {
         switchedMs = nowMs + durationMs
       } else {
         const samples = this.#samples(attempt, nowMs, durationMs, nowMs - switchedMs)
-        attempt = observeTraffic(attempt, { durationMs, samples }, settings)
+        attempt = observeTraffic(attempt, { durationMs, samples, context }, settings)
         if (isVerificationDue(attempt.analysis))
-          attempt = observeVerification(attempt, verifyPass, settings)
+          attempt = observeVerification(attempt, verifyPass, settings, context)
       }
       nowMs += durationMs
     }

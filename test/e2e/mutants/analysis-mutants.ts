@@ -23,8 +23,8 @@ export const analysisMutants: Readonly<Record<string, Mutant>> = {
     edits: [
       [
         driver,
-        "attribute(analysis, 'affected', settings)",
-        "attribute(analysis, 'recovered', settings)"
+        "attribute(analysis, 'affected', settings, context)",
+        "attribute(analysis, 'recovered', settings, context)"
       ]
     ],
     search: 'verify'

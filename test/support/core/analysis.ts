@@ -14,7 +14,7 @@ import type { Activity } from '../../../lib/core/rollout/analysis/activity.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { isCheckingWorkers } from '../../../lib/core/rollout/analysis/early-result.ts'
 import { keepBaseline } from '../../../lib/core/rollout/analysis/kept-baseline.ts'
-import { defaultContext, type AnalysisContext } from '../../../lib/core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
 import type { Usage } from '../../../lib/core/rollout/analysis/resources.ts'
 import {
@@ -33,6 +33,20 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
 export const newRelease = 'n'.repeat(51) + 'y'
+
+/** An ordinary release in an open rollout. */
+export const defaultContext: AnalysisContext = {
+  canRollBack: true,
+  isCompleted: false,
+  isWidened: false,
+  isOutageFix: false,
+  widenAgeMs: Infinity,
+  failsOnOldNodes: false,
+  accepted: [],
+  isHotfix: false,
+  isRollback: false,
+  hasReleaseCommand: false
+}
 
 /** `successes` that take `ms` each, and other outcomes. */
 export function route(successes: number, ms = 40, others: Partial<RouteCounts> = {}): RouteCounts {
@@ -149,7 +163,7 @@ export class AnalysedNode {
         workers ? [[this.#running, new Map(Object.entries(workers(durationMs)))]] : []
       ),
       hasOldWorkers: hasOldWorkers === true,
-      context: this.context ? { ...defaultContext, ...this.context } : defaultContext
+      context: this.#context()
     }
     this.nowMs += durationMs
     this.canary = {
@@ -158,7 +172,12 @@ export class AnalysedNode {
     }
   }
 
-  #follow(installation: driver.Installation): this {
+  #context(): AnalysisContext {
+    return this.context ? { ...defaultContext, ...this.context } : defaultContext
+  }
+
+  #follow(facts: Omit<driver.Installation, 'context'>): this {
+    const installation = { ...facts, context: () => this.#context() }
     this.#running = installation.running ?? ''
     this.canary = { ...this.canary, attempt: driver.followInstallation(this.canary, installation) }
     this.nowMs = 0

@@ -23,7 +23,6 @@ import {
 import type { UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
 import { standstillHold } from '../../../lib/core/rollout/analysis/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
-import { defaultContext } from '../../../lib/core/rollout/analysis/finding.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
 import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
@@ -37,6 +36,7 @@ import type { PeerPort } from '../../../lib/daemon/node/peers/peer-port.ts'
 import type { BrokenPeerTest, Unreached } from '../../../lib/host/deploy/health/peer-test-record.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../clocks.ts'
+import { defaultContext } from '../core/analysis.ts'
 import { pairOf } from '../net/test-network.ts'
 
 type Keys = Pick<OtaJson, 'metrics' | 'peerTest'>
@@ -302,7 +302,8 @@ export class Member {
       running: this.#running,
       upgrade: this.isNew ? { ...upgrade, settings: analysisSettings(policy) } : null,
       declaration: await this.#checks.declaration(upgrade),
-      precedent: () => ({ isFirstStage, isFirstNode: this.index === 0 })
+      precedent: () => ({ isFirstStage, isFirstNode: this.index === 0 }),
+      context: () => defaultContext
     }
     this.#update(driver.followInstallation(this.store.canary, installation))
   }

@@ -11,7 +11,7 @@ import { isVerificationDue } from '../../../lib/core/rollout/analysis/verificati
 import { analysisSettings } from '../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import { daemonFormat, newRelease, route } from '../core/analysis.ts'
+import { daemonFormat, defaultContext, newRelease, route } from '../core/analysis.ts'
 
 export interface VerifyHistory {
   /** `worse` passes the command, but fails most real requests. */
@@ -51,20 +51,27 @@ const settings = analysisSettings(compilePlan('auto', { nodes: 1 }))
 export function runVerifyHistory(history: VerifyHistory, verifies = true) {
   const { release, old, outageMs, requestsPerWindow, runMs, canRollBack } = history
   let [canary, running, nowMs, dueMs] = [driver.emptyCanary, 'old', -HOUR, Infinity]
+  const context = { ...defaultContext, canRollBack }
   let [upgrades, hasCommandPassed] = [0, false]
   const install = (next: string): void => {
     const upgrade = { release: newRelease, previous: 'old', id: ++upgrades, settings }
-    const installation = { running: next, verifies, precedent: () => noPrecedent }
+    const installation = {
+      running: next,
+      verifies,
+      precedent: () => noPrecedent,
+      context: () => context
+    }
     const own = { ...installation, upgrade: next === newRelease ? upgrade : null }
     canary = { ...canary, attempt: driver.followInstallation(canary, own) }
     ;[running, dueMs, hasCommandPassed] = [next, Infinity, false]
   }
-  const serve = (durationMs: number): driver.TrafficWindow => {
+  const serve = (durationMs: number) => {
     const isBad = running === newRelease && release === 'worse'
     const requests = (requestsPerWindow * durationMs) / settings.windowMs
     const counts = isBad ? route(0, 0, { failures: requests }) : route(requests)
     const counters = { http: null, metrics: {}, routes: { 'GET /': counts } }
     const window = {
+      context,
       durationMs,
       samples: new Map([[running, sampleBetween(null, counters, durationMs)]])
     }
@@ -87,7 +94,7 @@ export function runVerifyHistory(history: VerifyHistory, verifies = true) {
       const fails = nowMs < outageMs || (isNew ? release === 'broken' : old === 'no route')
       const failure = fails ? 'exited with code 1' : null
       const result = { failure, hasOwnCommand: isNew || old === 'own command' }
-      attempt = driver.observeVerification(attempt, result, settings)
+      attempt = driver.observeVerification(attempt, result, settings, context)
       ;[dueMs, hasCommandPassed] = [Infinity, isNew && !fails]
       const stored = json.stringify(daemonFormat, { ...driver.emptyCanary, attempt })
       attempt = json.parse(daemonFormat, stored, 'the file').attempt!

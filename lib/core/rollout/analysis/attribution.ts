@@ -5,7 +5,7 @@
 import { analysisRows, type AnalysisFacts, type AnalysisRow } from '../../blame/analysis-rows.ts'
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import { enter, type Analysis } from './analysis.ts'
-import { blameFor, blameSignalOf, defaultContext, type AnalysisContext } from './finding.ts'
+import { blameFor, blameSignalOf, type AnalysisContext } from './finding.ts'
 import { compareWithBaseline, isMeasurable } from './measuring.ts'
 
 /** Whether the version that serves shows the regression; null while that is unknown. */
@@ -24,6 +24,17 @@ const turnWindows = 2
 
 export function countedAttempts({ attempt, uncountedAttempts }: Analysis): number {
   return attempt - uncountedAttempts
+}
+
+export function isLastAttempt(analysis: Analysis): boolean {
+  return countedAttempts(analysis) >= attemptsMax
+}
+
+/** Names the row that answers a regression which a check has just found. */
+export function withFirstAnswer(analysis: Analysis, context: AnalysisContext): Analysis {
+  if (analysis.state !== 'regressed') return analysis
+  const seen = { of: 'new-version', symptom: 'present' } as const
+  return { ...analysis, decidedBy: blameFor(blameSignalOf(analysis), seen, context).name }
 }
 
 /** Whether the node has rolled back, and waits for the old version before the next attempt. */
@@ -55,7 +66,7 @@ export function followOutage(
   if (isTimed && elapsedMs >= outagePeriods * settings.periodMs)
     return endWait(analysis, settings, context)
   const oldVersion = verification?.isAmbiguous === true ? 'unclear' : 'fails'
-  const seen = { of: 'old-version', oldVersion, symptom: 'present', isLastAttempt: false } as const
+  const seen = { of: 'ongoing-outage', oldVersion, isLastAttempt: isLastAttempt(analysis) } as const
   const { name, action } = blameFor(blameSignalOf(analysis), seen, context)
   if (action !== 'retry') return analysis
   return attempt % attemptsPerOutage === 0
@@ -69,9 +80,9 @@ export function retriesDuringOutage({ state, decidedBy }: Analysis): boolean {
 }
 
 /** Call when the old version serves again after state `regressed`. */
-export function afterRollback(analysis: Analysis): Analysis {
+export function afterRollback(analysis: Analysis, context: AnalysisContext): Analysis {
   // A split has already shown that the old version was unaffected.
-  if (analysis.method === 'split') return confirm(analysis)
+  if (analysis.method === 'split') return confirm(analysis, context)
   const verification = analysis.verification && { ...analysis.verification, waitMs: 0 }
   return { ...enter(analysis, 'verifying'), verification }
 }
@@ -80,15 +91,19 @@ export function afterRollback(analysis: Analysis): Analysis {
 export function attribute(
   analysis: Analysis,
   recovery: Recovery,
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  context: AnalysisContext
 ): Analysis {
   const { state, elapsedMs } = analysis
   if (state === 'verifying') {
-    if (recovery === 'recovered') return confirm(analysis)
-    if (recovery === 'affected') return applyBlame({ ...analysis, confirmations: 0 }, 'fails')
-    return elapsedMs < settings.periodMs ? analysis : applyBlame(analysis, 'unclear', 'lasting')
+    if (recovery === 'recovered') return confirm(analysis, context)
+    if (recovery === 'affected')
+      return applyBlame({ ...analysis, confirmations: 0 }, context, 'fails')
+    return elapsedMs < settings.periodMs
+      ? analysis
+      : applyBlame(analysis, context, 'unclear', 'lasting')
   }
-  return recovery === 'recovered' ? applyBlame(analysis, 'fails', 'ended') : analysis
+  return recovery === 'recovered' ? applyBlame(analysis, context, 'fails', 'ended') : analysis
 }
 
 /** The old version has not recovered in the time that it was given. */
@@ -96,7 +111,7 @@ function endWait(before: Analysis, settings: AnalysisSettings, context: Analysis
   const { control, signal, earlierFaults } = before
   const seen = {
     of: 'lasting-outage',
-    isLastAttempt: countedAttempts(before) >= attemptsMax,
+    isLastAttempt: isLastAttempt(before),
     predatesRelease: signal !== null && earlierFaults.includes(signal)
   } as const
   const row = blameFor(blameSignalOf(before), seen, context)
@@ -107,24 +122,29 @@ function endWait(before: Analysis, settings: AnalysisSettings, context: Analysis
   return carryOut({ ...before, baseline, outputs: [] }, row)
 }
 
-function confirm(analysis: Analysis): Analysis {
+function confirm(analysis: Analysis, context: AnalysisContext): Analysis {
   const { confirmations } = analysis
   const symptom = confirmations > 0 ? 'returned' : 'present'
-  return applyBlame({ ...analysis, confirmations: confirmations + 1 }, 'works', symptom)
+  return applyBlame({ ...analysis, confirmations: confirmations + 1 }, context, 'works', symptom)
 }
 
 /** Carries out the table's answer on a node that has rolled back. */
 export function applyBlame(
   before: Analysis,
+  context: AnalysisContext,
   oldVersion: AnalysisFacts['oldVersion'],
   symptom: AnalysisFacts['symptom'] = 'present'
 ): Analysis {
-  const isLastAttempt = countedAttempts(before) >= attemptsMax
-  const seen = { of: 'old-version', oldVersion, symptom, isLastAttempt } as const
-  return carryOut(before, blameFor(blameSignalOf(before), seen, defaultContext))
+  const seen = {
+    of: 'old-version',
+    oldVersion,
+    symptom,
+    isLastAttempt: isLastAttempt(before)
+  } as const
+  return carryOut(before, blameFor(blameSignalOf(before), seen, context))
 }
 
-function carryOut(before: Analysis, { name, action, fault }: AnalysisRow): Analysis {
+export function carryOut(before: Analysis, { name, action, fault }: AnalysisRow): Analysis {
   const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')
   if (action === 'roll-back') return enter(analysis, 'inconclusive')
@@ -140,16 +160,16 @@ export function attributeWithoutRollback(
   before: Analysis,
   recovery: Recovery,
   settings: AnalysisSettings,
-  { failsOnOldNodes, isRollback }: AnalysisContext
+  context: AnalysisContext
 ): Analysis {
   const hasEnded = recovery === 'recovered'
   const duration = before.elapsedMs < settings.periodMs ? 'present' : 'lasting'
   const { name, action, fault } = blameFor(
     blameSignalOf(before),
-    failsOnOldNodes && !hasEnded
+    context.failsOnOldNodes && !hasEnded
       ? { of: 'old-nodes-too' }
-      : { of: 'new-version', symptom: hasEnded ? 'ended' : duration },
-    { ...defaultContext, isRollback, canRollBack: false }
+      : { of: 'kept-version', symptom: hasEnded ? 'ended' : duration },
+    context
   )
   const analysis = { ...before, decidedBy: name }
   if (fault === 'release') return enter(analysis, 'failed')

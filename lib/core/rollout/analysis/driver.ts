@@ -25,7 +25,8 @@ import {
   attributeWithoutRollback,
   countedAttempts,
   followOutage,
-  hasNewBaseline
+  hasNewBaseline,
+  withFirstAnswer
 } from './attribution.ts'
 import { baselineOf, recordSample, samplesOf, withoutLaterRoutes } from './baseline.ts'
 import { noCoverage, withCoverage } from './coverage.ts'
@@ -38,7 +39,7 @@ import {
   type PeerAnswers
 } from './declared/observe.ts'
 import { beginOutputChecks, outputSignal, restarted } from './error-output.ts'
-import { defaultContext, isIgnored, type AnalysisContext } from './finding.ts'
+import { isIgnored, type AnalysisContext } from './finding.ts'
 import {
   activitySignal,
   beginActivityCheck,
@@ -106,6 +107,8 @@ export interface Installation {
   readonly isWidened?: boolean
   /** Asked when an attempt begins. */
   readonly precedent: (release: string) => Precedent
+  /** Asked when the node has rolled an attempt back. */
+  readonly context: (attempt: Attempt) => AnalysisContext
 }
 
 /** What each release did since the previous reading. */
@@ -116,9 +119,10 @@ export interface TrafficWindow {
   readonly activities?: ReadonlyMap<string, Activities>
   /** A replaced worker was still running, and may have held a lock or a port of the new one. */
   readonly hasOldWorkers?: boolean
-  readonly context?: AnalysisContext
   readonly answers?: PeerAnswers | undefined
 }
+
+type JudgedWindow = TrafficWindow & { readonly context: AnalysisContext }
 
 /** Adds a window to the baselines. */
 export function recordWindow(canary: Canary, window: TrafficWindow, nowMs: number): Canary {
@@ -146,7 +150,8 @@ export function followInstallation(canary: Canary, installation: Installation): 
   const { analysis } = attempt
   // A crash, a halt, an operator or the next release ended the attempt.
   if (running !== attempt.previous || analysis.state === 'measuring') return null
-  if (analysis.state === 'regressed') return { ...attempt, analysis: afterRollback(analysis) }
+  if (analysis.state === 'regressed')
+    return { ...attempt, analysis: afterRollback(analysis, installation.context(attempt)) }
   if (!isWatching(analysis)) return attempt
   return { ...attempt, analysis: { ...analysis, ...endedChecks, watchMs: 0 } }
 }
@@ -232,10 +237,10 @@ export function observedRelease({ release, previous, analysis }: Attempt): strin
 
 export function observeTraffic(
   attempt: Attempt,
-  window: TrafficWindow,
+  window: JudgedWindow,
   settings: AnalysisSettings
 ): Attempt {
-  const { context = defaultContext } = window
+  const { context } = window
   const next = runChecks(attempt, window, withoutIgnoredSignals(settings, context))
   const analysis = followOutage(next.analysis, settings, context)
   return analysis === next.analysis ? next : { ...next, analysis }
@@ -260,7 +265,7 @@ function withoutIgnoredSignals(
   }))
 }
 
-function runChecks(attempt: Attempt, window: TrafficWindow, settings: AnalysisSettings): Attempt {
+function runChecks(attempt: Attempt, window: JudgedWindow, settings: AnalysisSettings): Attempt {
   const intervalMs = nextWindowMs(attempt.analysis, settings)
   if (intervalMs === null) return attempt
   const old = window.samples.get(attempt.previous) ?? emptySample
@@ -271,7 +276,7 @@ function runChecks(attempt: Attempt, window: TrafficWindow, settings: AnalysisSe
   const { analysis: before } = attempt
   if (before.signal === verifySignal)
     return { ...attempt, analysis: awaitNextRun(before, durationMs) }
-  const { context = defaultContext, hasOldWorkers = false } = window
+  const { context, hasOldWorkers = false } = window
   const serving = observedRelease(attempt)
   const processes = {
     durationMs: window.durationMs,
@@ -310,7 +315,7 @@ export function observeVerification(
   attempt: Attempt,
   result: VerifyResult,
   settings: AnalysisSettings,
-  context = defaultContext
+  context: AnalysisContext
 ): Attempt {
   const { verification } = attempt.analysis
   if (verification === null || !isVerificationDue(attempt.analysis)) return attempt
@@ -319,7 +324,7 @@ export function observeVerification(
   const analysis =
     observedRelease(attempt) === attempt.release
       ? verifyNewVersion(attempt, run, settings, context)
-      : verifyOldVersion(attempt.analysis, run, settings)
+      : verifyOldVersion(attempt.analysis, run, settings, context)
   return { ...attempt, analysis }
 }
 
@@ -338,7 +343,7 @@ function verifyNewVersion(
   const isFirstInstall = previous === ''
   if (isFirstInstall && hasCommandPassed) return { ...enter(analysis, 'passed'), signal: null }
   if (before.state === 'measuring')
-    return hasCommandPassed ? analysis : regress(analysis, verifySignal)
+    return hasCommandPassed ? analysis : withFirstAnswer(regress(analysis, verifySignal), context)
   // A first install is not part of a rollout, so it only waits for a pass.
   if (isFirstInstall) return analysis
   return attributeWithoutRollback(
@@ -352,14 +357,20 @@ function verifyNewVersion(
 function verifyOldVersion(
   before: Analysis,
   { failure, hasOwnCommand, last }: VerifyRun,
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  context: AnalysisContext
 ): Analysis {
   const isAmbiguous = failure !== null && !hasOwnCommand
   const analysis = { ...before, verification: { ...last, isAmbiguous } }
-  if (failure === null) return attribute(analysis, 'recovered', settings)
-  if (before.state === 'verifying') return attribute(analysis, 'affected', settings)
+  if (failure === null) return attribute(analysis, 'recovered', settings, context)
+  if (before.state === 'verifying') return attribute(analysis, 'affected', settings, context)
   const isLasting = before.elapsedMs >= verifyOutageMs(analysis, settings)
-  return applyBlame(analysis, isAmbiguous ? 'unclear' : 'fails', isLasting ? 'lasting' : 'present')
+  return applyBlame(
+    analysis,
+    context,
+    isAmbiguous ? 'unclear' : 'fails',
+    isLasting ? 'lasting' : 'present'
+  )
 }
 
 /**
@@ -449,11 +460,12 @@ export function observeWindow(
   analysis: Analysis,
   window: AnalysisWindow,
   settings: AnalysisSettings,
-  context = defaultContext
+  context: AnalysisContext
 ): Analysis {
   const { state, watchMs } = analysis
-  if (state === 'measuring') return measure(analysis, window, settings)
-  if (hasPassed(analysis)) return watchMs > 0 ? watch(analysis, window, settings) : analysis
+  if (state === 'measuring') return withFirstAnswer(measure(analysis, window, settings), context)
+  if (hasPassed(analysis))
+    return watchMs > 0 ? withFirstAnswer(watch(analysis, window, settings), context) : analysis
   if (state === 'regressed') return observeWithoutRollback(analysis, window, settings, context)
   const isRolledBack = state === 'verifying' || state === 'outage'
   return isRolledBack ? observeOldVersion(analysis, window, settings, context) : analysis

@@ -33,19 +33,6 @@ export interface AnalysisContext extends Pick<
   readonly accepted: readonly BlameSignal[]
 }
 
-export const defaultContext: AnalysisContext = {
-  canRollBack: true,
-  isCompleted: false,
-  isWidened: false,
-  isOutageFix: false,
-  widenAgeMs: Infinity,
-  failsOnOldNodes: false,
-  accepted: [],
-  isHotfix: false,
-  isRollback: false,
-  hasReleaseCommand: false
-}
-
 /** The kind of the regression that an analysis has found. */
 export function blameSignalOf({ signal, outputs: [output] }: Analysis): BlameSignal {
   if (signal === verifySignal) return 'verify'
@@ -73,6 +60,8 @@ export function quotedErrors(analysis: Analysis): QuotedErrors | undefined {
 /** Where a check has made its finding. */
 export type Observation =
   | ({ readonly of: 'new-version' } & Pick<AnalysisFacts, 'symptom'>)
+  /** On the new version, which the node has kept since the finding. */
+  | ({ readonly of: 'kept-version' } & Pick<AnalysisFacts, 'symptom'>)
   /** On the new version, while a replaced worker still runs. */
   | { readonly of: 'beside-old-worker' }
   /** On the new version, and on other nodes that still run the old version. */
@@ -84,6 +73,10 @@ export type Observation =
       AnalysisFacts,
       'oldVersion' | 'symptom' | 'isLastAttempt'
     >)
+  /** The old version still fails, after its turn. */
+  | ({ readonly of: 'ongoing-outage' } & Pick<AnalysisFacts, 'oldVersion' | 'isLastAttempt'>)
+  /** It has failed a declared check for a whole period. */
+  | ({ readonly of: 'declared-outage' } & Pick<AnalysisFacts, 'isLastAttempt'>)
   /** The old version has not recovered in the time that it was given. */
   | ({ readonly of: 'lasting-outage' } & Pick<AnalysisFacts, 'isLastAttempt' | 'predatesRelease'>)
   /** With new variables, which are judged only once the finding has lasted. */
@@ -104,15 +97,18 @@ function analysisFacts(
   context: AnalysisContext
 ): AnalysisFacts {
   const { canRollBack, isCompleted, accepted, isHotfix, isRollback, hasReleaseCommand } = context
-  const untested = canRollBack ? 'untested' : 'untestable'
-  const isShared = seen.of === 'old-nodes-too' || seen.of === 'lasting-outage'
-  const isLasting = seen.of === 'variables' || seen.of === 'lasting-outage'
+  const untested = canRollBack && seen.of !== 'kept-version' ? 'untested' : 'untestable'
+  const isLongOutage = seen.of === 'lasting-outage' || seen.of === 'declared-outage'
+  const isShared = isLongOutage || seen.of === 'old-nodes-too'
+  const isLasting = isLongOutage || seen.of === 'variables'
   return {
     signal,
     change: seen.of === 'variables' ? 'variables' : 'release',
     oldVersion: 'oldVersion' in seen ? seen.oldVersion : isShared ? 'fails' : untested,
     symptom: 'symptom' in seen ? seen.symptom : isLasting ? 'lasting' : 'present',
     isLastAttempt: 'isLastAttempt' in seen && seen.isLastAttempt,
+    hasHadTurn: seen.of === 'ongoing-outage',
+    isDeclared: seen.of === 'declared-outage',
     predatesRelease: seen.of === 'lasting-outage' && seen.predatesRelease,
     isWidened: context.isWidened,
     isHotfix,

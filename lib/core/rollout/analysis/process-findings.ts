@@ -20,7 +20,6 @@ import {
 import {
   blameFor,
   blameSignalOf,
-  defaultContext,
   isIgnored,
   lastingAction,
   type AnalysisContext
@@ -84,10 +83,11 @@ function withoutIgnoredChecks(analysis: Analysis, context: AnalysisContext): Ana
   return { ...analysis, outputs, activity: null, coverage: { ...coverage, output, busy: [] } }
 }
 
-function waitsForOldWorker(signal: BlameSignal, { hasOldWorkers }: ProcessWindow): boolean {
-  return (
-    hasOldWorkers && blameFor(signal, { of: 'beside-old-worker' }, defaultContext).action === 'wait'
-  )
+function waitsForOldWorker(
+  signal: BlameSignal,
+  { hasOldWorkers, context }: ProcessWindow
+): boolean {
+  return hasOldWorkers && blameFor(signal, { of: 'beside-old-worker' }, context).action === 'wait'
 }
 
 /** Resources are compared for the period, for the watch, and for as long as they block. */
@@ -192,17 +192,18 @@ export function attributeProcessFinding(
   settings: AnalysisSettings
 ): Analysis {
   const analysis = { ...before, elapsedMs: before.elapsedMs + window.observedMs }
+  const { context } = window
   const signal = blameSignalOf(analysis)
-  if (analysis.state === 'regressed') {
-    const action = lastingAction(signal, window.context)
-    return action === 'test-previous' ? analysis : compareWithBaseline(analysis, settings)
-  }
-  if (isIgnored(signal, window.context)) return { ...enter(analysis, 'retrying'), confirmations: 0 }
+  const { name, action } = blameFor(signal, { of: 'new-version', symptom: 'lasting' }, context)
+  const decided = { ...analysis, decidedBy: name }
+  if (analysis.state === 'regressed')
+    return action === 'test-previous' ? analysis : compareWithBaseline(decided, settings)
+  if (action === 'continue') return { ...enter(decided, 'retrying'), confirmations: 0 }
   if (signal !== 'idle') return attributeOutput(analysis, window, settings)
-  if (analysis.activity === null) return attribute(analysis, 'affected', settings)
+  if (analysis.activity === null) return attribute(analysis, 'affected', settings, context)
   const [activity, queue] = checkQueue(analysis.activity, window, settings)
   if (queue === null) return { ...analysis, activity }
-  return attribute(analysis, queue === 'busy' ? 'recovered' : 'affected', settings)
+  return attribute(analysis, queue === 'busy' ? 'recovered' : 'affected', settings, context)
 }
 
 /**
@@ -214,12 +215,12 @@ function attributeOutput(
   window: ProcessWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const { usage, sample } = window
+  const { usage, sample, context } = window
   const results = usage
     ? before.outputs.map((one) => checkOutputRecovery(one, usage, settings))
     : []
   const [regressed] = results
-  if (regressed === undefined) return attribute(before, null, settings)
+  if (regressed === undefined) return attribute(before, null, settings, context)
   const { recovery, check } = regressed
   const recent = addSamples(before.recent, sample)
   const oldWorkers = before.oldWorkers && checkQueue(before.oldWorkers, window, settings)[0]
@@ -237,8 +238,8 @@ function attributeOutput(
     recent: check.durationMs === 0 ? emptySample : recent
   }
   if (recovery === 'recovered' && !isUnclear && isLateRecovery(analysis, settings))
-    return applyBlame(analysis, 'unclear', 'ended')
-  return attribute(analysis, isUnclear ? null : recovery, settings)
+    return applyBlame(analysis, context, 'unclear', 'ended')
+  return attribute(analysis, isUnclear ? null : recovery, settings, context)
 }
 
 const promptComparisons = 5

@@ -1,13 +1,7 @@
 /** Tells whether a regression in requests or in a named metric is still there. */
 import type { AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Analysis, AnalysisWindow } from './analysis.ts'
-import {
-  attemptsMax,
-  attribute,
-  attributeWithoutRollback,
-  countedAttempts,
-  type Recovery
-} from './attribution.ts'
+import { attribute, attributeWithoutRollback, isLastAttempt, type Recovery } from './attribution.ts'
 import type { AnalysisContext } from './finding.ts'
 import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isClearlyBeyond, type Observation } from './sequential-test.ts'
@@ -21,14 +15,14 @@ export function observeOldVersion(
   before: Analysis,
   { old, durationMs }: AnalysisWindow,
   settings: AnalysisSettings,
-  { hasReleaseCommand }: AnalysisContext
+  context: AnalysisContext
 ): Analysis {
   const control = addSamples(before.control, old)
   const [analysis, recovery] = checkRecovery({ ...before, control }, old, durationMs, settings)
   // A migration can break the old version in another way than the outage did.
-  const isBroken = recovery === 'fails-otherwise' && hasReleaseCommand
+  const isBroken = recovery === 'fails-otherwise' && context.hasReleaseCommand
   const unclear = isBroken ? 'affected' : null
-  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, settings)
+  return attribute(analysis, recovery === 'fails-otherwise' ? unclear : recovery, settings, context)
 }
 
 /** Each recovery begins a new attempt. A regression that keeps coming back has not ended. */
@@ -39,7 +33,7 @@ export function observeWithoutRollback(
   context: AnalysisContext
 ): Analysis {
   const [analysis, recovery] = checkRecovery(before, window.new, window.durationMs, settings)
-  if (recovery !== 'recovered' || countedAttempts(analysis) >= attemptsMax)
+  if (recovery !== 'recovered' || isLastAttempt(analysis))
     return attributeWithoutRollback(analysis, null, settings, context)
   // A rollback gets no verdict, so its attempts need no limit.
   const attempt = analysis.attempt + (context.isRollback ? 0 : 1)

@@ -31,7 +31,6 @@ import {
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import {
   blameSignalOf,
-  defaultContext,
   lastingAction,
   type AnalysisContext
 } from '../../../core/rollout/analysis/finding.ts'
@@ -59,13 +58,7 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
 import { analysisContext, isWidened } from './analysis-context.ts'
-import {
-  analysisFacts,
-  findRollback,
-  milestoneOf,
-  rollbackFault,
-  rollbackTargets
-} from './analysis-facts.ts'
+import { analysisFacts, milestoneOf, rollbackFault, rollbackTargets } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { findBegunRelease } from './begun-release.ts'
 import { recordFinding } from './finding-record.ts'
@@ -255,8 +248,7 @@ export class AnalysisController {
     if (attempt?.analysis.state !== 'regressed') return
     const { release } = attempt
     if (executor.state.pointer?.release !== release) return
-    const isRollback = findRollback(this.#deps.services.authority.trustState, release) !== null
-    const context = { ...defaultContext, isRollback, canRollBack: await this.#canRollBack() }
+    const context = this.#context(attempt, await this.#canRollBack())
     const action = lastingAction(blameSignalOf(attempt.analysis), context)
     if (action === 'test-previous')
       await executor.step({ tag: 'analysis', release, action: 'roll-back' })
@@ -383,12 +375,12 @@ export class AnalysisController {
     return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
   }
 
-  async #context(attempt: Attempt): Promise<AnalysisContext> {
+  #context(attempt: Attempt, canRollBack: boolean): AnalysisContext {
     const { services, ports } = this.#deps
     return analysisContext(attempt, {
       trustState: services.authority.trustState,
       nowMs: ports.clock.wallMs(),
-      canRollBack: await this.#canRollBack(),
+      canRollBack,
       isCompleted: this.#deps.isCompleted(attempt.release),
       isOutageFix: this.#deps.executor.persisted.fixes.includes(attempt.release),
       members: () =>
@@ -419,7 +411,8 @@ export class AnalysisController {
     const result = this.#verifier.follow(attempt)
     const settings = attempt && this.#settings(attempt.release)
     if (attempt === null || result === null || settings === null) return
-    await this.#update(observeVerification(attempt, result, settings, await this.#context(attempt)))
+    const context = this.#context(attempt, await this.#canRollBack())
+    await this.#update(observeVerification(attempt, result, settings, context))
   }
 
   #installation(): Installation {
@@ -442,7 +435,9 @@ export class AnalysisController {
       isWidened: isUpgrade && isWidened(trustState, release, this.#deps.isCompleted(release)),
       returnsTo: isUpgrade ? rollbackTargets(trustState, release) : [],
       upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
-      precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
+      precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id))),
+      // After a rollback, the node keeps no earlier version.
+      context: (attempt) => this.#context(attempt, false)
     }
   }
 
@@ -477,7 +472,7 @@ export class AnalysisController {
     if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
       await this.#store.save(idleSaveMs)
     } else {
-      const context = await this.#context(attempt)
+      const context = this.#context(attempt, await this.#canRollBack())
       const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
       const next = lacksSplit
         ? await this.#split(attempt)

@@ -19,7 +19,7 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 type AnalysisFacts = NonNullable<NodeFacts['analysis']>
 
 /** The release, if it is a rollback. */
-export function findRollback(trustState: TrustState, release: string): KnownRelease | null {
+function findRollback(trustState: TrustState, release: string): KnownRelease | null {
   const known = findHeldRelease(trustState, fromZ32(release))
   return known !== null && isRollbackRelease(trustState, known) ? known : null
 }

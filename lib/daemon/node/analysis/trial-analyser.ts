@@ -17,6 +17,7 @@ import {
   beginTrialAnalysis,
   trialOutcome,
   trialSettings,
+  variablesContext as context,
   type TrialOutcome
 } from '../../../core/variables/trial-analysis.ts'
 import type { Trial } from '../../../core/variables/trial.ts'
@@ -85,7 +86,11 @@ export class TrialAnalyser {
     const { release, analysis } = running.attempt
     if (analysis.state !== 'regressed') return await this.#advance(running)
     await running.sampler.read()
-    const attempt = { ...running.attempt, previous: release, analysis: afterRollback(analysis) }
+    const attempt = {
+      ...running.attempt,
+      previous: release,
+      analysis: afterRollback(analysis, context)
+    }
     return await this.#advance({ ...running, attempt })
   }
 
@@ -97,8 +102,8 @@ export class TrialAnalyser {
       return before
     const next =
       result === null
-        ? observeTraffic(attempt, await sampler.read(), settings)
-        : observeVerification(attempt, result, settings)
+        ? observeTraffic(attempt, { ...(await sampler.read()), context }, settings)
+        : observeVerification(attempt, result, settings, context)
     this.#running = { ...running, attempt: next }
     const outcome = trialOutcome(next.analysis)
     if (outcome !== 'pending') {

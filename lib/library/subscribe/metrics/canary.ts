@@ -9,7 +9,7 @@ import {
   type Canary,
   type Installation
 } from '../../../core/rollout/analysis/driver.ts'
-import { defaultContext } from '../../../core/rollout/analysis/finding.ts'
+import type { AnalysisContext } from '../../../core/rollout/analysis/finding.ts'
 import { readingsOf, type Sample } from '../../../core/rollout/analysis/sample.ts'
 import type { AnalysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 
@@ -49,8 +49,7 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   const settings = attempt && input.settingsOf(attempt.release)
   if (attempt !== null && settings !== null) {
     attempt = withoutSplit(attempt, settings)
-    const isWidened = attempt.analysis.state === 'outage' && input.isWidened(attempt.release)
-    const context = { ...defaultContext, canRollBack: input.canRollBack(attempt), isWidened }
+    const context = contextOf(attempt, input)
     for (const { release, sample, atMs } of input.windows) {
       if (attempt.analysis.state === 'regressed' && context.canRollBack) break
       if (release !== observedRelease(attempt) || atMs < attempt.id) continue
@@ -65,14 +64,34 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
   return attempt === canary.attempt ? canary : { ...canary, attempt }
 }
 
+/**
+ * An update has only named metrics and no release command, and the program hears nothing of other
+ * installations' failures. So no row for its findings reads the remaining facts.
+ */
+function contextOf(attempt: Attempt, { canRollBack, isWidened }: CanaryInput): AnalysisContext {
+  return {
+    canRollBack: canRollBack(attempt),
+    isCompleted: false,
+    isWidened: attempt.analysis.state === 'outage' && isWidened(attempt.release),
+    isOutageFix: false,
+    widenAgeMs: Infinity,
+    failsOnOldNodes: false,
+    accepted: [],
+    isHotfix: false,
+    isRollback: false,
+    hasReleaseCommand: false
+  }
+}
+
 /** A version counts from its confirmation, whose time is the attempt's id. */
-function installationOf({ versions, settingsOf, precedent }: CanaryInput): Installation {
+function installationOf(input: CanaryInput): Installation {
+  const { versions, settingsOf, precedent } = input
   const { running, previous, sinceMs, isRollback } = versions
   const id = isRollback ? null : sinceMs
   const settings = id === null ? null : settingsOf(running)
   const upgrade =
     id === null || settings === null ? null : { release: running, previous, id, settings }
-  return { running, upgrade, precedent }
+  return { running, upgrade, precedent, context: (attempt) => contextOf(attempt, input) }
 }
 
 /** Says how the metric behind `signal` has changed. */

@@ -18,7 +18,8 @@ interface Outcome {
 
 const processFailures = new Set(['exit', 'crash-loop', 'watchdog', 'health', 'start-timeout'])
 const leaves = ({ leavesRelease }: Outcome): boolean => leavesRelease
-const stays = ({ beginsRollback }: Outcome): boolean => !beginsRollback
+const stays = (outcome: Outcome): boolean => !outcome.beginsRollback
+const isHeld = (state: CutoverState): boolean => installedFailureOf(state)?.kind === 'held'
 
 /** What must be true after a step that logs each action. */
 const promises: Readonly<Record<string, (outcome: Outcome) => boolean>> = {
@@ -69,7 +70,6 @@ function unloggedAction(before: CutoverState, { state, decisions }: Step): strin
   const getsStuck = op?.state === 'stuck' && before.op?.state === 'trial'
   if ((getsStuck || beginsRollback(before, state)) && processFailures.has(op?.reason ?? ''))
     return `the op becomes ${op?.state} without a row`
-  const isHeld = (one: CutoverState): boolean => installedFailureOf(one)?.kind === 'held'
   if (isHeld(state) && !isHeld(before)) return 'a failure is held without a row'
   const isAlone = op === null && (slots.a === null || slots.b === null)
   const waits = isAlone && lateFailureOf(state)?.phase === 'observing'

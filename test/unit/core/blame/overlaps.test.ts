@@ -3,96 +3,84 @@
  * is listed here, so that a new row cannot hide another one unnoticed.
  */
 import test from 'brittle'
-import { analysisRows } from '../../../../lib/core/blame/analysis-rows.ts'
-import * as otherRows from '../../../../lib/core/blame/other-rows.ts'
-import { processRows } from '../../../../lib/core/blame/process-rows.ts'
-import { releaseCommandRows } from '../../../../lib/core/blame/release-command-rows.ts'
-import { standstillRows, standstillTestRows } from '../../../../lib/core/blame/standstill-rows.ts'
-
-interface Row {
-  readonly name: string
-  readonly when: Readonly<Record<string, unknown>>
-  readonly explanation: string
-}
-
-const tables: readonly (readonly Row[])[] = [
-  processRows,
-  analysisRows,
-  standstillRows,
-  standstillTestRows,
-  releaseCommandRows,
-  ...Object.values(otherRows)
-]
+import { memberDownRows } from '../../../../lib/core/blame/other-rows.ts'
+import { covers, overlapsOf, pairs, tables } from '../../../support/core/blame-tables.ts'
 
 /** Each row, and the later rows over which it takes precedence. A table's last row is left out. */
 const permitted: Readonly<Record<string, string>> = {
-  'old-may-be-migrated': 'both-keep-failing start-after-outage',
-  'release-command-in-outage': 'migration-lock',
   'both-fail': 'both-keep-failing',
+  'old-may-be-migrated': 'both-keep-failing start-after-outage',
   'outage-at-every-attempt': 'both-keep-failing start-after-outage',
   'both-keep-failing': 'start-after-outage',
   'second-start': 'second-start-after-outage only-new-fails',
   'second-start-after-outage': 'only-new-fails',
-  'no-way-to-test': 'brief-crashes-without-rollback only-new-fails',
-  'brief-crashes-without-rollback': 'only-new-fails',
-  'conversion-connection-error': 'conversion-again conversion-keeps-failing conversion-failed',
-  'conversion-group-down': 'conversion-again conversion-keeps-failing conversion-failed',
-  'conversion-awaits-group': 'conversion-again conversion-keeps-failing conversion-failed',
+  'first-install-failed': 'no-way-to-test brief-crashes-without-rollback fails-without-rollback',
+  'no-way-to-test': 'brief-crashes-without-rollback fails-without-rollback',
+  'brief-crashes-without-rollback': 'fails-without-rollback',
+  'conversion-connection-error': `conversion-again conversion-keeps-failing
+    conversion-without-rollback conversion-failed`,
+  'conversion-group-down': `conversion-again conversion-keeps-failing conversion-without-rollback
+    conversion-failed`,
+  'conversion-awaits-group': `conversion-again conversion-keeps-failing
+    conversion-without-rollback conversion-failed`,
   'conversion-again': 'conversion-failed',
   'conversion-keeps-failing': 'conversion-failed',
+  'conversion-without-rollback': 'conversion-failed',
   'host-fault': `connection-error node-start outage-fix group-may-be-down group-is-down
-    worker-connection-error brief-worker-crashes still-serving`,
-  'connection-error': `node-start outage-fix group-may-be-down group-is-down
-    worker-connection-error brief-worker-crashes still-serving`,
-  'node-start': `outage-fix group-may-be-down group-is-down worker-connection-error
-    brief-worker-crashes still-serving`,
-  'outage-fix': `group-may-be-down group-is-down group-down-at-first-install
-    worker-connection-error brief-worker-crashes recent-crash-loop still-serving`,
-  'group-may-be-down': 'worker-connection-error still-serving',
-  'group-is-down': 'worker-connection-error still-serving',
-  'group-down-at-first-install': 'worker-connection-error',
-  'worker-connection-error': 'brief-worker-crashes still-serving',
-  'brief-worker-crashes': 'recent-crash-loop still-serving',
+    unready-member worker-connection-error brief-worker-crashes serving-member still-serving`,
+  'connection-error': `node-start outage-fix group-may-be-down group-is-down unready-member
+    worker-connection-error brief-worker-crashes serving-member still-serving`,
+  'node-start': `outage-fix group-may-be-down group-is-down unready-member
+    worker-connection-error brief-worker-crashes serving-member still-serving`,
+  'outage-fix': `group-may-be-down group-is-down group-down-at-first-install unready-member
+    worker-connection-error brief-worker-crashes serving-member recent-crash-loop still-serving`,
+  'group-may-be-down': 'worker-connection-error serving-member still-serving',
+  'group-is-down': 'unready-member worker-connection-error serving-member still-serving',
+  'group-down-at-first-install': 'unready-member serving-member',
+  'unready-member': 'worker-connection-error serving-member still-serving',
+  'worker-connection-error': 'brief-worker-crashes serving-member still-serving',
+  'brief-worker-crashes': 'serving-member recent-crash-loop still-serving',
+  'serving-member': 'recent-crash-loop still-serving',
   'recent-crash-loop': 'still-serving',
-  accepted: `change-before-release change-after-widening
-    lost-with-rollback migration-or-outage finding-in-rollback
-    variables-regressed variables-stopped-jobs
-    regression-returned second-attempt empty-queue both-measure-worse verify-never-passed
-    never-attributed attempt-after-outage symptom-ended follower-readings old-worker-running
-    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'lost-with-rollback': `change-before-release change-after-widening
-    variables-regressed migration-or-outage finding-in-rollback
-    variables-stopped-jobs regression-returned second-attempt empty-queue
-    both-measure-worse never-attributed attempt-after-outage symptom-ended old-worker-running
-    guess-in-hotfix guess output-without-rollback lasting-without-rollback regression`,
-  'variables-regressed': `change-before-release change-after-widening
-    finding-in-rollback second-attempt verify-never-passed never-attributed
-    attempt-after-outage old-worker-running guess-in-hotfix output-without-rollback
+  accepted: `lost-with-rollback variables-regressed variables-stopped-jobs regression-returned
+    second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
+    change-before-release change-after-widening verify-never-passed never-attributed
+    attempt-after-outage symptom-ended follower-readings old-worker-running finding-in-rollback
+    resource-use guess-in-hotfix guess output-without-rollback lasting-without-rollback
+    regression`,
+  'lost-with-rollback': `variables-regressed variables-stopped-jobs regression-returned
+    second-attempt empty-queue migration-or-outage both-measure-worse readings-changed
+    change-before-release change-after-widening never-attributed attempt-after-outage
+    symptom-ended old-worker-running finding-in-rollback guess-in-hotfix guess
+    output-without-rollback lasting-without-rollback regression`,
+  'variables-regressed': `second-attempt readings-changed change-before-release
+    change-after-widening verify-never-passed never-attributed attempt-after-outage
+    old-worker-running finding-in-rollback guess-in-hotfix output-without-rollback
     lasting-without-rollback regression`,
   'variables-stopped-jobs': `regression-returned second-attempt symptom-ended old-worker-running
     guess-in-hotfix guess`,
   'regression-returned': 'second-attempt old-worker-running resource-use guess-in-hotfix',
   'second-attempt': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'empty-queue': `change-before-release change-after-widening
-    migration-or-outage both-measure-worse never-attributed attempt-after-outage symptom-ended
-    old-worker-running guess-in-hotfix guess`,
+  'empty-queue': `migration-or-outage both-measure-worse readings-changed change-before-release
+    change-after-widening never-attributed attempt-after-outage symptom-ended old-worker-running
+    guess-in-hotfix guess`,
   'migration-or-outage': `both-measure-worse never-attributed attempt-after-outage
     old-worker-running resource-use guess-in-hotfix guess`,
   'both-measure-worse': `verify-never-passed never-attributed attempt-after-outage
     old-worker-running resource-use guess-in-hotfix guess`,
+  'readings-changed': `change-before-release change-after-widening attempt-after-outage
+    old-worker-running resource-use guess-in-hotfix`,
   'change-before-release': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
   'change-after-widening': 'attempt-after-outage old-worker-running resource-use guess-in-hotfix',
   'verify-never-passed': 'never-attributed attempt-after-outage symptom-ended',
   'never-attributed': `attempt-after-outage symptom-ended old-worker-running resource-use
     guess-in-hotfix guess`,
   'attempt-after-outage': 'symptom-ended old-worker-running resource-use guess-in-hotfix guess',
-  'symptom-ended': `finding-in-rollback
-    old-worker-running resource-use guess-in-hotfix output-without-rollback
-    regression`,
+  'symptom-ended': `old-worker-running finding-in-rollback resource-use guess-in-hotfix
+    output-without-rollback regression`,
   'follower-readings': 'finding-in-rollback regression',
-  'old-worker-running': `finding-in-rollback
-    guess-in-hotfix guess output-without-rollback lasting-without-rollback
-    regression`,
+  'old-worker-running': `finding-in-rollback guess-in-hotfix guess output-without-rollback
+    lasting-without-rollback regression`,
   'finding-in-rollback': `resource-use guess-in-hotfix guess output-without-rollback
     lasting-without-rollback regression`,
   'resource-use': `guess-in-hotfix guess output-without-rollback lasting-without-rollback
@@ -100,40 +88,18 @@ const permitted: Readonly<Record<string, string>> = {
   'guess-in-hotfix': 'guess output-without-rollback lasting-without-rollback regression',
   guess: 'output-without-rollback regression',
   'output-without-rollback': 'lasting-without-rollback',
-  'test-beside': 'test-by-rollback',
   'first-install-collision': 'database-is-ahead',
+  'release-command-in-outage': 'migration-lock',
+  'test-beside': 'test-by-rollback',
+  'observe-workers': 'observe-in-doubt',
+  'observe-after-success': 'observe-in-doubt',
+  'observe-before-final-failure': 'observe-in-doubt',
   'traffic-while-excused': 'traffic-in-outage traffic-after-boot',
   'traffic-in-outage': 'traffic-after-boot',
   'outage-fix-exit': 'exit-during-pause crash-loop-in-trial host-fault-at-last-start',
   'start-after-planned-exit': 'starts-used-up',
   'start-of-outage-fix': 'starts-used-up'
 }
-
-const valuesOf = ({ when }: Row, fact: string): readonly unknown[] => [when[fact]].flat()
-
-function overlap(a: Row, b: Row): boolean {
-  return Object.keys(a.when).every(
-    (fact) => !(fact in b.when) || valuesOf(a, fact).some((one) => valuesOf(b, fact).includes(one))
-  )
-}
-
-/** Whether `a` matches whenever `b` does. */
-function covers(a: Row, b: Row): boolean {
-  return Object.keys(a.when).every(
-    (fact) => fact in b.when && valuesOf(b, fact).every((one) => valuesOf(a, fact).includes(one))
-  )
-}
-
-function pairs(rows: readonly Row[], relation: (a: Row, b: Row) => boolean): readonly string[] {
-  return rows.flatMap((a, i) =>
-    rows
-      .slice(i + 1)
-      .filter((b) => relation(a, b))
-      .map((b) => `${a.name} before ${b.name}`)
-  )
-}
-
-const overlapsOf = (rows: readonly Row[]): readonly string[] => pairs(rows.slice(0, -1), overlap)
 
 test('two rows overlap only where that is permitted', (t) => {
   const found = tables.flatMap(overlapsOf)
@@ -154,7 +120,7 @@ test('two rows overlap only where that is permitted', (t) => {
 
 test('a planted row that overlaps another is found', (t) => {
   const planted = { name: 'planted', when: { wasShutDown: true }, explanation: '' }
-  t.alike(overlapsOf([planted, ...otherRows.memberDownRows]), ['planted before member-shut-down'])
+  t.alike(overlapsOf([planted, ...memberDownRows]), ['planted before member-shut-down'])
 })
 
 test('no row hides a later one, and each table ends with a row that always matches', (t) => {

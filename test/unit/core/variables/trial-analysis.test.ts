@@ -8,7 +8,8 @@ import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import {
   beginTrialAnalysis,
   trialOutcome,
-  trialSettings
+  trialSettings,
+  variablesContext
 } from '../../../../lib/core/variables/trial-analysis.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../support/core/analysis.ts'
 
@@ -30,7 +31,7 @@ function judge(old: Behaviour, next: (ageMs: number) => Behaviour, installed = '
     const sample = sampleBetween(null, { http: null, metrics: {}, routes }, durationMs)
     const used = new Map([['old', { ...noUsage, durationMs, ...usage }]])
     const window = { durationMs, samples: new Map([['old', sample]]), usage: used }
-    attempt = observeTraffic(attempt, window, settings)
+    attempt = observeTraffic(attempt, { ...window, context: variablesContext }, settings)
   }
   return [trialOutcome(attempt.analysis), ageMs / SECOND] as const
 }

@@ -1,14 +1,16 @@
 /** Gives each window to the declared checks, and their facts to the table of blame. */
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { hasPassed, regress, type Analysis } from '../analysis.ts'
-import { applyBlame, attribute, attributeWithoutRollback, type Recovery } from '../attribution.ts'
 import {
-  type Observation,
-  blameFor,
-  defaultContext,
-  isIgnored,
-  type AnalysisContext
-} from '../finding.ts'
+  applyBlame,
+  attribute,
+  attributeWithoutRollback,
+  carryOut,
+  isLastAttempt,
+  withFirstAnswer,
+  type Recovery
+} from '../attribution.ts'
+import { type Observation, blameFor, isIgnored, type AnalysisContext } from '../finding.ts'
 import {
   hasOpenPause,
   peerSignal,
@@ -166,10 +168,13 @@ export function checkDeclared(
   }
   const analysis = { ...before, declared }
   const fail = ({ signal, finding }: Regression): Analysis =>
-    regress({ ...analysis, declared: { ...declared, finding, standstill: null } }, signal)
+    withFirstAnswer(
+      regress({ ...analysis, declared: { ...declared, finding, standstill: null } }, signal),
+      context
+    )
   if (declared.peers?.state === 'failed')
     return fail({ signal: peerSignal, finding: describePeerFailure(declared.peers) })
-  const found = findRegression(analysis, window, settings)
+  const found = findRegression(analysis, { ...window, context }, settings)
   if (found === null) {
     const confirmed = { ...analysis, declared: { ...declared, unconfirmed: null } }
     return followStandstill(confirmed, startGraceOf(before, window, settings), settings, context)
@@ -200,7 +205,7 @@ function withoutUnreadable(declared: DeclaredChecks, { unread = [] }: PeerAnswer
 
 function findRegression(
   analysis: Analysis & { readonly declared: DeclaredChecks },
-  window: DeclaredWindow,
+  window: DeclaredWindow & { readonly context: AnalysisContext },
   settings: AnalysisSettings
 ): Regression | null {
   const { readings, progress } = analysis.declared
@@ -217,7 +222,7 @@ function findRegression(
 function hasRegressed(
   check: ReadingCheck,
   analysis: Analysis,
-  { trends, areTrusted }: PeerAnswers,
+  { trends, areTrusted, context }: PeerAnswers & { readonly context: AnalysisContext },
   { periodMs }: AnalysisSettings
 ): boolean {
   const { state, name, bad, unpassedMs, graceMs } = check
@@ -229,7 +234,7 @@ function hasRegressed(
   const seen: Observation = isBelieved
     ? { of: 'old-nodes-too' }
     : { of: 'new-version', symptom: 'present' }
-  return blameFor('metric', seen, defaultContext).action === 'test-previous'
+  return blameFor('metric', seen, context).fault !== 'outage'
 }
 
 /** Takes a window after one of these checks has found a regression. */
@@ -264,14 +269,22 @@ export function attributeDeclared(
   const result = resultOf(declared, before.signal)
   const kind = before.signal === peerSignal ? 'peer-test' : 'metric'
   if (result === 'untested' || result === 'unknown' || isIgnored(kind, context))
-    return applyBlame(analysis, 'unclear', 'lasting')
+    return applyBlame(analysis, context, 'unclear', 'lasting')
   // A slow chain can take longer than a period to show anything, and its check has a limit of its own.
   if (before.state === 'verifying' && awaitsRise(declared, before.signal))
     return { ...analysis, elapsedMs: before.elapsedMs }
   if (result === 'passed' || elapsedMs < settings.periodMs || before.state !== 'outage')
-    return attribute(analysis, result === 'shared' ? 'affected' : recoveryOf(result), settings)
+    return attribute(
+      analysis,
+      result === 'shared' ? 'affected' : recoveryOf(result),
+      settings,
+      context
+    )
+  const seen = { of: 'declared-outage', isLastAttempt: isLastAttempt(analysis) } as const
+  const row = blameFor(kind, seen, context)
+  if (row.action !== 'new-readings') return carryOut(analysis, row)
   const readings = declared.readings.flatMap((check) => withNewUsual(check) ?? [])
-  return applyBlame({ ...analysis, declared: { ...declared, readings } }, 'fails', 'lasting')
+  return carryOut({ ...analysis, declared: { ...declared, readings } }, row)
 }
 
 type Result = ReadingCheck['state'] | ProgressCheck['state'] | 'untested'

@@ -2,6 +2,8 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisRows } from '../../../../../lib/core/blame/analysis-rows.ts'
+import { isUndecided } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
 import {
   beginDeclared,
   declarationOf
@@ -11,16 +13,18 @@ import {
   checkDeclared,
   noAnswers
 } from '../../../../../lib/core/rollout/analysis/declared/observe.ts'
-import { beginAnalysis } from '../../../../../lib/core/rollout/analysis/driver.ts'
-import {
-  defaultContext,
-  type AnalysisContext
-} from '../../../../../lib/core/rollout/analysis/finding.ts'
+import { beginAnalysis, observeTraffic } from '../../../../../lib/core/rollout/analysis/driver.ts'
+import type { AnalysisContext } from '../../../../../lib/core/rollout/analysis/finding.ts'
 import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { trialOutcome } from '../../../../../lib/core/variables/trial-analysis.ts'
-import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
+import {
+  AnalysedNode,
+  defaultContext,
+  route,
+  type Behaviour
+} from '../../../../support/core/analysis.ts'
 import { playMeasuredOutage } from '../../../../support/core/measured-outages.ts'
 import { activityAt, queues } from '../../../../support/core/queues.ts'
 import { metric } from '../../../../support/daemon/peer-fleet.ts'
@@ -92,6 +96,23 @@ function followerWithoutWork(): string {
   return analysis.state
 }
 
+/** A declared reading falls from 50 to 0.5 on both versions. Returns what the next attempt is held to. */
+function usualAfterOutage(): string {
+  const settings = analysisSettings(readPolicyFile({}, { nodes: 4 }).policy)
+  const old = { blocks: [work(50)], movements: noMovements, checks: null }
+  const declared = beginDeclared(declarationOf(metric(), null, [])!, old, null, settings)
+  const sample = work(0.5)
+  const samples = new Map(Object.entries({ new: sample, old: sample }))
+  const window = { durationMs: settings.windowMs, samples, context: defaultContext }
+  let analysis = beginAnalysis(null, emptySample, settings, { declared })
+  for (let left = 1_000; left > 0 && isUndecided(analysis); left--) {
+    if (analysis.state === 'regressed') analysis = afterRollback(analysis, defaultContext)
+    const attempt = { release: 'new', previous: 'old', id: 1, analysis }
+    analysis = observeTraffic(attempt, window, settings).analysis
+  }
+  return String(analysis.declared?.readings[0]?.usual)
+}
+
 /** For each row: the right result, and the situation. */
 const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   accepted: ['not-measured', () => stateAfter([busy, idle], { accepted: ['idle'] })],
@@ -112,6 +133,7 @@ const situations: Readonly<Record<string, readonly [string, () => string]>> = {
   'both-measure-worse': ['outage', () => stateAfter([busy, failing, failing])],
   'change-before-release': ['passed', () => afterLastingChange(true)],
   'change-after-widening': ['passed', () => afterLastingChange(false, { isWidened: true })],
+  'readings-changed': ['0.5', usualAfterOutage],
   'verify-never-passed': ['failed', () => runVerifyHistory(neverPassed).analysis.state],
   'never-attributed': [
     'inconclusive',
@@ -154,6 +176,14 @@ test('each row decides its situation, and a fault planted in it changes the resu
       Object.assign(row, { action, fault })
     }
   }
+})
+
+test('the analysis names the row that answers a regression in requests', (t) => {
+  const contexts = [{}, noRollback, { isRollback: true }]
+  t.alike(
+    contexts.map((context) => after([site(0), site(100)], context).view.decidedBy),
+    ['regression', 'undecided', 'finding-in-rollback']
+  )
 })
 
 test('a node that cannot roll back waits while nodes with the old version fail too', (t) => {

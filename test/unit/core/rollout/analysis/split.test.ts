@@ -19,7 +19,7 @@ import {
   steadyWorkload,
   type Workload
 } from '../../../../../lib/publisher/sim/workloads.ts'
-import { route, scale } from '../../../../support/core/analysis.ts'
+import { defaultContext, route, scale } from '../../../../support/core/analysis.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 
 type Routes = Readonly<Record<string, RouteCounts>>
@@ -42,7 +42,7 @@ function serve(baseline: Routes, old: Routes, next: Routes, split = 25): Analysi
   const window = { durationMs: settings.windowMs, old: sampleOf(old), new: sampleOf(next) }
   let analysis = beginAnalysis(null, sampleOf(baseline, 360), settings)
   while (analysis.state === 'measuring' && analysis.method === 'split' && analysis.elapsedMs < HOUR)
-    analysis = observeWindow(analysis, window, settings)
+    analysis = observeWindow(analysis, window, settings, defaultContext)
   return analysis
 }
 
@@ -101,10 +101,14 @@ test('a route whose clients all stick to the new version is judged, with a check
   const baseline = { ...home(100), 'POST /pay': route(1) }
   const failing = { ...home(25), 'POST /pay': route(0, 0, { failures: 1 }) }
   const alone = serve(baseline, home(75), failing)
-  t.alike([alone.signal, afterRollback(alone).state], ['errors', 'verifying'])
+  t.alike([alone.signal, afterRollback(alone, defaultContext).state], ['errors', 'verifying'])
   const beside = serve(baseline, { ...home(75), 'POST /pay': route(3) }, failing)
-  t.alike([beside.signal, afterRollback(beside).state], ['errors', 'retrying'])
-  t.is(afterRollback(serve(baseline, {}, home(100, 80))).state, 'verifying', 'a single client')
+  t.alike([beside.signal, afterRollback(beside, defaultContext).state], ['errors', 'retrying'])
+  t.is(
+    afterRollback(serve(baseline, {}, home(100, 80)), defaultContext).state,
+    'verifying',
+    'a single client'
+  )
 })
 
 test('a smaller share makes the first node take longer', (t) => {
@@ -114,7 +118,7 @@ test('a smaller share makes the first node take longer', (t) => {
     let analysis = beginAnalysis(null, sampleOf(home(100), 360), settings)
     let windows = 0
     for (; analysis.state === 'measuring'; windows++)
-      analysis = observeWindow(analysis, window, settings)
+      analysis = observeWindow(analysis, window, settings, defaultContext)
     return Math.ceil(windows / 6)
   })
   t.alike(minutes, [7, 8, 11, 15])

@@ -20,6 +20,7 @@ import { beginAnalysis, observeWindow } from '../../../../../lib/core/rollout/an
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../../../lib/publisher/sim/traffic-model.ts'
+import { defaultContext } from '../../../../support/core/analysis.ts'
 
 function http(requests: number, errors: number, ms = 40): Sample {
   const latency = [...Array.from({ length: latencyBucket(ms) }, () => 0), requests]
@@ -46,14 +47,19 @@ function start(baseline = http(30_000, 300), plan: object = {}) {
   const serve = (canary: Sample, old = emptySample, windows = 1_000) => {
     let next = analysis
     for (let i = 0; i < windows && next.state === analysis.state; i++) {
-      next = observeWindow(next, { durationMs: settings.windowMs, old, new: canary }, settings)
+      next = observeWindow(
+        next,
+        { durationMs: settings.windowMs, old, new: canary },
+        settings,
+        defaultContext
+      )
     }
     return store(next)
   }
   return {
     serve,
     serveOld: (old: Sample) => serve(emptySample, old),
-    rollBack: () => store(afterRollback(analysis)),
+    rollBack: () => store(afterRollback(analysis, defaultContext)),
     retry: () => store(beginAnalysis(analysis, baseline, settings)),
     attempt: () => analysis.attempt
   }

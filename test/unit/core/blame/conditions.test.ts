@@ -1,0 +1,213 @@
+/**
+ * No condition of a row can be deleted unnoticed. Either it keeps the row apart from another, which
+ * `overlaps.test.ts` checks, or a near miss below says which row answers when only that fact differs.
+ */
+import test from 'brittle'
+import { findRow } from '../../../../lib/core/blame/blame.ts'
+import { overlapsOf, tables, type Row } from '../../../support/core/blame-tables.ts'
+
+type Facts = Row['when']
+
+/** The facts that a row does not name. Any other is false. */
+const ordinary: Facts = {
+  signal: 'crash-loop',
+  process: 'web',
+  stage: 'rolling-out',
+  symptom: 'present',
+  hasWorked: 'nowhere',
+  group: 'none',
+  canRollBack: true,
+  change: 'release',
+  oldVersion: 'untested',
+  end: 'exit',
+  lastError: 'own'
+}
+
+const killed = [{ end: 'killed' }, 'release-command-failed'] as const
+const usedUp = [{ hasRetriesLeft: false }, 'release-command-failed'] as const
+
+/** For each row: a change of its facts, and the row that then answers. */
+const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>> = {
+  'old-may-be-migrated': [[{ mayHaveBrokenOld: false }, 'start-after-outage']],
+  'outage-at-every-attempt': [
+    [{ isLastAttempt: false }, 'start-after-outage'],
+    [{ hasWorked: 'elsewhere' }, 'both-keep-failing']
+  ],
+  'both-keep-failing': [[{ symptom: 'lasting', isLastAttempt: false }, 'start-after-outage']],
+  'second-start': [
+    [{ symptom: 'returned' }, 'only-new-fails'],
+    [{ hasWorked: 'nowhere' }, 'only-new-fails']
+  ],
+  'second-start-after-outage': [
+    [{ symptom: 'returned' }, 'only-new-fails'],
+    [{ followsOutage: false }, 'only-new-fails']
+  ],
+  'first-install-failed': [[{ isFirstInstall: false }, 'brief-crashes-without-rollback']],
+  'no-way-to-test': [
+    [{ symptom: 'returned' }, 'fails-without-rollback'],
+    [{ hasWorked: 'nowhere' }, 'brief-crashes-without-rollback']
+  ],
+  'brief-crashes-without-rollback': [
+    [{ signal: 'probe' }, 'fails-without-rollback'],
+    [{ symptom: 'lasting' }, 'fails-without-rollback'],
+    [{ group: 'healthy' }, 'fails-without-rollback']
+  ],
+  'conversion-awaits-group': [[{ signal: 'exit' }, 'conversion-again']],
+  'conversion-without-rollback': [[{ canRollBack: true }, 'conversion-failed']],
+  'host-fault': [
+    [{ stage: 'rolling-out' }, 'process-failed'],
+    [{ hasHostFault: false }, 'process-failed']
+  ],
+  'connection-error': [
+    [{ stage: 'rolling-out' }, 'process-failed'],
+    [{ loggedConnectionError: false }, 'process-failed']
+  ],
+  'node-start': [[{ followsNodeStart: false }, 'process-failed']],
+  'outage-fix': [[{ isOutageFix: false }, 'process-failed']],
+  'group-down-at-first-install': [[{ signal: 'exit' }, 'process-failed']],
+  'unready-member': [[{ needsTurn: false }, 'process-failed']],
+  'worker-connection-error': [
+    [{ process: 'web' }, 'process-failed'],
+    [{ stage: 'trial' }, 'process-failed'],
+    [{ hasWorked: 'elsewhere' }, 'brief-worker-crashes']
+  ],
+  'brief-worker-crashes': [
+    [{ process: 'web' }, 'process-failed'],
+    [{ stage: 'trial' }, 'process-failed'],
+    [{ hasWorked: 'nowhere' }, 'process-failed'],
+    [{ isFirstInstall: true }, 'process-failed'],
+    [{ symptom: 'lasting' }, 'process-failed']
+  ],
+  'serving-member': [[{ needsTurn: false }, 'process-failed']],
+  'recent-crash-loop': [
+    { signal: 'probe' },
+    { isRecent: false },
+    { group: 'healthy' },
+    { hasHostFault: true },
+    { canRollBack: false }
+  ].map((change) => [{ ...change, isServing: true }, 'still-serving']),
+  'still-serving': [[{ isServing: false }, 'process-failed']],
+
+  accepted: [[{ signal: 'error-lines', isWaived: false }, 'regression']],
+  'lost-with-rollback': [[{ isRollback: false }, 'guess']],
+  'variables-regressed': [[{ change: 'release' }, 'regression']],
+  'variables-stopped-jobs': [[{ change: 'release' }, 'second-attempt']],
+  'migration-or-outage': [
+    [{ signal: 'requests', hasReleaseCommand: false }, 'both-measure-worse'],
+    [{ signal: 'requests', hasHadTurn: false }, 'both-measure-worse']
+  ],
+  'readings-changed': [[{ signal: 'metric', isDeclared: false }, 'attempt-after-outage']],
+  'change-after-widening': [
+    [{ signal: 'verify' }, 'attempt-after-outage'],
+    [{ isWidened: false }, 'attempt-after-outage']
+  ],
+  'verify-never-passed': [[{ symptom: 'lasting', isLastAttempt: false }, 'attempt-after-outage']],
+  'follower-readings': [[{ isUnconfirmedOnFollower: false }, 'regression']],
+  'old-worker-running': [[{ hasOldWorker: false }, 'regression']],
+  'finding-in-rollback': [[{ signal: 'requests', isRollback: false }, 'regression']],
+  'guess-in-hotfix': [[{ symptom: 'lasting', isHotfix: false }, 'regression']],
+  'standstill-since-upgrades': [
+    [{ isLasting: false }, 'standstill-unexplained'],
+    [{ oldVersion: 'stands-still' }, 'standstill-unexplained']
+  ],
+
+  'first-install-collision': [[{ end: 'stopped' }, 'release-command-failed'], usedUp],
+  'database-is-ahead': [[{ mayBeBehind: false }, 'release-command-failed']],
+  'release-command-in-outage': [killed],
+  'migration-lock': [killed],
+  'command-awaits-recovery': [killed, [{ oldVersion: 'works' }, 'release-command-failed']],
+  'command-in-long-outage': [
+    killed,
+    [{ lastError: 'own' }, 'release-command-failed'],
+    [{ oldVersion: 'works' }, 'release-command-failed']
+  ],
+  'command-awaits-probe': [killed, usedUp, [{ sinceRun: 'short' }, 'release-command-failed']],
+  'old-failed-since-command': [killed, usedUp, [{ sinceRun: 'long' }, 'release-command-failed']],
+  'old-failed-before-command': [killed, usedUp],
+  'old-fails-throughout': [killed, usedUp],
+  'old-recovered-after-command': [killed, usedUp],
+
+  'old-connection-error': [
+    [{ mayWaitForService: false }, 'old-cannot-start'],
+    [{ loggedConnectionError: false }, 'old-cannot-start'],
+    [{ wasServing: true }, 'old-cannot-start']
+  ],
+  'late-after-completion': [
+    [{ isCompleted: false }, 'late-failure-counts'],
+    [{ canRollBack: false }, 'late-failure-counts']
+  ],
+  'restart-after-crashes': [[{ isCrashLoop: false }, 'new-trial-after-hang']],
+  'repeat-test': [[{ canOverlap: false }, 'test-only-once']],
+  'test-beside': [[{ canOverlap: false }, 'test-by-rollback']],
+  'member-shut-down': [
+    [{ wasShutDown: false }, 'member-harmed'],
+    [{ wasHarmed: true }, 'member-harmed']
+  ],
+  'probe-needs-group': [[{ group: 'healthy' }, 'probe-counts']],
+  'observe-before-final-failure': [
+    [{ wouldBeBlamed: true, hasServed: false }, 'probe-is-enough'],
+    [{ wouldBeBlamed: true, hasFailedBefore: false }, 'probe-is-enough']
+  ],
+  'answers-until-replaced': [
+    [{ overlaps: false }, 'cannot-serve'],
+    [{ isRejected: true }, 'cannot-serve'],
+    [{ isKilled: true }, 'cannot-serve']
+  ],
+  'outage-fix-stays': [[{ isOutageFix: false }, 'rollback-allowed']],
+  'traffic-while-excused': [
+    [{ isCompleted: false }, 'traffic-counts'],
+    [{ isExcused: false }, 'traffic-counts']
+  ],
+  'traffic-in-outage': [[{ sharesOutage: false }, 'traffic-counts']],
+  'traffic-after-boot': [
+    [{ isCompleted: false }, 'traffic-counts'],
+    [{ followsBoot: false }, 'traffic-counts']
+  ],
+  'outage-fix-exit': [[{ isOutageFix: false }, 'single-exit']],
+  'host-fault-at-last-start': [
+    [{ hasHostFault: false }, 'single-exit'],
+    [{ hasUsedStarts: false }, 'single-exit']
+  ],
+  'start-of-outage-fix': [[{ isOutageFix: false }, 'counted-start']],
+  'starts-used-up': [[{ hasUsedStarts: false }, 'counted-start']],
+  'variables-of-first-install': [[{ isFirstInstall: false }, 'variables-failed']]
+}
+
+/** The near misses of a row for which `rows` give another answer than the listed one. */
+function wrongAnswers(rows: readonly Row[], { name, when }: Row): readonly string[] {
+  const unnamed = rows.flatMap((row) => Object.keys(row.when)).map((fact) => [fact, false])
+  const named = Object.entries(when).map(([fact, values]) => [fact, [values].flat()[0]])
+  const facts = { ...Object.fromEntries(unnamed), ...ordinary, ...Object.fromEntries(named) }
+  return (nearMisses[name] ?? []).flatMap(([change, expected]) => {
+    const answer = findRow<Facts, Row>(rows, { ...facts, ...change }).name
+    return answer === expected ? [] : [`${name} with ${JSON.stringify(change)}: ${answer}`]
+  })
+}
+
+test('each near miss gets its answer', (t) => {
+  t.alike(
+    tables.flatMap((rows) => rows.flatMap((row) => wrongAnswers(rows, row))),
+    []
+  )
+  const names = new Set(tables.flat().map(({ name }) => name))
+  t.alike(
+    Object.keys(nearMisses).filter((name) => !names.has(name)),
+    []
+  )
+})
+
+function unpinnedFacts(rows: readonly Row[], row: Row): readonly string[] {
+  const overlaps = overlapsOf(rows).length
+  return Object.keys(row.when).filter((fact) => {
+    const when = Object.fromEntries(Object.entries(row.when).filter(([other]) => other !== fact))
+    const planted = rows.with(rows.indexOf(row), { ...row, when })
+    return wrongAnswers(planted, row).length === 0 && overlapsOf(planted).length === overlaps
+  })
+}
+
+test('deleting any condition changes the answer to a near miss, or adds an overlap', (t) => {
+  const unpinned = tables.flatMap((rows) =>
+    rows.flatMap((row) => unpinnedFacts(rows, row).map((fact) => `${row.name}: ${fact}`))
+  )
+  t.alike(unpinned, [])
+})
