@@ -62,6 +62,6 @@ export function clauseLines(text: string | undefined): readonly string[] {
 }
 
 /** Makes texts equal that differ only in their numbers and durations, whatever their words. */
-export function withoutFigures(text: string, placeholder = ''): string {
-  return text.replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, placeholder)
+export function withoutFigures(text: string): string {
+  return text.replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, '')
 }

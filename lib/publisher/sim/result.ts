@@ -22,6 +22,8 @@ export interface PhaseSnapshot extends FleetCounts {
   /** The e-value for "worse than tolerated": 10 holds the rollout and 100 halts it. */
   readonly e: number
   readonly reasons: readonly string[]
+  /** The commands that end a hold, which `reasons` has too. */
+  readonly remedy?: string
 }
 
 /** The result of one simulation run. */
@@ -108,6 +110,7 @@ export function toPhaseSnapshot(
     treatedFailed: view.failures,
     controlsFailed: view.controlsFailed,
     e: view.e,
-    reasons: view.reasons
+    reasons: view.reasons,
+    ...(view.remedy !== undefined && { remedy: view.remedy })
   }
 }

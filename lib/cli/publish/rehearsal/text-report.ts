@@ -66,6 +66,7 @@ export function stallLines(results: readonly SimulationResult[]): readonly strin
     if (result.ending !== 'stalled') continue
     // Group reasons that differ only in numbers.
     for (const reason of lastReasons(result)) {
+      // oxlint-disable-next-line messages/no-matching -- It masks digits, whatever the words are.
       const kind = reason.replaceAll(/\d+/g, 'n')
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
@@ -75,9 +76,9 @@ export function stallLines(results: readonly SimulationResult[]): readonly strin
 }
 
 function lastReasons({ moments }: SimulationResult): readonly string[] {
-  const last = moments.findLast(({ reasons }) => reasons.length > 0)?.reasons ?? []
+  const last = moments.findLast(({ reasons }) => reasons.length > 0)
   // The commands would name a release that does not exist.
-  return last.filter((reason) => !reason.startsWith('to stop it, run:'))
+  return last?.reasons.filter((reason) => reason !== last.remedy) ?? []
 }
 
 /** Legend for the E column. */

@@ -4,7 +4,7 @@ import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import { NextWakeup } from '../state/wakeup.ts'
-import { describeAwaited } from '../stages/blocked-rollout.ts'
+import { awaitedText, findAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { smallReasons } from '../stages/small-plan.ts'
 import { hasSucceeded, smallPlanProgress } from '../progress/small-plan-progress.ts'
@@ -17,6 +17,8 @@ import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { awaitsSigners, holdRemedy } from '../stages/open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasFailedShadows } from '../stages/shadow-phase.ts'
+import { resourceReasons } from '../progress/resource-hold.ts'
+import { intermittentRemedy } from '../stages/intermittent-plan.ts'
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
@@ -38,10 +40,6 @@ export function buildRolloutView(
   const small = progress === 'by-node'
   const context = { input, facts: live, wakeup: new NextWakeup(input.nowMs) }
   const stall = stallReason(context, run)
-  const causes = blockingReasons(context, run)
-  const isBlocked = needsSigners(context, run)
-  const remedy = isBlocked && progress !== 'by-reports' ? [holdRemedy(context, run.stage)] : []
-  const reasons = [...causes, ...remedy]
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
     : progress === 'by-reports'
@@ -66,10 +64,36 @@ export function buildRolloutView(
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    reasons: stall === null ? reasons : [...new Set([stall, ...reasons])],
-    ...(isBlocked && { needsSigners: true }),
-    awaited: describeAwaited(context, run),
+    ...explanation(context, run, stall),
     queued: queued.map(({ id }) => id)
+  }
+}
+
+type Explanation = Pick<
+  RolloutView,
+  'reasons' | 'remedy' | 'hasResourceHold' | 'needsSigners' | 'awaited' | 'awaitedNodes'
+>
+
+/** Why the rollout does not advance, and what ends that. */
+function explanation(context: RolloutContext, run: Run, stall: string | null): Explanation {
+  const isBlocked = needsSigners(context, run)
+  const causes = blockingReasons(context, run)
+  const isByReports = rulesOf(context).progress === 'by-reports'
+  const added = isBlocked && !isByReports ? [holdRemedy(context, run.stage)] : []
+  // A plan that advances by reports has the remedy within its reason.
+  const [remedy = null] = isByReports && causes.length > 0 ? [intermittentRemedy(context)] : added
+  const own = [...causes, ...added]
+  const reasons = stall === null ? own : [...new Set([stall, ...own])]
+  const awaited = findAwaited(context, run)
+  return {
+    reasons,
+    ...(remedy !== null && { remedy }),
+    ...(resourceReasons(context).some((hold) => reasons.includes(hold)) && {
+      hasResourceHold: true
+    }),
+    ...(isBlocked && { needsSigners: true }),
+    awaited: awaitedText(awaited),
+    ...(awaited !== null && typeof awaited !== 'string' && { awaitedNodes: awaited })
   }
 }
 

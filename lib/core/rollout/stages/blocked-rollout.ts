@@ -16,7 +16,7 @@ import {
 } from '../progress/context.ts'
 import { describeMirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
-import { nodeNames } from '../state/node-names.ts'
+import { describeAwaitedNodes, namedNodes, type AwaitedNodes } from '../state/node-names.ts'
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import {
@@ -191,11 +191,19 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   )
 }
 
-/** Names the nodes that an open rollout is waiting for, or returns null. */
 export function describeAwaited(context: RolloutContext, run: Run): string | null {
+  return awaitedText(findAwaited(context, run))
+}
+
+export function awaitedText(awaited: AwaitedNodes | string | null): string | null {
+  return awaited === null || typeof awaited === 'string' ? awaited : describeAwaitedNodes(awaited)
+}
+
+/** The nodes that an open rollout is waiting for, or else in words what it awaits, or null. */
+export function findAwaited(context: RolloutContext, run: Run): AwaitedNodes | string | null {
   const { input, facts } = context
-  const describe = (nodes: Parameters<typeof nodeNames>[1], action: string): string | null =>
-    nodes.length === 0 ? null : `waiting for ${nodeNames(input, nodes)} to ${action}`
+  const nodesTo = (action: AwaitedNodes['action'], nodes: Parameters<typeof namedNodes>[1]) =>
+    nodes.length === 0 ? null : { ...namedNodes(input, nodes), action }
   const isHere = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     !isGone(livenessOf(context, run, node))
   if (run.phase === 'waiting') {
@@ -204,7 +212,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
     if (input.network.peers > 0 || facts.rollout.policy.plan.nodes <= 1) return null
     const members = input.pool.members(input.nowMs)
     const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))
-    return describe(others.filter(isHere), 'connect')
+    return nodesTo('connect', others.filter(isHere))
   }
 
   const { rules } = facts.rollout
@@ -216,7 +224,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
       run.staged.bakeMs === null && !(run.staged.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
     return (
-      describe(missing, 'upgrade') ?? describe(stillBaking(context, run).filter(isHere), 'report')
+      nodesTo('upgrade', missing) ?? nodesTo('report', stillBaking(context, run).filter(isHere))
     )
   }
   if (!isActive(run)) return null
@@ -224,11 +232,11 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   const { retrying, inFlight, required, waiting, silent, withdrawn, free } = progress
   const next = required.length > 0 && run.phase !== 'hold' ? waiting.slice(0, free) : []
   return (
-    describe(retrying, 'retry') ??
-    describe(inFlight, 'report') ??
-    describe(next, 'upgrade') ??
-    describe([...silent, ...finalReportsAwaited(context, progress)], 'report') ??
-    describe(withdrawn, 'become able to run it') ??
-    describe(waiting, 'upgrade')
+    nodesTo('retry', retrying) ??
+    nodesTo('report', inFlight) ??
+    nodesTo('upgrade', next) ??
+    nodesTo('report', [...silent, ...finalReportsAwaited(context, progress)]) ??
+    nodesTo('recover', withdrawn) ??
+    nodesTo('upgrade', waiting)
   )
 }

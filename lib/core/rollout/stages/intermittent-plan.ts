@@ -113,6 +113,12 @@ function isAhead(other: Canary, self: Canary): boolean {
   return (other.signedMs - self.signedMs || byRank(other.node, self.node)) < 0
 }
 
+/** The commands that end a hold, or null if the rollout is not held. */
+export function intermittentRemedy(context: RolloutContext): string | null {
+  const { phase, stage } = intermittentProgress(context.input, context.facts)
+  return phase === 'hold' ? holdRemedy(context, stage.stage) : null
+}
+
 /** Why the rollout is held, with the remedy; empty if it is not. */
 export function intermittentHold(context: RolloutContext): readonly string[] {
   const { input, facts } = context

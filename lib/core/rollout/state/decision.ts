@@ -6,6 +6,7 @@ import type { Ground } from '../../grounds/grounds.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 import type { CheckOutcome } from './check-outcome.ts'
+import type { AwaitedNodes } from './node-names.ts'
 
 /** The node's next action. */
 export type RolloutAction =
@@ -115,9 +116,15 @@ export interface RolloutView {
   readonly reasons: readonly string[]
   /** Names the nodes that the rollout is waiting for, if any. */
   readonly awaited?: string | null
-  /** Releases queued behind this one. */
+  /** The same as data, if it waits for certain nodes. */
+  readonly awaitedNodes?: AwaitedNodes
+  /** The commands with which the signers end a hold. One of `reasons` has them too. */
+  readonly remedy?: string
+  /** Set if one of `reasons` quotes a node's hold, with the commands that end it. */
+  readonly hasResourceHold?: true
   /** Set while failures block an open network's rollout, which no time limit ends. */
   readonly needsSigners?: true
+  /** Releases queued behind this one. */
   readonly queued: readonly Bytes[]
 }
 

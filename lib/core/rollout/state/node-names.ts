@@ -4,16 +4,46 @@ import type { DecideInput } from './input.ts'
 
 const listedMax = 12
 
-/** Lists nodes by name and short id. Names alone need not be unique. */
-export function nodeNames(
-  { self, network }: DecideInput,
-  nodes: readonly { readonly key: Bytes }[]
-): string {
+/** The first of some nodes by name and short id, and the number of all. */
+export interface NamedNodes {
+  readonly names: readonly string[]
+  readonly count: number
+}
+
+type Nodes = readonly { readonly key: Bytes }[]
+
+/** Names alone need not be unique. */
+export function namedNodes({ self, network }: DecideInput, nodes: Nodes): NamedNodes {
   const names = nodes.slice(0, listedMax).map(({ key }) => {
     if (equal(key, self.nodeKey)) return 'this node'
     const name = network.nameOf?.(key)
     return name ? `${name} (${toShortZ32(key)})` : toShortZ32(key)
   })
-  const more = nodes.length - names.length
-  return `${names.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return { names, count: nodes.length }
+}
+
+function listNodes({ names, count }: NamedNodes, max = listedMax): string {
+  const listed = names.slice(0, max)
+  return `${listed.join(', ')}${count > listed.length ? ` and ${count - listed.length} more` : ''}`
+}
+
+export function nodeNames(input: DecideInput, nodes: Nodes): string {
+  return listNodes(namedNodes(input, nodes))
+}
+
+/** The nodes for which a rollout waits. */
+export interface AwaitedNodes extends NamedNodes {
+  readonly action: keyof typeof actionTexts
+}
+
+const actionTexts = {
+  connect: 'connect',
+  upgrade: 'upgrade',
+  report: 'report',
+  retry: 'retry',
+  recover: 'become able to run it'
+}
+
+export function describeAwaitedNodes(awaited: AwaitedNodes, max = listedMax): string {
+  return `waiting for ${listNodes(awaited, max)} to ${actionTexts[awaited.action]}`
 }
