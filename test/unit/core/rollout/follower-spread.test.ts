@@ -113,6 +113,14 @@ test('followers on a release that the new one fixes skip the spread of the plan'
   t.ok(allWithin(startTimes(10_000, fix), 15 * MINUTE, 31 * MINUTE))
 })
 
+test('a download that has yet to begin has its kind, and the words that 0.31.0 reads', (t) => {
+  const fleet = new FollowedFleet(1)
+  fleet.complete()
+  fleet.run(0)
+  const ready = fleet.followers[0]!.decision!.conditions.find(({ id }) => id === 'ready')
+  t.alike(ready, { id: 'ready', ok: false, text: 'not downloaded yet', kind: 'download' })
+})
+
 test('an operator sees the time, and can skip the wait', (t) => {
   const fleet = new FollowedFleet(1)
   const [follower] = fleet.followers
@@ -121,6 +129,8 @@ test('an operator sees the time, and can skip the wait', (t) => {
   const unmet = follower!.decision!.conditions.filter(({ ok }) => ok === false)
   t.is(unmet.length, 1, 'it has downloaded the release')
   t.ok(/begin after \d{4}-\d\d-\d\d \d\d:\d\d UTC$/.test(unmet[0]!.text), unmet[0]!.text)
+  t.is(unmet[0]!.kind, 'follower-turn')
+  t.ok(unmet[0]!.text.startsWith('followers upgrade at different times'), 'as 0.31.0 reads it')
   follower!.applied = [id]
   fleet.wake()
   fleet.run(SECOND)

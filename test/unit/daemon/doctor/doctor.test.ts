@@ -192,6 +192,21 @@ test('a trust that expires within sixty days and a wrong clock are reported', as
   )
 })
 
+test('advice that needs a key has another for the operator of a public network', async (t) => {
+  const dropped = { code: 'NO_PEERS', text: 'nobody answers there', untilMs: 0 }
+  const held = { slot: 1, invite: '', state: 'held', inviteFiles: ['/var/lib/cloud/user-data'] }
+  const whyNoPeers = { cause: 'alone', text: 'alone', remedy: 'keep "ota-publish seed" running' }
+  const faults = { peers: 0, mirrors: [{ url: '/m', dropped }], slot: held, whyNoPeers }
+  const findings = await networkFindings(t, {
+    nowMs: trustState!.trust!.body.expiresMs,
+    status: { ...status, ...faults } as unknown as NodeStatus
+  })
+  const needKeys = findings.filter(({ next }) => next?.includes('ota-publish'))
+  t.alike(needKeys.map(({ id }) => id).toSorted(), ['invite', 'mirror', 'peers', 'trust'])
+  for (const { forOperator = '' } of needKeys)
+    t.ok(/ask the (network's )?signers/.test(forOperator) && !forOperator.includes('ota-publish'))
+})
+
 test('peer, mirror, version, freshness, feed and slot problems are reported', async (t) => {
   const state = async (id: string, change: object, more: Partial<NetworkFacts> = {}) =>
     (await networkFindings(t, { status: { ...status, ...change }, ...more })).find(
