@@ -5,7 +5,7 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
 import { cachedManifest } from './pack.ts'
-import { anyPlatform, findArtifact } from '../../core/records/authority/platforms.ts'
+import { anyPlatform, artifactsFor, findArtifact } from '../../core/records/authority/platforms.ts'
 
 /** The same component for the same platform in another release. */
 export function matchingArtifact(
@@ -17,6 +17,15 @@ export function matchingArtifact(
   if (found !== null || platform !== anyPlatform) return found
   // A portable build also replaces those for single platforms.
   return artifacts.find((artifact) => artifact.component === component) ?? null
+}
+
+/** The platforms of `earlier` for which `artifacts` have no build. */
+export function missingPlatforms(
+  earlier: readonly Artifact[],
+  artifacts: readonly Artifact[]
+): readonly string[] {
+  const platforms = new Set(earlier.map(({ platform }) => platform))
+  return [...platforms].filter((platform) => artifactsFor(artifacts, platform).length === 0)
 }
 
 /**

@@ -17,13 +17,14 @@ const withoutApp: ReadonlySet<string> = new Set(['down', 'unhealthy', 'rolling-b
 
 /**
  * The nodes that have none of `releases`, or no working app, members first. An offline node is
- * judged by its last report.
+ * judged by its last report. A revoked one has left the fleet.
  */
 export function lackingNodes(
   nodes: readonly NodeRow[],
   releases: readonly string[]
 ): readonly LackingNode[] {
   return nodes
+    .filter(({ revoked }) => revoked !== true)
     .filter(
       ({ release, state, lastState = state }) =>
         release === null || !releases.includes(release) || withoutApp.has(lastState)

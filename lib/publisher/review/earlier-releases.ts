@@ -1,5 +1,6 @@
 /** Finds the earlier releases that the review of a new one refers to. */
 import { equal } from '../../core/base/bytes.ts'
+import { planRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { wasInService } from '../../core/rollout/outcome/in-service.ts'
@@ -25,6 +26,10 @@ export interface EarlierReleases {
   readonly last: KnownRelease | null
   /** One with a higher version that nodes run or are about to. Null for a rollback. */
   readonly higher: KnownRelease | null
+  /** The one that is rolling out, if this release waits for it. Nodes then upgrade from there. */
+  readonly awaited?: KnownRelease | undefined
+  /** The newest one with the same version but other files. */
+  readonly namesake?: KnownRelease | undefined
   /** Set for a rollback of a release whose rollout is over, so that it ends none. */
   readonly undoesCompleted?: boolean
 }
@@ -47,7 +52,17 @@ export async function findEarlierReleases(
     ({ id, body }) => isOlderRelease(release, body.label) && !(ended && equal(ended, id))
   )
   const isRollback = ended !== null && hasCarried(trustState, release)
-  if (!isRollback) return { previous, last, higher: higher ?? null }
+  if (!isRollback) {
+    const isQueued = ended === null && !planRules(release.policy).endsEarlierRollouts
+    const awaited = isQueued ? coming[0] : undefined
+    return {
+      previous,
+      last,
+      higher: higher ?? null,
+      awaited,
+      namesake: namesakeOf(trustState, release)
+    }
+  }
   const undoesCompleted = channelReleases(trustState, release.channel).some(
     (facts) => equal(facts.known.id, ended) && outcomeOf('known', fleet, facts) === 'completed'
   )
@@ -81,13 +96,28 @@ export function standingReleases(
   return standing.slice(live < 0 ? -1 : live - 1).map(({ known }) => known)
 }
 
+function earlierReleases(trustState: TrustState, release: Release): readonly KnownRelease[] {
+  return channelReleases(trustState, release.channel)
+    .map(({ known }) => known)
+    .filter(({ body }) => compareOrder(body, release) < 0)
+}
+
+function hasFilesOf({ body }: KnownRelease, { artifacts }: Release): boolean {
+  return artifacts.every(({ treeDigest }) =>
+    body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
+  )
+}
+
 /** Whether an earlier release of the channel had these files. */
 function hasCarried(trustState: TrustState, release: Release): boolean {
-  return channelReleases(trustState, release.channel).some(
-    ({ known: { body } }) =>
-      compareOrder(body, release) < 0 &&
-      release.artifacts.every(({ treeDigest }) =>
-        body.artifacts.some((artifact) => equal(artifact.treeDigest, treeDigest))
-      )
+  return earlierReleases(trustState, release).some((known) => hasFilesOf(known, release))
+}
+
+/** New parameters do not make a new version. */
+function namesakeOf(trustState: TrustState, release: Release): KnownRelease | undefined {
+  if (release.label === '' || release.kind === 'params') return undefined
+  const newest = earlierReleases(trustState, release).findLast(
+    ({ body }) => body.label === release.label
   )
+  return newest && !hasFilesOf(newest, release) ? newest : undefined
 }

@@ -102,6 +102,17 @@ function describeRises(subject: Subject, names: readonly string[]): string | nul
 
 /** What the rollout waits for besides the plan's own times. */
 export function describeDelays(subject: Subject): readonly string[] {
+  const text = 'counted from when a member is online: none is now, and followers do not go first'
+  return [...(awaitsMember(subject) ? [text] : []), ...describeCheckDelays(subject)]
+}
+
+function awaitsMember({ policy, previous, isOpen, nodes = [] }: Subject): boolean {
+  const online = nodes.filter(({ state }) => state !== 'offline')
+  if (isOpen || previous === 'none' || online.length === 0) return false
+  return planRules(policy).awaitsEveryMember && !online.some(({ member }) => member)
+}
+
+function describeCheckDelays(subject: Subject): readonly string[] {
   const { otaJson, policy } = subject
   const { awaitsAnalysis, provesFirstNode } = planRules(policy)
   if (!(awaitsAnalysis || provesFirstNode) || subject.previous === 'none') return []

@@ -80,6 +80,8 @@ export interface ArtifactReview {
   readonly params: ParamsReview | null
   /** State incompatibilities that prevent an upgrade from the previous release. */
   readonly stateFaults: readonly string[]
+  /** Whether nodes can upgrade from the release that is rolling out, but not from the one in service. */
+  readonly needsAwaited?: boolean
   /** Why visitors may lose scripts while two versions serve. */
   readonly assetWarnings: readonly string[]
   /** What will judge it on the nodes. Empty if `otaJson` is null. */
@@ -152,13 +154,13 @@ export async function reviewRelease(
   options: ReviewOptions
 ): Promise<ReleaseReview> {
   const { trustState, trust } = options
-  const earlier =
+  const earlier: EarlierReleases =
     trustState === null
       ? { previous: null, last: null, higher: null }
       : await (
           await import('./earlier-releases.ts')
         ).findEarlierReleases(publisher, trustState, release, options.pool)
-  const { last } = earlier
+  const { last, awaited } = earlier
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {
     const artifact = artifactFor(release, build, options.localPlatform)
@@ -175,6 +177,7 @@ export async function reviewRelease(
       await reviewArtifact(publisher, artifact, {
         ...options,
         last,
+        awaited,
         build,
         isEncrypted,
         policy: release.policy
@@ -231,6 +234,7 @@ function drawSignersOf({ drawSigners }: Release, trust: Trust | null): readonly 
 
 interface ArtifactReviewOptions extends ReviewOptions {
   readonly last: KnownRelease | null
+  readonly awaited: KnownRelease | undefined
   readonly build: OwnBuild | null
   readonly isEncrypted: boolean
   readonly policy: Release['policy']
@@ -293,16 +297,32 @@ async function reviewArtifact(
       }),
     isComparedOtaJson: otaJson !== null && oldJson !== null,
     params: now.params && reviewParams(previous?.params ?? null, now.params),
-    stateFaults:
-      otaJson === null || oldJson === null
-        ? []
-        : stateIncompatibilities(
-            { schema: oldJson.state.schema, rules: oldJson.state },
-            otaJson.state
-          ),
+    ...(await reviewState(publisher, artifact, { otaJson, oldJson, awaited: options.awaited })),
     assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
+}
+
+interface StateSubject extends Pick<ArtifactReviewOptions, 'awaited'> {
+  readonly otaJson: OtaJson | null
+  /** That of the release in service. */
+  readonly oldJson: OtaJson | null
+}
+
+/** A queued release takes over the state of the release that it waits for. */
+async function reviewState(
+  publisher: PublisherContext,
+  artifact: Artifact,
+  { otaJson, oldJson, awaited }: StateSubject
+): Promise<Pick<ArtifactReview, 'stateFaults' | 'needsAwaited'>> {
+  const faultsFrom = (old: OtaJson | null): readonly string[] =>
+    otaJson && old
+      ? stateIncompatibilities({ schema: old.state.schema, rules: old.state }, otaJson.state)
+      : []
+  const next = matchingArtifact(awaited ?? null, artifact)
+  if (next === null) return { stateFaults: faultsFrom(oldJson) }
+  const stateFaults = faultsFrom(await cachedOtaJson(publisher, next.treeDigest))
+  return { stateFaults, needsAwaited: stateFaults.length === 0 && faultsFrom(oldJson).length > 0 }
 }
 
 /** For a comparison, in which the order of the processes means nothing. */

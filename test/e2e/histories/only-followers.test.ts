@@ -12,8 +12,11 @@ import { Network } from '../../support/histories/network.ts'
 import { Seeder } from '../../support/histories/publisher.ts'
 import { Follower } from '../../support/histories/server.ts'
 
+const stagedPlan = compilePlan('auto', { nodes: 100 })
+const noReader = async (_follower: Follower): Promise<void> => {}
+
 /** Publishes two releases. Returns whether each reached a follower, and whether one waited to stop. */
-async function publishTwice(terms: ClusterTerms | null) {
+async function publishTwice(terms: ClusterTerms | null, policy = stagedPlan, onEnd = noReader) {
   const fleet = { seed: 3, servers: 0, hasSeeder: true, traffic: 0, isStaged: true, steps: [] }
   const network = new Network(fleet)
   const { id, first } = network.founded
@@ -42,7 +45,6 @@ async function publishTwice(terms: ClusterTerms | null) {
       })
   )
   for (const follower of followers) await follower.boot()
-  const policy = compilePlan('auto', { nodes: 100 })
   for (const seq of [1, 2]) {
     const artifact = build.makeArtifact(seq)
     const fields = {
@@ -61,6 +63,7 @@ async function publishTwice(terms: ClusterTerms | null) {
       await network.run(15 * MINUTE)
     result.arrived.push(hasArrived())
   }
+  await onEnd(followers[0]!)
   return result
 }
 
@@ -76,4 +79,12 @@ test('under maxUnavailable, followers without members wait for nobody', { timeou
     hasWaited: false,
     errors: []
   })
+})
+
+test('under a small plan, a follower says that no member can go first', { timeout }, async (t) => {
+  const { arrived } = await publishTwice(null, compilePlan('fast', { nodes: 3 }), async (one) => {
+    const { sentence } = await one.node!.why(null)
+    t.ok(sentence.startsWith('waiting: no member is online'), sentence)
+  })
+  t.alike(arrived, [true, false])
 })

@@ -35,11 +35,19 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   const { formatWhy } = await import('../views/why.ts')
   const { formatReleaseDetails } = await import('../views/release-details.ts')
   const { hint, details } = view
-  const lines = formatWhy(view, context.out.options)
+  const lines = [...(await missingApp(context, view)), ...formatWhy(view, context.out.options)]
   const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')
   // The release's notes and paths are not hints, and must not be completed.
   const about = details ? ['', ...formatReleaseDetails(details, context.out.options.long)] : []
   return context.out.conclude('why', view, [context.out.completeHints(text), ...about].join('\n'))
+}
+
+/** Other commands send here the operator of an app that is down, to whom the node's turn says nothing. */
+async function missingApp(context: CommandContext, view: NodeWhy): Promise<readonly string[]> {
+  const hasFailed = view.failures?.some(({ release }) => release !== view.release) === true
+  if (context.args.length > 0 || view.state !== 'waiting' || !hasFailed) return []
+  const { problems = [] } = await askDaemon<NodeStatus & OutputValue>(context, '/status')
+  return problems.filter(({ kind }) => kind === 'no-app').map(({ text }) => escapeText(text))
 }
 
 /** `ota-node restart`. An upgrade that is under way finishes first. */

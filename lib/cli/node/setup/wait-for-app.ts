@@ -158,7 +158,8 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
   if (running !== null)
     return failure('starting the app', null, 'TIMEOUT', 'the app is not healthy')
   if (isStartingLate(status)) {
-    const hint = 'it is left to finish; to follow it, run: ota-node logs -f'
+    const hint =
+      'it is left to finish; to follow it, run: ota-node logs -f; to start it again, run: ota-node restart'
     return {
       ...failure('the app is late', settleMs, 'APP_DOWN', 'the app did not start in time'),
       hint

@@ -70,7 +70,18 @@ export function serviceNames(nodes: readonly NodeRow[]): ReadonlyMap<string, str
   )
 }
 
-export function countLine({ nodes, sample, total }: NodeList, shown: readonly NodeRow[]): string {
+/** Revoked nodes have left the fleet, so they are counted apart. */
+export function countLine(list: NodeList, shown: readonly NodeRow[]): string {
+  const revoked = shown.length - withoutRevoked(shown).length
+  const line = countStates({ ...list, nodes: withoutRevoked(list.nodes) }, withoutRevoked(shown))
+  return revoked === 0 ? line : `${line}; not counted: ${revoked} revoked`
+}
+
+function withoutRevoked(nodes: readonly NodeRow[]): readonly NodeRow[] {
+  return nodes.filter(({ revoked }) => revoked !== true)
+}
+
+function countStates({ nodes, sample, total }: NodeList, shown: readonly NodeRow[]): string {
   const servers = countServers(nodes)
   const all = sample
     ? `a random sample of ${nodes.length} of about ${total} nodes`

@@ -1,4 +1,5 @@
 /** The steps that `release`, `promote` and `rollback` share. */
+import { missingPlatforms } from '../../../publisher/pack/previous-release.ts'
 import { basename, relative, resolve } from 'node:path'
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
@@ -312,10 +313,10 @@ export async function draftCandidate(
     out.note(`continuing ${draftName(earlier.draft)}`)
     return earlier
   }
-  for (const { platform } of newest?.body.artifacts ?? []) {
-    if (artifacts.some((artifact) => [platform, 'any'].includes(artifact.platform))) continue
-    out.warn(`unlike the previous release, this one has no build for ${platform}`)
-  }
+  // People read it in the review, which `--json` does not print.
+  for (const platform of missingPlatforms(newest?.body.artifacts ?? [], artifacts))
+    if (out.options.json)
+      out.warn(`unlike the previous release, this one has no build for ${platform}`)
   if (isPrivateNetwork(authority.trustState)) requireUsableRecord(authority.trustState)
   const needsCount = settings.nodes === null && count === undefined
   const counted = needsCount

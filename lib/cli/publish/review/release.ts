@@ -14,7 +14,6 @@ import {
 import type { Release } from '../../../core/records/authority/release.ts'
 import { unknownInPolicy } from '../../../core/records/authority/statement-body.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
-import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
 import { dataFormatTag } from '../../../core/records/authority/data-format.ts'
@@ -22,7 +21,6 @@ import { reportersTag } from '../../../core/records/authority/reporters-extensio
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
 import type { ImageReview } from '../../../publisher/review/image-review.ts'
-import { floorEffect } from '../../../publisher/review/one-way.ts'
 import type { ParamsReview } from '../../../publisher/review/params-review.ts'
 import { commandWarnings } from '../../../publisher/pack/command-warnings.ts'
 import { activateText, allowActivateFlag } from '../../../core/records/ota-json/activate-section.ts'
@@ -34,13 +32,12 @@ import { isInstalledPath } from '../../../publisher/pack/image-tree-paths.ts'
 import type { Output } from '../../shared/output.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
 import { firstReleaseSentence, planSentence } from '../output/plan.ts'
+import { continuityWarnings, nameOf, orderWarnings } from './succession.ts'
 import { sourceLines } from './source.ts'
 import { draftAge, extLines } from './trust.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import { majorityWarning } from '../../../core/cutover/guard/majority.ts'
 
-/** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
-const MAX_USUAL_SEQ_GAP = 100
 /** Settings that have rows of their own. */
 const approvalSetting = /^(?:votes|attest|ext\b)/
 
@@ -64,15 +61,12 @@ export function releaseLines(
     ...(isPrivate(release) ? [detail('private', 'encrypted for signers and enrolled nodes')] : []),
     ...planRows(review),
     ...approvalRows(out, review),
-    ...orderWarnings(out, review),
+    ...orderWarnings(out, review).map(warning),
+    ...continuityWarnings(out, review).map(warning),
     ...extLines(release.ext, privacyTag, inServiceTag, reportersTag, dataFormatTag).map(warning),
     ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]
-}
-
-function nameOf(out: Output, { id, body }: Pick<KnownRelease, 'id' | 'body'>): string {
-  return body.label === '' ? out.id(id) : `${out.id(id)} "${escapeText(body.label)}"`
 }
 
 function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: number): readonly Row[] {
@@ -94,30 +88,6 @@ function headRows(out: Output, draft: Draft, review: ReleaseReview, nowMs: numbe
     detail('', `kind ${kind}, epoch ${epoch} seq ${seq}, trust ${head.trustVersion}`),
     ...(notes === '' ? [] : [main('notes', `"${escapeText(notes)}"`)])
   ]
-}
-
-function orderWarnings(
-  out: Output,
-  { release, previous: last, higher, undoesCompleted = false }: ReleaseReview
-): readonly Row[] {
-  const { supersedes, fixes, floor, epoch, seq, label } = release
-  const lastSeq = last?.body.epoch === epoch ? last.body.seq : null
-  const texts = [
-    higher &&
-      `the version goes backwards: "${escapeText(label)}" is older than ${nameOf(out, higher)}, and will replace it`,
-    planRules(release.policy).endsEarlierRollouts &&
-      'hotfix: replaces every release that is rolling out or queued',
-    (out.options.long || !undoesCompleted) &&
-      supersedes &&
-      `supersedes ${out.id(supersedes)}: ends its rollout`,
-    fixes && `fixes ${out.id(fixes)}: ends its rollout, and its nodes upgrade first`,
-    floor.tag === 'self' && 'floor self: no node goes below this release',
-    floor.tag === 'release' && `floor ${out.id(floor.id)}: no node goes below it`,
-    floor.tag !== 'none' && floorEffect,
-    last !== null && lastSeq === null && `epoch ${epoch}, was ${last.body.epoch}`,
-    lastSeq !== null && seq - lastSeq > MAX_USUAL_SEQ_GAP && `seq jumps from ${lastSeq} to ${seq}`
-  ]
-  return texts.filter((text) => typeof text === 'string').map(warning)
 }
 
 function artifactRows(out: Output, review: ReleaseReview, own: ArtifactReview): readonly Row[] {

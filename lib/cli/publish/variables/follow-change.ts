@@ -225,13 +225,16 @@ function questionText({ current }: ChannelServers): string | null {
   return `on ${asking.name}, ${found}; to keep the change, repeat this command with --force`
 }
 
-function progressText(
-  { state, applied, trying }: ChangeProgress,
-  { current }: ChannelServers
+export function progressText(
+  { state, applied, trying }: Pick<ChangeProgress, 'state' | 'applied' | 'trying'>,
+  { current, older }: Pick<ChannelServers, 'current' | 'older'>
 ): string {
   if (state === 'reverting')
     return 'the app fails with the change; nodes are returning to the previous values'
-  if (current.length === 0) return `no node with ${variablesSince} or newer is running the app`
+  if (current.length === 0 && older.length > 0)
+    return `only nodes before ${variablesSince} have answered, and those have no variables`
+  // The reports and memberships of nodes can arrive seconds after the connection.
+  if (current.length === 0) return 'waiting for a node that runs the app to answer'
   const now = trying.length === 0 ? '' : `; ${listFirst(trying, shownMax)} trying it`
   return `${applied.length} of ${pluralize(current.length, 'node')} have the change${now}`
 }

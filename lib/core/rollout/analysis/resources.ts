@@ -239,7 +239,8 @@ export function describeErrorRise(oldRate: number, newRate: number, what = 'erro
   return `from ${figure(oldRate * MINUTE)} to ${figure(newRate * MINUTE)} ${what} a minute`
 }
 
-/** Two or three significant digits. */
+/** Two or three significant digits, but always the whole part: a rounded height would look stalled. */
 export function figure(value: number): number {
-  return Number(value.toPrecision(value < 10 ? 2 : 3))
+  if (Math.abs(value) >= 100) return Math.round(value)
+  return Number(value.toPrecision(Math.abs(value) < 10 ? 2 : 3))
 }

@@ -117,16 +117,20 @@ function smallTurn(context: RolloutContext, run: Run): Place {
   const text = (): string => {
     const { free, failed, inFlight, retrying, good } = progress
     if (run.phase !== 'filling' && failed.length > 0) return smallReasons(context, run).join('; ')
-    if (index < 0) return describeUnqueued(context)
+    if (index < 0) return describeUnqueued(context, run)
     if (index < free && (run.phase !== 'hold' || run.suspension))
       return 'next in order, confirming with peers'
     const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
-    return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
+    const place = index === 0 ? 'next in the queue' : `${index} ahead in the queue`
+    return withAwaited(context, run, `${place}, ${counts}`)
   }
   return { awaits: isSmallPlanTurn(context, run) ? null : 'place', text }
 }
 
-function describeUnqueued({ input, facts }: RolloutContext): string {
+function describeUnqueued(context: RolloutContext, run: Run): string {
+  const { input, facts } = context
+  if (!input.self.member && !mayHaveMembers(context, run))
+    return 'no member is online, and under this plan only a member can try a release first'
   if (!input.self.member) return 'this node has no invite, so it upgrades after the members'
   return facts.rollout.excluded.has(toHex(input.self.nodeKey))
     ? 'the signers have excluded its reports, so it upgrades after the other nodes'

@@ -315,3 +315,31 @@ test('a control review shows its release and every limit it sets', async (t) => 
   const other = await signers.run('a', 'sign', 'file:other.req', '-y', '--json')
   t.is(other.lines.at(-1)?.code, 'EQUIVOCATION', errorOf(other))
 })
+
+test('every signer sees a missing platform and a version that is not new', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b'], '--root', '2', '--release', '2')
+  const draft = async (name: string, platforms: readonly string[]): Promise<readonly string[]> => {
+    const packs = platforms.map((platform) => `file:${name}-${platform}.pack`)
+    for (const [i, platform] of platforms.entries())
+      await signers.must('a', 'pack', 'file:build', '--platform', platform, '-o', packs[i]!)
+    await signers.must('a', 'propose', ...packs, '--kind', 'code', '-o', `file:${name}.req`)
+    const { stdout } = await signers.run('a', 'review', `file:${name}.req`)
+    return stdout.split('\n').filter((line) => /^! (no build|the version|the last)/.test(line))
+  }
+  signers.writeBuild('build', '1.0.0')
+  t.alike(await draft('r1', ['linux-x64', 'linux-arm64']), [])
+  const answers = await signers.sign('r1', 'a', 'b')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+  t.alike(await draft('same', ['any']), [], 'the same files, for every platform')
+  writeFileSync(signers.file('build/more.txt'), 'changed')
+  const [platform, version, ...others] = await draft('r2', ['linux-x64'])
+  t.is(
+    platform,
+    '! no build for linux-arm64, which the last release has: such nodes keep their version'
+  )
+  t.ok(/^! the version is not new: \w{8} "1.0.0" has it too, with other files$/.test(version!))
+  t.alike(others, [])
+  signers.writeBuild('build', '1.0.1')
+  t.alike(await draft('r3', ['linux-x64', 'linux-arm64']), [])
+})

@@ -116,3 +116,17 @@ test('the review counts on no check that cannot run on most nodes', (t) => {
   t.ok(on(untested, tested, tested).startsWith(`${all}; on 1 of 3 nodes`))
   t.is(on({ ...unread, member: false }, { ...unread, state: 'offline' }, well), all)
 })
+
+test('the review says that followers wait for a member, under a plan for few nodes', (t) => {
+  const follower = { member: false, state: 'running', release: 'a' }
+  const delays = (nodes: number, memberState: string): string =>
+    describeDelays({
+      otaJson: decode({}),
+      previous: decode({}),
+      policy: readPolicyFile({ plan: 'fast' }, { nodes }).policy,
+      isOpen: false,
+      nodes: [follower, { ...follower, member: true, state: memberState }]
+    }).join()
+  t.ok(delays(1, 'offline').startsWith('counted from when a member is online'))
+  t.alike([delays(1, 'running'), delays(100, 'offline')], ['', ''])
+})

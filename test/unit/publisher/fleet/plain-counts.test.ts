@@ -1,0 +1,39 @@
+/** Lines that count nodes or show figures must not suggest what is not so. */
+import test from 'brittle'
+import { countLine } from '../../../../lib/cli/publish/output/nodes.ts'
+import { progressText } from '../../../../lib/cli/publish/variables/follow-change.ts'
+import { figure } from '../../../../lib/core/rollout/analysis/resources.ts'
+import { lackingNodes } from '../../../../lib/publisher/release/lacking-nodes.ts'
+import { makeFleet, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+
+test('a revoked node is neither counted nor said to lack a release', (t) => {
+  const nodes = [
+    makeRow('web-1', { release: 'two', state: 'running' }),
+    makeRow('web-2', { release: 'one', state: 'offline' }),
+    makeRow('gone', { release: 'one', state: 'running', member: false, revoked: true })
+  ]
+  t.is(
+    countLine(makeFleet('completed', nodes), nodes),
+    '2 nodes: 1 running, 1 offline; not counted: 1 revoked'
+  )
+  t.alike(
+    lackingNodes(nodes, ['two']).map(({ name }) => name),
+    ['web-2']
+  )
+})
+
+test('a change of variables blames the version only of nodes that have answered', (t) => {
+  const progress = { state: 'waiting', applied: [], trying: [] } as const
+  t.is(
+    progressText(progress, { current: [], older: [] }),
+    'waiting for a node that runs the app to answer'
+  )
+  t.ok(progressText(progress, { current: [], older: ['web-1'] }).includes('before 0.15.0'))
+})
+
+test('a figure keeps its whole part, so a height that rises does not look stalled', (t) => {
+  t.alike(
+    [3_500_012.4, 3_500_019.6, 1_234.5, 45.67, 0.01234, -45.67].map(figure),
+    [3_500_012, 3_500_020, 1_235, 45.7, 0.012, -45.7]
+  )
+})
