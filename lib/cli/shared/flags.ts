@@ -155,6 +155,7 @@ function toUsageError(
 ): unknown {
   if (!(cause instanceof TypeError) || !('code' in cause)) return cause
   if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') {
+    // oxlint-disable-next-line messages/no-matching -- The message is Node's.
     const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
     const known = Object.keys(table).map((name) => `--${name}`)
     const suggestion = suggest(flag, known)
@@ -162,6 +163,7 @@ function toUsageError(
     return new OtaError('USAGE', `unknown flag ${flag}`, { hint, cause })
   }
   if (cause.code !== 'ERR_PARSE_ARGS_INVALID_OPTION_VALUE') return cause
+  // oxlint-disable-next-line messages/no-matching -- The message is Node's.
   const name = /--([a-z-]+)/.exec(cause.message)?.[1] ?? ''
   const message =
     table[name]?.type === 'switch' ? `--${name} takes no value` : `--${name} needs a value`

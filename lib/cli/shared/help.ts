@@ -129,6 +129,7 @@ function parseParagraph(line: string): Paragraph {
 /** Whether `line` continues the paragraph. A heading or a line after a colon does not. */
 function isContinuation({ isUsage, hang, text }: Paragraph, line: string): boolean {
   if (isUsage) return /^ +[[(]/.test(line)
+  // oxlint-disable-next-line messages/no-matching -- It only wraps lines.
   return indentOf(line) === hang && !text.endsWith(':') && !/^\w+:/.test(line)
 }
 
@@ -140,6 +141,7 @@ function indentOf(line: string): number {
 function wrap({ lead, hang, text }: Paragraph, columns: number): string {
   const lines: string[] = []
   let line = lead
+  // oxlint-disable-next-line messages/no-matching -- It only wraps lines.
   for (const word of text.match(/\[[^\]]*\]\S*|\S+/g) ?? []) {
     const next = line.length <= lead.length ? line + word : `${line} ${word}`
     if (next.length <= columns || line.trim() === '') line = next

@@ -170,6 +170,7 @@ export class Output {
 
 /** A message may quote an argument or a file, which must not steer the terminal. */
 function withoutControls(text: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It only escapes characters.
   return text.replaceAll(/(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu, escapeText)
 }
 

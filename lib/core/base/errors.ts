@@ -44,6 +44,7 @@ const encodedFile = /[a-km-uw-z13-9]{60,}(?:\s+[a-km-uw-z13-9]{60,})*(?:\n[a-km-
 
 /** Hides the contents of an invite or key file that were given in place of its name. */
 function withoutSecrets(text: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It hides a secret that a user has passed.
   return text.replace(encodedFile, (found) =>
     found.length < 200 || new Set(found).size < 20 ? found : '[file contents, not shown]'
   )

@@ -3,6 +3,7 @@
  * publishes must not contain names, so its reader adds them. `names` is by short key.
  */
 export function nameNodes(text: string, names: ReadonlyMap<string, string>): string {
+  // oxlint-disable-next-line messages/no-matching -- It adds names to keys, whatever the words are.
   return text.replaceAll(/(?<= )[a-z\d]{8}(?=[ ,;:]|$)/g, (key) => {
     const name = names.get(key)
     return name && name !== key ? `${name} (${key})` : key

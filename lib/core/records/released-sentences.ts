@@ -85,6 +85,11 @@ export function readIsBeforeHook(message: string): boolean {
   return message.startsWith('[hooks] before')
 }
 
+/** Whether a launcher has refused a start because it could not listen. It may be any released one. */
+export function readIsListenRefusal(message: string): boolean {
+  return /\blisten\b/.test(message)
+}
+
 /** An older daemon's shadow report without the app's output, if the run was inconclusive. */
 export function readInconclusiveShadow(lines: readonly string[]): readonly string[] | null {
   if (lines[0]?.startsWith('shadow inconclusive') !== true) return null

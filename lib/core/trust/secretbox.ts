@@ -80,6 +80,7 @@ export async function openSecret(
   } catch (error) {
     wipe(secret)
     // sodium reports an authentication failure only through this message.
+    // oxlint-disable-next-line messages/no-matching -- The message is sodium's.
     if (error instanceof Error && /could not verify data/i.test(error.message)) return null
     throw error
   } finally {

@@ -12,6 +12,7 @@ const outputLinesMax = 30
 
 /** One line of app output without colours or other terminal controls. */
 export function printable(line: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It only escapes characters.
   const plain = stripVTControlCharacters(line).trimEnd().replaceAll('\t', '  ')
   return plain.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escapeText)
 }

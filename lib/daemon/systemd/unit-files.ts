@@ -119,9 +119,11 @@ const versionLines = [
 ]
 
 function stableLines(unit: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It reads a unit file.
   const isSeeder = /^Description=Upswell seeder /m.test(unit)
   return unit
     .replaceAll(/^(#.*)\nAfter=(.*)\n/gm, (lines, comment: string, names: string) =>
+      // oxlint-disable-next-line messages/no-matching -- It reads a unit file.
       comment === orderComment && names.split(' ').every((name) => databaseUnits.includes(name))
         ? ''
         : lines

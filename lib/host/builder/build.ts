@@ -373,15 +373,16 @@ export async function checkToolchain(
   for (const [name, version] of toolchain) {
     const ask = async (argument: string) => {
       const { exit, output } = await runInWorkspace(workspace, { ...query, argv: [name, argument] })
-      return { exit, text: toText(output.slice(0, 4_096)) }
+      return { exit, printed: toText(output.slice(0, 4_096)) }
     }
-    const { exit, text } = await ask('--version')
+    const { exit, printed } = await ask('--version')
     if (exit === 127) {
       throw new OtaError('CANNOT_BUILD', `${name} is not installed, need ${version}`)
     }
     // Some tools support only the second form.
-    if (hasVersion(text, version) || hasVersion((await ask('version')).text, version)) continue
-    const have = text.trim().split('\n')[0]?.slice(0, 80) ?? ''
+    if (hasVersion(printed, version) || hasVersion((await ask('version')).printed, version))
+      continue
+    const have = printed.trim().split('\n')[0]?.slice(0, 80) ?? ''
     throw new OtaError('CANNOT_BUILD', `${name} here is "${have}", the recipe needs ${version}`, {
       hint: 'another version may build other bytes: install that one, or use the prebuilt release',
       facts: { tool: name, have, need: version }

@@ -285,6 +285,7 @@ async function unpackTar(file: string, into: string): Promise<void> {
   const child = spawn('tar', args, { env, stdio: ['ignore', 'ignore', 'pipe'] })
   let reason = ''
   createInterface({ input: child.stderr }).on('line', (line) => {
+    // oxlint-disable-next-line messages/no-matching -- The line is the unpacking program's.
     if (!harmless.test(line)) reason ||= showHidden(line)
   })
   try {

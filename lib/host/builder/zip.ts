@@ -43,6 +43,7 @@ export async function unpackZip(disk: Disk, file: string, into: string): Promise
   } catch (cause) {
     if (isOtaError(cause)) throw cause
     const code = errorCode(cause) === 'ENOSPC' ? 'NO_SPACE' : 'BAD_TREE'
+    // oxlint-disable-next-line messages/no-matching -- It removes a temporary path.
     const reason = showHidden(errorMessage(cause)).replaceAll(`${into}/`, '')
     throw new OtaError(code, `the zip file "${file}" cannot be unpacked: ${reason}`, {
       hint: 'create it again, or unpack it yourself and name the folder',

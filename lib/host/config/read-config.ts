@@ -221,10 +221,12 @@ const receivedTypeNames: Readonly<Record<string, string>> = {
 /** Describes the expected and actual value, using the schema's own message if it has one. */
 function issueText(issue: v.BaseIssue<unknown>, isSecret: boolean): string {
   const { type, message, expected, received } = issue
+  // oxlint-disable-next-line messages/no-matching -- That is how valibot's messages begin.
   if (!message.startsWith('Invalid ') || expected === null) {
     // Only strings, numbers and booleans are quoted. Otherwise `received` is a type name or a
     // length.
     const isPlain = /^(?:"|[-\d]|true$|false$)/.test(received) && !type.endsWith('_length')
+    // oxlint-disable-next-line messages/no-matching -- It looks for the user's value.
     if (isSecret || !isPlain || message.includes(received)) return message
     const value = received.replace(/\/\/.*@/, '//') // Strip credentials from URLs.
     return `${message}, got ${showHidden(value).slice(0, 80)}`

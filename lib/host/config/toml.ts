@@ -18,9 +18,9 @@ export function readToml(bytes: Bytes): Toml | ParseError {
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause
     const { line, column, message } = cause
-    const [summary = ''] = message.split('\n')
-    const reason = `is not valid TOML: ${summary.replace('Invalid TOML document: ', '')}`
-    const isDuplicate = summary.includes('redefine')
+    const [firstLine = ''] = message.split('\n')
+    const reason = `is not valid TOML: ${firstLine.replace('Invalid TOML document: ', '')}`
+    const isDuplicate = firstLine.includes('redefine')
     const hint = isDuplicate ? 'keep one of them' : suggestLineFix(text.split('\n')[line - 1] ?? '')
     return { line, column, reason, hint }
   }

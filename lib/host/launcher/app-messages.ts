@@ -146,6 +146,7 @@ function parseResult(tag: 'health' | 'params' | 'restarted', value: string): App
   const [, reason] = /^bad(?::(.*))?$/su.exec(value) ?? [null]
   // An unknown value never counts as healthy.
   if (!value.startsWith('bad')) return null
+  // oxlint-disable-next-line messages/no-matching -- These are the app's words.
   return { tag, reason: (reason ?? '').slice(0, textMax) }
 }
 

@@ -165,5 +165,6 @@ function isForeign(listeners: readonly TcpListener[], { pid, tag }: GuardedProce
 
 function reportsInUse(output: string, port: number): boolean {
   const number = new RegExp(`\\b${port}\\b`)
+  // oxlint-disable-next-line messages/no-matching -- This is the app's output.
   return output.split('\n').some((line) => /EADDRINUSE|in use/i.test(line) && number.test(line))
 }

@@ -36,6 +36,7 @@ export function loadLockAddon(): LockAddon {
 }
 
 export function addonError(cause: unknown): OtaError {
+  // oxlint-disable-next-line messages/no-matching -- The message is Node's.
   const [detail] = errorMessage(cause).split('\n')
   return new OtaError('HOST_UNSUPPORTED', `Upswell cannot load its native addons: ${detail}`, {
     cause,

@@ -97,31 +97,31 @@ function diagnoseInstallation(error: unknown): Diagnosis | null {
 }
 
 /** Interprets the dynamic linker's reason for not loading an addon. */
-export function diagnoseAddon(reason: string): Diagnosis {
-  if (/\bGLIBC_[\d.]+' not found|ld-linux[\w.-]*: No such file|Error relocating/.test(reason)) {
+export function diagnoseAddon(output: string): Diagnosis {
+  if (/\bGLIBC_[\d.]+' not found|ld-linux[\w.-]*: No such file|Error relocating/.test(output)) {
     return {
-      text: `Upswell needs glibc ${platformFloor.GLIBC} or newer: ${reason}`,
+      text: `Upswell needs glibc ${platformFloor.GLIBC} or newer: ${output}`,
       hint: `use RHEL 9, ${systems}`
     }
   }
-  if (/\b(?:GLIBCXX|CXXABI)_[\d.]+' not found/.test(reason)) {
+  if (/\b(?:GLIBCXX|CXXABI)_[\d.]+' not found/.test(output)) {
     return {
-      text: `Upswell needs the libstdc++ of GCC 12 or newer: ${reason}`,
+      text: `Upswell needs the libstdc++ of GCC 12 or newer: ${output}`,
       hint: `install Upswell from its archive, which includes that library, or use ${systems}`
     }
   }
-  const library = /(?:^|[/ ])(lib[\w+.-]*\.so[\d.]*):/.exec(reason)?.[1]
+  const library = /(?:^|[/ ])(lib[\w+.-]*\.so[\d.]*):/.exec(output)?.[1]
   if (library !== undefined) {
     const [debian, rhel] = libraryPackages[library] ?? []
     const commands = `apt install --reinstall ${debian} (Debian, Ubuntu) or dnf install ${rhel} (RHEL)`
     return {
-      text: `the system library ${library} is missing or damaged: ${reason}`,
+      text: `the system library ${library} is missing or damaged: ${output}`,
       hint: debian === undefined ? 'install the package that provides it' : `run: ${commands}`
     }
   }
-  const isNoExec = reason.includes('failed to map segment')
+  const isNoExec = output.includes('failed to map segment')
   return {
-    text: `a native addon does not load: ${reason}`,
+    text: `a native addon does not load: ${output}`,
     hint: isNoExec ? 'install Upswell on a file system without noexec' : reinstall
   }
 }

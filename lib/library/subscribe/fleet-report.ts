@@ -109,6 +109,7 @@ export class SubscriptionStatus {
 
 /** The first line of a message is its summary. The rest, such as a stack, is shown as output. */
 function toReported({ release, cause, atMs, message = '' }: FailureNote): ReportedFailure {
+  // oxlint-disable-next-line messages/no-matching -- These are the app's words.
   const [summary = '', ...rest] = message.split('\n')
   return {
     release: fromZ32(release),

@@ -111,6 +111,7 @@ function chatText(
 
 /** Mentions, links and Teams date functions have no escape syntax, so a zero-width space breaks them up. */
 function plainText(text: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It only escapes characters.
   return text
     .replaceAll(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]+/gu, ' ')
     .replaceAll(/@|:(?=\/\/)|www(?=\d*\.)|\{(?=\{)|<(?=\/?at>)/gi, '$&\u200b')

@@ -148,6 +148,7 @@ async function run(
   } catch (cause) {
     signal.throwIfAborted()
     if (errorCode(cause) === 'ENOENT') return null
+    // oxlint-disable-next-line messages/no-matching -- It ends with the output of the program.
     const last = errorMessage(cause).trim().split('\n').at(-1) ?? ''
     const reason = (/ msg="(.*)"\s*$/.exec(last)?.[1] ?? last).replaceAll('\\"', '"')
     throw new OtaError('INCOMPLETE', `${program} cannot fetch the image: ${showHidden(reason)}`, {

@@ -60,6 +60,7 @@ export async function install(context: CommandContext): Promise<CommandResult> {
   if (context.dryRun) {
     for (const { file, text } of files) {
       const path = join(folder, file)
+      // oxlint-disable-next-line messages/no-matching -- It is the text of a unit file.
       context.out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
     }
     return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }

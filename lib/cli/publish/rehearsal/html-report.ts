@@ -116,6 +116,7 @@ function row(tag: 'th' | 'td', cells: readonly string[]): string {
 }
 
 function escape(text: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It only escapes characters.
   return text.replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`)
 }
 

@@ -104,6 +104,7 @@ export function cronProblem(cron: string): string | null {
     return nextDueMs({ cron, tz: 'UTC' }, 0) === null ? 'that date never comes' : null
   } catch (error) {
     if (!(error instanceof Error)) throw error
+    // oxlint-disable-next-line messages/no-matching -- The message is croner's.
     return error.message.replace(/^Cron\w*: /, '')
   }
 }

@@ -10,6 +10,7 @@ import { type Requirement, type RequirementOf } from './requirement.ts'
 import type { Installation } from '../spec/installation.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
 import type { Failure } from '../diagnostics/failure-store.ts'
+import { readIsListenRefusal } from '../../../core/records/released-sentences.ts'
 
 /** The parts of a recorded failure that can point to its cause. */
 export type Symptoms = Pick<Failure, 'message' | 'output' | 'probe' | 'exitCode' | 'errno'>
@@ -78,7 +79,7 @@ export function listenSuspects(
   { errno, message }: Symptoms,
   hint: ErrorHint | null
 ): readonly Requirement[] {
-  const isRefused = errno !== null && /\blisten\b/.test(message)
+  const isRefused = errno !== null && readIsListenRefusal(message)
   if (!isRefused && (proxy || passes)) return []
   const isDenied = isRefused ? errno === 'EACCES' : hint?.kind === 'low-port'
   const isUnassigned = isRefused ? errno === 'EADDRNOTAVAIL' : hint?.kind === 'address'

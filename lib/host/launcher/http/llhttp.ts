@@ -57,5 +57,6 @@ function passesSelfTest({ HTTPParser, methods }: Llhttp): boolean {
   // Bodies must be copies, because read buffers are reused.
   request.fill(0)
   const expected = '1 1 Content-Length,2 PUT /a   false true ok end'
+  // oxlint-disable-next-line messages/no-matching -- It compares the events of a parser.
   return consumed === request.length && seen.join(' ') === expected
 }

@@ -153,6 +153,7 @@ function matches(node: NodeRow, words: readonly string[]): boolean {
   const text = [name, version, channel, state, detail, ...processes, ...labelsOf(node)]
     .join(' ')
     .toLowerCase()
+  // oxlint-disable-next-line messages/no-matching -- It looks for what the user has typed.
   return words.every((word) => text.includes(word) || (word.length >= 6 && key.startsWith(word)))
 }
 

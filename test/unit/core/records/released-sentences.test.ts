@@ -125,6 +125,8 @@ test('the stored failures and the answers of a released daemon are read', (t) =>
   t.alike(failures.map(released.readReleasedFailure), ['start-timeout', 'old-launcher', undefined])
   const hooks = ['[hooks] before: exited with code 1', '[hooks] after: exited with code 1']
   t.alike(hooks.map(released.readIsBeforeHook), [true, false])
+  const refusals = ['EACCES: cannot listen on :80', 'listen EADDRINUSE', 'cannot start "listener"']
+  t.alike(refusals.map(released.readIsListenRefusal), [true, true, false])
   t.ok(released.readIsSlotRevoked(3, 'slot 3 of the invite is revoked'))
   t.absent(released.readIsSlotRevoked(3, 'the certificate is not covered by its invite'))
   const report = ['shadow inconclusive, egress pass', 'it exited']
