@@ -6,7 +6,7 @@
  *
  * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
  * modelled traffic, whose first seed is `--seed`, `split/` for those with split traffic, `operators`
- * for the collusion table, or `workers`. `--rows`
+ * for the collusion table, `workers` or `second-attempt`. `--rows`
  * saves finished work, so that a run can resume and processes with different seeds can share it.
  * `--traffic` sets the requests per second and node; only the default has detection targets.
  */
@@ -27,6 +27,7 @@ import {
   runsOf
 } from './gate/traffic-table.ts'
 import type { TrafficRun } from './gate/traffic.ts'
+import { secondAttemptRows, secondAttemptsHeading } from './gate/second-attempts.ts'
 import { workerRows, workersHeading } from './gate/workers.ts'
 import { verdictMs } from './gate/verdict-time.ts'
 import { defaultRequestRate } from '../../lib/publisher/sim/traffic-model.ts'
@@ -52,7 +53,8 @@ if (!(requestRate > 0)) throw new Error(`--traffic must be positive, got ${value
 const seedsPerSave = 50
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 const chosenTraffic = trafficRows.filter(({ id }) => id.includes(values.cell))
-if (chosen.length + chosenTraffic.length === 0 && !['operators', 'workers'].includes(values.cell))
+const otherCells = ['operators', 'workers', 'second-attempt']
+if (chosen.length + chosenTraffic.length === 0 && !otherCells.includes(values.cell))
   throw new Error(`no row matches "${values.cell}"`)
 
 const headings: Readonly<Record<string, string>> = {
@@ -120,6 +122,9 @@ if (values.cell === '' || values.cell === 'workers') {
     if (row.missed !== null) missed.push(row.missed)
   }
 }
+
+if (values.cell === '' || values.cell === 'second-attempt')
+  print(['', secondAttemptsHeading, ...secondAttemptRows(seed, Math.min(runs, 200))].join('\n'))
 
 if (chosenTraffic.length > 0) print(`\n${trafficHeading}`)
 for (const row of chosenTraffic) {

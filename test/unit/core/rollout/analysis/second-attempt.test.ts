@@ -8,6 +8,7 @@ import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { SimulatedAnalysis } from '../../../../../lib/publisher/sim/simulated-analysis.ts'
 import type { RouteModel, Workload } from '../../../../../lib/publisher/sim/workloads.ts'
 import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
+import { runRouteFault, runRouteFaults } from '../../../../support/core/slow-starts.ts'
 import { seedFor } from '../../../../support/publisher/simulation.ts'
 
 const serving = (ms: number, failures = 0) => ({
@@ -101,4 +102,33 @@ test('a slow start and one outage never fail a good release', (t) => {
     if (last?.state !== 'passed') t.fail(`case ${i}: ${last?.state}`)
   }
   t.ok(retries > 50, `${retries} second attempts`)
+})
+
+const seeds = Array.from({ length: 10 }, (_, i) => i + 1)
+
+test('a route that always fails is halted after two attempts, within ten minutes', (t) => {
+  for (const rate of [5, 20]) {
+    const runs = runRouteFaults('bad: always fails', rate, seeds)
+    const late = runs.filter(
+      ({ state, failed, tookMs }) => state !== 'failed' || failed.length > 2 || tookMs > 10 * MINUTE
+    )
+    t.alike(late, [], `${rate} requests a second`)
+  }
+})
+
+test('the second attempt outlasts a start in which a route fails as that of a bad release does', (t) => {
+  const cases = [
+    { rate: 5, share: 1, startMs: 170 * SECOND },
+    { rate: 20, share: 0.8, startMs: 4 * MINUTE }
+  ]
+  for (const { rate, share, startMs } of cases) {
+    const play = (seed: number, untilMs: number) =>
+      runRouteFault(({ isNew, ageMs }) => (isNew && ageMs < untilMs ? share : 0), rate, seed)
+    const runs = seeds.map((seed) => [play(seed, startMs), play(seed, Infinity)] as const)
+    t.alike(
+      runs.map(([good, bad]) => [good.state, bad.state, good.failed[0] === bad.failed[0]]),
+      seeds.map(() => ['passed', 'failed', true]),
+      `${rate} requests a second`
+    )
+  }
 })
