@@ -84,12 +84,21 @@ function slowResultMs(policy: Policy, fleet: KnownFleet, isFirst: boolean): numb
   const risesMs =
     rises === null || rises === 'unknown'
       ? 0
-      : riseResultMs(policy, { ...rises, awaited: 2 }, { ageMs: 0, isFirst })
+      : riseResultMs(
+          policy,
+          { ...rises, awaited: 2 },
+          { ageMs: 0, isFirst: goesFirst(fleet, isFirst) }
+        )
   if (!awaitsAnalysis) return risesMs
   if (programs !== null) return programResultMs(policy, programs.readingGapMs, isFirst)
   // An analysis has a shortest period, which outlasts the checkpoints of plan `fast`.
   const hasRequests = traffic.some((rate) => rate > 0) && settings.policy !== 'off'
   return Math.max(risesMs, hasRequests && !hasEarlyResults ? settings.periodMs : 0)
+}
+
+/** In an open network a success may be forged, so every node acts as the first. */
+export function goesFirst({ network }: KnownFleet, isFirstStep: boolean): boolean {
+  return isFirstStep || network?.trustsSuccesses === false
 }
 
 /** How much longer a node waits for rises. Of a hotfix, only the first does, during its grace time. */
@@ -109,8 +118,12 @@ export function riseResultMs(
 function programResultMs(policy: Policy, readingGapMs: number | null, isFirst: boolean): number {
   const { firstResults, laterResults, periodMs, windowMs } = analysisSettings(policy)
   if (readingGapMs === null) return 0
-  const neededMs = (isFirst ? firstResults : laterResults).at(-1)?.afterMs ?? periodMs
-  return Math.min((4 * periodMs) / 3, neededMs * Math.max(1, readingGapMs / windowMs))
+  const limitMs = (4 * periodMs) / 3
+  const neededMs = (results: typeof firstResults): number =>
+    (results.at(-1)?.afterMs ?? periodMs) * Math.max(1, readingGapMs / windowMs)
+  // Later programs need less only if the first has had a result in time.
+  const hasPrecedent = !isFirst && neededMs(firstResults) < limitMs
+  return Math.min(limitMs, neededMs(hasPrecedent ? laterResults : firstResults))
 }
 
 /**

@@ -10,6 +10,7 @@ import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { StepFacts } from './awaited-evidence.ts'
 import {
   estimateSteps,
+  goesFirst,
   isNarrow,
   rangeOf,
   riseResultMs,
@@ -85,7 +86,7 @@ function timeLeftMs(input: KnownInput): number | null {
   const steps = estimateSteps(rollout.policy, input)
   const current = currentStep(input, steps)
   const { awaitsAnalysis, provesFirstNode } = planRules(rollout.policy)
-  const mayWait = awaitsAnalysis || (provesFirstNode && input.view.good === 0)
+  const mayWait = awaitsAnalysis || (provesFirstNode && goesFirst(input, input.view.good === 0))
   const awaited = Math.max(0, ...(step?.rises ?? []).map((one) => one.rises.awaited))
   const later = 2 * (steps.length - current - (step?.hasUnstarted === false ? 1 : 0))
   const range = rangeOf(mayWait ? rises : null, awaited + later, (factor) => {
@@ -121,13 +122,14 @@ function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number):
   return isUntimed ? null : 0
 }
 
-function awaitedRisesMs({ rollout, step, view, rises: usual }: KnownInput): number {
+function awaitedRisesMs(input: KnownInput): number {
+  const { rollout, step, view, rises: usual } = input
   if (usual === null || usual === 'unknown') return 0
   const waitMs = (rises: RisePace, ageMs: number): number =>
     riseResultMs(
       rollout.policy,
       { ...rises, gapMs: usual.gapMs },
-      { ageMs, isFirst: view.good === 0 }
+      { ageMs, isFirst: goesFirst(input, view.good === 0) }
     )
   return Math.max(0, ...(step?.rises ?? []).map(({ rises, ageMs }) => waitMs(rises, ageMs)))
 }

@@ -1,3 +1,4 @@
+import type { NodeRow } from '../fleet/types.ts'
 import type { Authority } from '../../core/authority/authority.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
@@ -45,6 +46,8 @@ export class PeerSession {
   readonly publisher: PublisherContext
   readonly authority: Authority
   readonly network: PublisherNetworkOptions | null
+  /** The nodes as last counted. Taking the store from a seeder ends the connections and their reports. */
+  countedNodes: readonly NodeRow[] = []
   readonly #operation: OperationOptions
   readonly #queue = new SerialQueue()
   readonly #closing = new AbortController()

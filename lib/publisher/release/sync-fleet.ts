@@ -55,6 +55,7 @@ export async function countChannel(
     signal.throwIfAborted()
     const list = poller.read()
     if (list.peers === 0) break
+    session.countedNodes = list.nodes
     const { heard, counted, missing } = callRoll(session, channel, list, known)
     const keys = [...heard, ...counted].map(({ key }) => key)
     const nodes = Math.round(keys.length * sampleScale(list))
@@ -75,12 +76,16 @@ export async function countChannel(
   return count.nodes === 0 ? null : count
 }
 
+/** A channel's nodes. One that has not reported since the session reconnected is as last counted. */
 export function recentNodes(
-  { publisher, authority, peer }: PeerSession,
+  { publisher, authority, peer, countedNodes }: PeerSession,
   channel: string
 ): readonly NodeRow[] {
   const { nodes } = new NodePoller(publisher.clock, authority, peer).read()
-  return nodes.filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
+  const rows = new Map(countedNodes.map((node) => [node.key, node]))
+  for (const node of nodes)
+    if (node.state !== 'unknown' || !rows.has(node.key)) rows.set(node.key, node)
+  return [...rows.values()].filter((node) => node.channel === channel && node.ageMs < RECENT_MS)
 }
 
 /** As `countInstallations`. Waits for the programs that are online to answer. */

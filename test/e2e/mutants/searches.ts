@@ -9,6 +9,7 @@ import { playFormats } from '../../support/histories/format-world.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
 import { playInputs } from '../../support/histories/inputs/input-world.ts'
+import { checkSlowFleet, slowFleets } from '../../support/histories/stated-times.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -18,6 +19,10 @@ export const searches = {
   analysis: async (seed: number) => playAnalysis(seed).violation,
   busy: async (seed: number) => (await play(drawBusyHistory(seed))).violation?.message ?? null,
   delays: async (seed: number) => playDelays(seed),
+  estimates: async (seed: number) => {
+    const fleets = Object.values(slowFleets)
+    return await checkSlowFleet(fleets[seed % fleets.length]!)
+  },
   followers: async (seed: number) => playFollowerSpread(seed),
   formats: async (seed: number) => (await playFormats(drawFormatHistory(seed))).violation,
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,

@@ -1,6 +1,6 @@
 /** Reads the times in a publisher's output, and compares them with the real ones. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
-import type { Statement, TimedFleet } from './timed-rollout.ts'
+import { timeRollout, type Statement, type TimedFleet } from './timed-rollout.ts'
 
 export type Judgement = 'right' | 'wrong' | 'no time'
 
@@ -48,4 +48,34 @@ export class Tally {
   toString(): string {
     return `a time in ${percent(this.statedShare)}, of which ${percent(this.rightShare)} were right`
   }
+}
+
+const usual: TimedFleet = {
+  seed: 1,
+  network: 'private',
+  nodes: 3,
+  plan: 'auto',
+  app: 'server',
+  traffic: 0,
+  blockMs: 0,
+  startMs: 3 * SECOND,
+  hasShadows: false
+}
+
+/** Each has one thing that the plan's own times leave out. Chance changes their times little. */
+export const slowFleets: Readonly<Record<string, TimedFleet>> = {
+  'a chain with a block every 150 s': { ...usual, nodes: 5, app: 'chain', blockMs: 150 * SECOND },
+  'a hotfix on such a chain': { ...usual, plan: 'hotfix', app: 'chain', blockMs: 150 * SECOND },
+  'programs that record errors twice a minute': { ...usual, app: 'program' },
+  'programs that record nothing': { ...usual, app: 'silent program' },
+  'an app that starts slowly': { ...usual, plan: 'fast', traffic: 1, startMs: 30 * SECOND }
+}
+
+/** What is wrong with the times that are shown for one of those fleets, or null. */
+export async function checkSlowFleet(fleet: TimedFleet): Promise<string | null> {
+  const { review, followed } = await timeRollout(fleet)
+  const wrong = followed.filter((one) => judge(one, fleet) === 'wrong')
+  const first = judge(review, fleet) === 'wrong' ? review : wrong[Math.floor(followed.length / 10)]
+  if (first !== undefined) return `"${first.text}", but it took ${first.realMs / SECOND} s`
+  return followed.some(({ text }) => text !== null) ? null : 'no time was ever shown'
 }

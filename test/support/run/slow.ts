@@ -65,6 +65,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/histories/busy-hook.test.ts',
   'test/e2e/histories/cluster-pace.test.ts',
   'test/e2e/histories/wrong-clock.test.ts',
+  // histories/estimates and histories/pace.
+  'test/e2e/histories/estimates-seeded.test.ts',
   // feed/download-routes, fleet/peer-seeding and security/feeds.
   'test/integration/net/feed/store-histories.test.ts',
   'test/integration/net/feed/tree-cores.test.ts',

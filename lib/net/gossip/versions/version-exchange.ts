@@ -50,6 +50,8 @@ export class VersionExchange {
   readonly #timers: TimerGroup
   /** Starts empty, because the node behind `running` is constructed after this object. */
   #announced = releaseKey(null)
+  /** What this node ran when the last claim arrived. */
+  #claimedFor = releaseKey(null)
   #changedMs: number
   #nextPollMs = 0
   readonly #unsubscribe: () => void
@@ -95,12 +97,15 @@ export class VersionExchange {
     if (this.#states.get(peer)?.rateLimit.take() !== true) return
     const previous = this.#claims.get(peer)
     this.#claims.set(peer, release)
+    this.#claimedFor = releaseKey(this.#options.running?.() ?? null)
     if (previous !== undefined && equal(previous, release)) return
     this.#context.log('gossip-behind', { peer: peer.label, release: toHex(release) })
   }
 
   /** The release that most peers claim is newer than ours, with their count, or null. */
   claimed(): { readonly release: Bytes; readonly by: number } | null {
+    // The claims are dropped only when the next release is announced.
+    if (this.#claimedFor !== releaseKey(this.#options.running?.() ?? null)) return null
     const counts = new Map<string, { readonly release: Bytes; by: number }>()
     for (const release of this.#claims.values()) {
       const tally = counts.get(toHex(release)) ?? { release, by: 0 }

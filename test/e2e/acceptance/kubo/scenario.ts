@@ -100,7 +100,7 @@ async function goodRelease(story: Story): Promise<{ promised: number; real: numb
   community.options.log(`the rollout took ${real.toFixed(1)} min; the review said: ${plan}`)
   await community.untilRunning('1.1.0', operatorsOf(story))
   await transferFile(firstOf(followers), firstOf(members))
-  return { promised: Number(/about (\d+) min/.exec(plan)?.[1]), real }
+  return { promised: Number(/(?:about|at least) (\d+) min/.exec(plan)?.[1]), real }
 }
 
 async function crashingRelease(story: Story): Promise<void> {

@@ -96,6 +96,7 @@ test('S79 an outdated peer is notified, stays connected and is re-evaluated', as
   late.gossip.publish(brakeBy(network, person(1)))
   await waitFor('its evidence is heard', () => liveBrakes(ahead, network) === 1)
   now.running = fresh
+  t.is(advisedRelease(late), null, 'a node is not behind the release that it runs')
   await waitFor('it upgraded and says so', () => verdictOf(ahead, late) === 'current')
   await waitFor('the notice is cleared', () => advisedRelease(late) === null)
   t.is(verdictOf(ahead, legacy), 'behind')

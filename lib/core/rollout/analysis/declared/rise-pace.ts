@@ -6,7 +6,7 @@ import { samplesOf } from '../baseline.ts'
 import type { Canary } from '../driver.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
-import { typicalGapMs, usualProgress } from './usual-progress.ts'
+import { usualProgress } from './usual-progress.ts'
 
 /** What an app is assumed to need to find its peers. */
 const findPeersMs = 15 * SECOND
@@ -27,9 +27,8 @@ export function slowestRises(
     const check = checks.find((one) => one.name === name)
     const usual = check?.usual ?? usualProgress(subject, movement, samplesOf(history, running))
     if (usual === null || usual.kind === 'constant') return []
-    const gapMs = Math.round(typicalGapMs({ ...subject, usual }))
     const gaps = usual.kind === 'rising' ? usual.gaps : 0
-    return { name, gapMs, gaps, intervalMs, ...awaitedRises(check) }
+    return { name, gapMs: Math.round(usual.gapMs), gaps, intervalMs, ...awaitedRises(check) }
   })
   const slowest = paces.toSorted((a, b) => b.gapMs - a.gapMs)
   return slowest.find(({ awaited }) => awaited > 0) ?? slowest[0] ?? null

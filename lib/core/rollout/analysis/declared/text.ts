@@ -9,7 +9,6 @@ import type { PeerCheck } from './peer-test.ts'
 import { wholePauseMs } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { recentValue, type ReadingCheck } from './readings.ts'
-import { typicalGapMs } from './usual-progress.ts'
 
 export function describeReading(check: ReadingCheck): string {
   const value = recentValue(check)
@@ -113,11 +112,10 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
   ]
 }
 
-function describeWait(check: ProgressCheck): string {
-  const { name, lag, usual, spanMs } = check
+function describeWait({ name, lag, usual, spanMs }: ProgressCheck): string {
   if (lag !== null) return `waiting for metric ${name} to catch up`
   const isSlow = usual.kind === 'rising' && usual.gapMs >= spanMs
-  const pace = isSlow ? `, as it does about every ${describePause(typicalGapMs(check))}` : ''
+  const pace = isSlow ? `, as it does about every ${describePause(usual.gapMs)}` : ''
   return `waiting for metric ${name} to rise${pace}`
 }
 

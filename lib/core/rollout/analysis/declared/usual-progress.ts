@@ -1,5 +1,5 @@
 /** Whether a reading shows progress on this node, and which pauses are usual for it. */
-import { HOUR, MINUTE, SECOND } from '../../../base/units.ts'
+import { HOUR, MINUTE } from '../../../base/units.ts'
 import { blockMs } from '../baseline.ts'
 import type { Sample } from '../sample.ts'
 import { exp, ln } from '../sequential-test.ts'
@@ -73,20 +73,6 @@ export function usualProgress(
   const kind = found === 'rising' && meanMs > slowestGapMs ? 'unproven' : found
   const gapMs = Math.min(meanMs, gapFromRegularity(meansOf(blocks, name), isGauge))
   return { kind, gapMs, gaps: list.length, longestPauseMs }
-}
-
-/** A gauge's rises in adjacent windows count as one, which adds about this much to the mean gap. */
-const mergedMs = 80 * SECOND
-
-/** The gap that users see. The recorded one errs on the long side, as a limit for pauses should. */
-export function typicalGapMs({
-  usual: { gapMs },
-  isGauge
-}: {
-  readonly usual: UsualProgress
-  readonly isGauge: boolean
-}): number {
-  return isGauge ? Math.max(gapMs - mergedMs, gapMs / 3) : gapMs
 }
 
 export function hasAlwaysRisen(blocks: readonly Sample[], name: string, isGauge: boolean): boolean {
