@@ -46,14 +46,17 @@ export function problemRows(
     const subject = hasNames ? named : ''
     const next = shown[index + 1]
     const later = new Set(next?.remedies.map((remedy) => remedyId(next, remedy)))
-    const isNew = (id: string): boolean => !later.has(id) && known?.has(id) !== true
+    // The order of a problem's commands matters, so the first is not left for later if another stays.
+    const lastOwn = remedies.findLastIndex((remedy) => !later.has(remedyId(problem, remedy)))
+    const isNew = (id: string, at: number): boolean =>
+      (!later.has(id) || (at === 0 && lastOwn > 0)) && known?.has(id) !== true
     return [
       [
         severity === 'critical' ? 'PROBLEM' : 'problem',
         escapeText(subject + withoutQuarantineCode(text))
       ],
       ...remedies
-        .filter((remedy) => isNew(remedyId(problem, remedy)))
+        .filter((remedy, at) => isNew(remedyId(problem, remedy), at))
         .map((remedy): Row => [
           '',
           `  ${escapeText(remedy.purpose)}: ${escapeText(fleet ? withNodeName(remedy, fleet) : remedy.command)}`

@@ -1,17 +1,21 @@
 /** Compares a node's latest requests with its own last hour, whichever version served them. */
 import { HOUR, MINUTE, PPM } from '../base/units.ts'
-import { unmatchedRoute } from '../records/measurement.ts'
+import { unmatchedRoute, type RouteCounts } from '../records/measurement.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
 import { isUserRoute } from '../rollout/analysis/routes.ts'
 import { requestsOf, type Sample } from '../rollout/analysis/sample.ts'
 
 type Outcome = 'failed' | 'unanswered'
-type Counts = Readonly<Record<Outcome | 'requests', number>>
+export type Counts = Readonly<Record<Outcome | 'requests', number>>
 
-interface Window extends Counts {
+/** The running release, between two times of a steady clock. */
+export interface Span {
   readonly release: string
   readonly fromMs: number
   readonly toMs: number
+}
+
+interface Window extends Counts, Span {
   /** A window that was part of a rise does not count as usual, so that a rise cannot hide itself. */
   readonly isRisen: boolean
 }
@@ -19,10 +23,12 @@ interface Window extends Counts {
 export interface ErrorWatch {
   /** Those of the last hour that had requests, oldest first. */
   readonly windows: readonly Window[]
-  readonly rise: NodeFaults['errors'] | null
+  /** When the latest requests begin. */
+  readonly recentFromMs: number
+  readonly rise: NonNullable<NodeFaults['errors']> | null
 }
 
-export const emptyErrorWatch: ErrorWatch = { windows: [], rise: null }
+export const emptyErrorWatch: ErrorWatch = { windows: [], recentFromMs: 0, rise: null }
 
 /** The latest requests are those of a minute, or of a longer time on a quiet node. */
 const recent = { minMs: MINUTE, maxMs: 15 * MINUTE, minRequests: 30 }
@@ -36,12 +42,8 @@ const outageShare = 0.25
  */
 const limits = { begin: { factor: 2, evidence: 12 }, stay: { factor: 1.5, evidence: 4 } }
 
-/** Adds what the running release served between two times of a steady clock. */
-export function watchErrors(
-  before: ErrorWatch,
-  sample: Sample,
-  span: Pick<Window, 'release' | 'fromMs' | 'toMs'>
-): ErrorWatch {
+/** Adds what the running release has served. */
+export function watchErrors(before: ErrorWatch, sample: Sample, span: Span): ErrorWatch {
   const counts = countsOf(sample)
   const windows = before.windows.filter(({ toMs }) => toMs > span.toMs - HOUR)
   if (counts.requests > 0) windows.push({ ...span, ...counts, isRisen: false })
@@ -52,8 +54,10 @@ export function watchErrors(
   const outcome = (['failed', 'unanswered'] as const).find((name) =>
     hasRisen(name, now, then, limits[before.rise?.outcome === name ? 'stay' : 'begin'])
   )
-  if (outcome === undefined) return { windows, rise: null }
+  const recentFromMs = latest[0]?.fromMs ?? span.fromMs
+  if (outcome === undefined) return { windows, recentFromMs, rise: null }
   return {
+    recentFromMs,
     windows: windows.map((window, index) =>
       index >= start && window[outcome] > 0 ? { ...window, isRisen: true } : window
     ),
@@ -61,24 +65,29 @@ export function watchErrors(
       outcome,
       count: now[outcome],
       requests: now.requests,
-      spanMs: Math.round(span.toMs - (latest[0]?.fromMs ?? span.fromMs)),
+      spanMs: Math.round(span.toMs - recentFromMs),
       usualPpm: then.requests === 0 ? null : Math.round((PPM * then[outcome]) / then.requests)
     }
   }
 }
 
 /** Leaves out health checks, which would dilute the failures of a quiet service. */
-function countsOf({ routes, requests, errors }: Sample): Counts {
+export function countsOf(sample: Sample): Counts {
+  const { routes, requests, errors } = sample
   if (routes.size === 0) return { requests, failed: errors, unanswered: 0 }
-  return sum(
-    [...routes]
-      .filter(([name]) => name === unmatchedRoute || isUserRoute(name))
-      .map(([, route]) => ({
-        requests: Math.max(requestsOf(route), route.failures, route.unanswered),
-        failed: route.failures,
-        unanswered: route.unanswered
-      }))
-  )
+  const unmatched = routes.get(unmatchedRoute)
+  return sum([...routeCountsOf(sample).values(), ...(unmatched ? [toCounts(unmatched)] : [])])
+}
+
+/** The routes of users, by name. */
+export function routeCountsOf({ routes }: Sample): ReadonlyMap<string, Counts> {
+  const ofUsers = [...routes].filter(([name]) => isUserRoute(name))
+  return new Map(ofUsers.map(([name, route]) => [name, toCounts(route)]))
+}
+
+function toCounts(route: RouteCounts): Counts {
+  const { failures: failed, unanswered } = route
+  return { requests: Math.max(requestsOf(route), failed, unanswered), failed, unanswered }
 }
 
 /** The index of the first recent window. What another release has served is never recent. */

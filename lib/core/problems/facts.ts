@@ -38,12 +38,27 @@ export interface NodeFacts {
   readonly withholdsFailures?: true
 }
 
+/** Whether the node blames its target, and neither its own machine nor an outage. */
+export function blamesTarget({
+  state,
+  reason,
+  faults
+}: Pick<NodeFacts, 'state' | 'reason' | 'faults'>): boolean {
+  return state === 'failed' && reason?.kind !== 'host-fault' && !faults?.diagnosis?.isUnblamed
+}
+
+/** Whether the node's app works now, whatever its other faults say of the last minutes. */
+export function worksAgain({ faults }: Pick<NodeFacts, 'faults'>): boolean {
+  return faults?.diagnosis?.worksAgain === true
+}
+
 interface ReleaseFacts {
   readonly release: string
   readonly label: string
   /** Whether a selector limits it to some nodes. */
   readonly hasSelector: boolean
   readonly isAborted?: boolean
+  readonly isPaused?: boolean
   readonly isWidened?: boolean
   /** It converts the data one way, so that its nodes cannot go back. */
   readonly isConversion?: true
@@ -56,11 +71,13 @@ export function releaseFacts(trustState: TrustState, channel: string): readonly 
   return admittedReleases(trustState, channel).map((known) => {
     const { id, body } = known
     const rejected = isRollbackRelease(trustState, known) ? (body.fixes ?? body.supersedes) : null
+    const { aborted, paused } = refusals(trustState, id)
     return {
       release: toZ32(id),
       label: body.label,
       hasSelector: body.policy.targeting.selector !== '',
-      isAborted: refusals(trustState, id).aborted.length > 0,
+      isAborted: aborted.length > 0,
+      isPaused: paused.length > 0,
       isWidened: widenedTo(trustState, id) !== null,
       ...(convertedSchema(trustState, body) !== null && { isConversion: true as const }),
       ...(rejected && { rollsBack: toZ32(rejected) })
@@ -89,6 +106,12 @@ export interface ChannelFacts {
   readonly knowsMembers?: boolean
   /** By short key, also of nodes that are offline. */
   readonly names?: ReadonlyMap<string, string>
+}
+
+/** Whether the rollout has been halted, or some node holds the release responsible for its failure. */
+export function isBlamedOn({ rollout, nodes }: ChannelFacts, release: string): boolean {
+  if (rollout?.release === release && rollout.outcome === 'halted') return true
+  return nodes.some((node) => node.target === release && blamesTarget(node))
 }
 
 export interface TrustFacts {

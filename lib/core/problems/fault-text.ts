@@ -9,8 +9,9 @@ export function failedShare({ count, requests }: Faults['errors']): number {
   return Math.min(1, count / Math.max(1, requests))
 }
 
-export function describeErrors(errors: Faults['errors']): string {
-  const what = errors.outcome === 'unanswered' ? 'get no answer in time' : 'fail'
+export function describeErrors(errors: Faults['errors'], isOver = false): string {
+  const unanswered = `${isOver ? 'got' : 'get'} no answer in time`
+  const what = errors.outcome === 'unanswered' ? unanswered : isOver ? 'failed' : 'fail'
   return `${formatShare(failedShare(errors) * PPM)} of requests ${what}`
 }
 

@@ -1,5 +1,12 @@
 /** The one list of current problems that every view shows. It never affects a decision. */
-import type { ChannelFacts, FleetFacts, NodeFacts, TrustFacts } from './facts.ts'
+import {
+  worksAgain,
+  type ChannelFacts,
+  type FleetFacts,
+  type NodeFacts,
+  type TrustFacts
+} from './facts.ts'
+import { errorRates } from './error-rates.ts'
 import { nodeProblems } from './node-problems.ts'
 import { withOutage } from './outage-problem.ts'
 import { remedy } from './remedy.ts'
@@ -59,12 +66,22 @@ function failedShare({ figure }: Problem): number {
 function isOnlyOldVersionFailing({ nodes, rollout }: ChannelFacts): boolean {
   const canaries = nodes.filter(({ release }) => release === rollout?.release)
   const others = nodes.filter(({ release }) => release !== null && release !== rollout?.release)
-  const isDoubtful = (node: NodeFacts): boolean =>
-    isFailing(node) || node.faults?.regression !== undefined
+  const hasTraffic = others.some(({ faults }) => faults?.errors !== undefined)
+  const isDoubtful = (node: NodeFacts): boolean => {
+    const { regression, diagnosis, processes } = node.faults ?? {}
+    const rates = node.rates?.release === rollout?.release ? node.rates : null
+    const isUnproven =
+      rates === null
+        ? hasTraffic && node.state !== 'running'
+        : errorRates(node, rates.release).figure !== null
+    return isFailing(node) || isUnproven || [regression, diagnosis, processes].some(Boolean)
+  }
   if (canaries.length === 0 || canaries.some(isDoubtful)) return false
   return 2 * others.filter(isFailing).length >= others.length
 }
 
-function isFailing({ state, faults }: NodeFacts): boolean {
+function isFailing(node: NodeFacts): boolean {
+  const { state, faults } = node
+  if (worksAgain(node)) return false
   return state === 'down' || state === 'unhealthy' || faults?.errors !== undefined
 }

@@ -6,7 +6,7 @@ import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'
 import { errorRates, isOnlyOutputWorse } from './error-rates.ts'
-import { graceMs, type NodeFacts } from './facts.ts'
+import { blamesTarget, graceMs, worksAgain, type NodeFacts } from './facts.ts'
 import {
   describeVariables,
   describeDisk,
@@ -27,13 +27,15 @@ import {
   resume,
   showFailure,
   showOutput,
+  withEvidenceFirst,
   type Subject
 } from './remedies.ts'
 import { remedy, type Remedy } from './remedy.ts'
 import { failedOperatorRollback } from './rollback-problems.ts'
 import { processProblems } from './process-problems.ts'
 import type { Figure, Problem } from './types.ts'
-import { servingProblem } from './serving-problem.ts'
+import { comparedRoute, describeRoute, withDetails } from './route-text.ts'
+import { doubtProblem, servingProblem } from './serving-problem.ts'
 import { stopWait } from './waiting-problem.ts'
 import { blockedCanary } from './canary-problem.ts'
 
@@ -56,6 +58,7 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
     service,
     isSame && service !== null ? null : rest,
     isRunningListed ? null : servingProblem(subject),
+    service === null && !isRunningListed ? doubtProblem(subject) : null,
     variablesFault(subject),
     commandProblem(subject),
     checkProblem(subject),
@@ -63,8 +66,17 @@ export function nodeProblems(subject: Subject): readonly Problem[] {
   ]
     .concat(blockedCanary(subject), stopWait(subject), clockFault(subject), partsFault(subject))
     .filter((finding) => finding !== null)
-    .map((finding) => ({ ...finding, channel: subject.channel.channel, node: { key, name } }))
+    .map((finding) => ({
+      ...finding,
+      ...(worksAgain(subject.node) && aftermathKinds.has(finding.kind) && { severity: 'warning' }),
+      remedies: withEvidenceFirst(subject, finding.remedies),
+      channel: subject.channel.channel,
+      node: { key, name }
+    }))
 }
+
+/** These stay listed for a while after the app works again. */
+const aftermathKinds = new Set<Problem['kind']>(['errors', 'regression', 'failed'])
 
 const healthTexts = new Map([
   ['starting', 'has not become healthy'],
@@ -81,16 +93,20 @@ function noApp(subject: Subject): Finding | null {
   const label = labelOf(subject.channel, release)
   const health = healthTexts.get(app?.health ?? '') ?? 'is not running'
   const cause = isReported && reason ? `${label}: ${describeReason(reason)}` : `${label} ${health}`
-  const { line, error = '' } = subject.node.faults?.outage ?? {}
-  const printed = error === '' ? '' : `; it prints "${line ?? error}"`
   return {
     kind: 'no-app',
     severity: 'critical',
     release,
-    text: `no working app${lasting(app)}: ${cause}${printed}`,
+    text: withDetails(`no working app${lasting(app)}: ${cause}`, printedError(subject.node)),
     figure: seconds(app),
     remedies: [showFailure(subject), ...replaceVersion(subject)]
   }
+}
+
+/** One node cannot tell whether the service is down, or whether its version calls it wrongly. */
+function printedError({ faults }: NodeFacts): string {
+  const { line, error = '' } = faults?.outage ?? {}
+  return error === '' ? '' : `it prints "${line ?? error}", so a service that it needs may be down`
 }
 
 function noRelease(subject: Subject): Finding | null {
@@ -114,7 +130,7 @@ function noRelease(subject: Subject): Finding | null {
 }
 
 function risenErrors(subject: Subject): Finding | null {
-  const { release, faults: { errors } = {} } = subject.node
+  const { release, faults: { errors, diagnosis } = {} } = subject.node
   if (errors === undefined || release === null || errors.requests === 0) return null
   const { count, requests, spanMs, usualPpm } = errors
   const usual = usualPpm === null ? '' : `; usually ${formatShare(usualPpm)}`
@@ -124,14 +140,17 @@ function risenErrors(subject: Subject): Finding | null {
     subject.node.state === 'rolling-back'
       ? 'while it rolls back'
       : `on ${labelOf(subject.channel, release)}`
+  const isOver = worksAgain(subject.node)
+  const text = `${describeErrors(errors, isOver)} ${where} (${counts})`
+  const route = describeRoute(diagnosis?.risenRoute ?? null)
   return {
     kind: 'errors',
     severity: 'critical',
     release,
-    text: `${describeErrors(errors)} ${where} (${counts})`,
+    text: withDetails(text, route, isOver ? 'they succeed again' : printedError(subject.node)),
     figure: { value: failedShare(errors), unit: 'ratio' },
     remedies: [
-      ...replaceVersion(subject),
+      ...(isOver ? [] : replaceVersion(subject)),
       onNode(subject, 'to see the errors', { kind: 'node-logs' })
     ]
   }
@@ -220,10 +239,11 @@ function regression(subject: Subject): Finding | null {
     ? 'fails its test'
     : 'measures worse'
   const what = isWorse ? `${label} ${worse}` : isRunning ? again : rolledBack
-  const details = [finding, text].filter(Boolean).join('; ')
+  const details = withDetails(finding ?? '', text, describeRoute(comparedRoute(node, release)))
   return {
     kind: 'regression',
-    severity: isRunning ? 'critical' : 'warning',
+    // If another attempt fails too, the node has a further problem or a finding.
+    severity: isWorse ? 'critical' : 'warning',
     release,
     text: details === '' ? what : `${what}: ${details}`,
     figure,
@@ -250,19 +270,13 @@ function failure(subject: Subject): Finding | null {
     channel.releases.some((one) => one.release === release && one.isAborted)
   if (release === null || (!isRunning && isAborted)) return null
   const { figure, text } = errorRates(node, release)
-  const details = [reason && describeReason(reason), text].filter(Boolean).join('; ')
+  const route = describeRoute(comparedRoute(node, release))
+  const details = withDetails(reason === null ? '' : describeReason(reason), text, route)
   const isHostFault = reason?.kind === 'host-fault'
   const mayAbort = outcome === 'halted' || (outcome === null && !isHostFault)
   const isConverted = isRunning && isConversion(channel, release)
-  const label = labelOf(channel, release)
   const failedFirst = (isStuck && node.faults?.unexplained?.release) || release
-  const ofPrevious = isConversion(channel, failedFirst)
-    ? `${label} fails after its one-way conversion of the data`
-    : `so does the previous version ${label}`
-  const what =
-    failedFirst === release
-      ? `${label} failed${isRunning ? ' and is still installed' : ''}`
-      : `${labelOf(channel, failedFirst)} failed, and ${ofPrevious}`
+  const what = describeFailure(subject, { release, failedFirst, isRunning })
   return {
     kind: 'failed',
     severity: isRunning ? 'critical' : 'warning',
@@ -277,6 +291,25 @@ function failure(subject: Subject): Finding | null {
       ...(outcome === 'halted' ? [resume(release)] : [])
     ]
   }
+}
+
+/** `failedFirst` differs from `release` while a failed rollback has left the node on the previous version. */
+function describeFailure(
+  { node, channel }: Subject,
+  facts: { readonly release: string; readonly failedFirst: string; readonly isRunning: boolean }
+): string {
+  const { release, failedFirst, isRunning } = facts
+  const [label, first] = [labelOf(channel, release), labelOf(channel, failedFirst)]
+  const isBlamed = blamesTarget(node)
+  if (failedFirst === release) {
+    if (isBlamed) return `${label} failed${isRunning ? ' and is still installed' : ''}`
+    return isRunning ? `stays on ${label}, which is not blamed` : `cannot run ${label}`
+  }
+  if (isConversion(channel, failedFirst))
+    return `${first} failed, and ${label} fails after its one-way conversion of the data`
+  return isBlamed
+    ? `${first} failed, and so does the previous version ${label}`
+    : `has left ${first}, but the previous version ${label} does not work`
 }
 
 function behind(subject: Subject): Finding | null {

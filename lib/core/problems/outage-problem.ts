@@ -1,7 +1,8 @@
 /** Finds the one cause behind several problems of a channel: a fault that does not depend on the version. */
 import { listFirst } from '../base/format-text.ts'
-import type { ChannelFacts, NodeFacts } from './facts.ts'
+import { isBlamedOn, worksAgain, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { abort, labelOf, replaceVersion, showOutput, type Subject } from './remedies.ts'
+import { comparedRoute, describeRoute, isSlowRoute, withDetails } from './route-text.ts'
 import type { Problem } from './types.ts'
 
 const namedMax = 3
@@ -13,6 +14,8 @@ interface Outage {
   readonly release: string | null
   /** What most of the affected nodes print; empty if unknown. */
   readonly error: string
+  /** False if nothing shows that it still lasts. It is then listed until the release is judged again. */
+  readonly isPresent: boolean
 }
 
 /** A node, and the problems that were found with it. */
@@ -26,10 +29,13 @@ export interface NodeProblems {
  * for programs that watch a node or a kind, and are marked so that views can leave them out.
  */
 export function withOutage(nodes: readonly NodeProblems[]): readonly Problem[] {
-  const outage = findOutage(nodes)
+  const outage = findOutage(nodes) ?? findPastOutage(nodes)
   const problems = nodes.flatMap(({ subject, problems: own }) =>
     own.map((problem): Problem => {
-      const isExplained = outage?.affected.includes(subject) === true && isSymptom(subject, problem)
+      const isExplained =
+        outage?.affected.includes(subject) === true &&
+        isSymptom(subject, problem) &&
+        (outage.isPresent || isAftermath(subject.node, problem))
       return isExplained ? { ...problem, explainedBy: 'outage' } : problem
     })
   )
@@ -49,6 +55,31 @@ function isSymptom({ node }: Subject, { kind, process, release }: Problem): bool
   return kind === 'errors' || (kind === 'no-app' && node.release !== null)
 }
 
+/** What goes wrong after the end of an outage may be the release's fault, and is shown by itself. */
+function isAftermath(node: NodeFacts, { severity }: Problem): boolean {
+  const { regression, diagnosis } = node.faults ?? {}
+  const isNew = regression?.state === 'verifying' && regression.attempt > 1
+  return severity === 'warning' && !isNew && diagnosis?.compared?.isInDoubt !== true
+}
+
+function sharedBy({ node }: Subject): string | undefined {
+  return node.faults?.diagnosis?.shared?.release
+}
+
+function lasts(affected: readonly Subject[]): boolean {
+  return !affected.every(({ node }) => worksAgain(node))
+}
+
+function findPastOutage(nodes: readonly NodeProblems[]): Outage | null {
+  const subjects = nodes.map(({ subject }) => subject)
+  const release = subjects.map(sharedBy).find((one) => one !== undefined)
+  const [first] = subjects
+  if (release === undefined || first === undefined || isBlamedOn(first.channel, release))
+    return null
+  const affected = subjects.filter((subject) => sharedBy(subject) === release)
+  return { affected, release, error: '', isPresent: false }
+}
+
 function findOutage(nodes: readonly NodeProblems[]): Outage | null {
   const symptomsOf = ({ subject, problems }: NodeProblems): readonly Problem[] =>
     problems.filter((problem) => isSymptom(subject, problem))
@@ -63,17 +94,19 @@ function findOutage(nodes: readonly NodeProblems[]): Outage | null {
   const { channel } = first.subject
   const affected = alike.map(({ subject }) => subject)
   const release = releaseOfBoth(channel, affected)
-  if (release !== null) return { affected, release, error }
+  if (release !== null) return { affected, release, error, isPresent: lasts(affected) }
   const printing = alike.filter(({ subject }) => error !== '' && errorOf(subject.node) === error)
   // An error that only the canaries print may be the release's own.
   const isOnlyNew = printing.every(({ subject }) => isCanary(channel, subject.node))
   if (isOnlyNew || printing.flatMap(symptomsOf).length < 2) return null
-  return { affected: printing.map(({ subject }) => subject), release: null, error }
+  const subjects = printing.map(({ subject }) => subject)
+  return { affected: subjects, release: null, error, isPresent: lasts(subjects) }
 }
 
 /** The release that fails on this node just as its predecessor does, or null. */
 function ownComparison({ faults, rollout, target }: NodeFacts): string | null {
   if (faults?.outage?.release) return faults.outage.release
+  if (faults?.diagnosis?.shared?.isOngoing === true) return faults.diagnosis.shared.release
   return faults?.regression?.state === 'outage' ? (rollout?.release ?? target) : null
 }
 
@@ -88,8 +121,8 @@ function releaseOfBoth(channel: ChannelFacts, affected: readonly Subject[]): str
   const { rollout } = channel
   const nodes = affected.map(({ node }) => node)
   const compared = nodes.map(ownComparison).find((release) => release !== null)
-  const isStopped = rollout?.outcome === 'halted' || rollout?.outcome === 'aborted'
-  if (compared !== undefined) return isStopped && compared === rollout.release ? null : compared
+  if (compared !== undefined)
+    return rollout?.outcome === 'halted' && compared === rollout.release ? null : compared
   if (rollout?.outcome !== null) return null
   const canaries = nodes.filter((node) => isCanary(channel, node))
   return canaries.length > 0 && canaries.length < nodes.length ? rollout.release : null
@@ -107,24 +140,71 @@ function commonError(nodes: readonly NodeFacts[]): string {
   return commonest?.[0] ?? ''
 }
 
-function describe({ affected, release, error }: Outage, first: Subject): Problem {
-  const { channel, isLocal } = first
+function describe(outage: Outage, first: Subject): Problem {
+  const { affected, release, isPresent } = outage
+  const { channel } = first
   const witness = affected.find(({ node }) => errorOf(node) !== '') ?? first
-  const printed = witness.node.faults?.outage?.line ?? error
-  const names = affected.map(({ node }) => node.name)
+  const routes = affected
+    .flatMap(({ node }) => [
+      node.faults?.diagnosis?.risenRoute ?? null,
+      release === null ? null : comparedRoute(node, release)
+    ])
+    .filter((route) => route !== null)
+  const route = routes.find(({ name }) => name !== undefined) ?? routes[0] ?? null
+  const isOpen = channel.rollout?.release === release && channel.rollout.outcome === null
+  const stop = isOpen && {
+    ...abort(first, release),
+    purpose: `if ${labelOf(channel, release)} has caused this`
+  }
+  const others = release === null ? replaceVersion(witness) : stop === false ? [] : [stop]
+  return {
+    kind: 'outage',
+    severity: isPresent ? 'critical' : 'warning',
+    channel: channel.channel,
+    node: null,
+    release,
+    text: withDetails(
+      describeSymptom(outage, witness, routes.length > 0 && routes.every(isSlowRoute)),
+      !lasts(affected) ? 'the app works again' : '',
+      release === null ? '' : describeVerdict(outage, channel, release),
+      describeRoute(route)
+    ),
+    figure: null,
+    remedies: [showOutput(witness, 'to see the errors'), ...(isPresent ? others : [])]
+  }
+}
+
+function describeSymptom(
+  { affected, release, error, isPresent }: Outage,
+  { node, channel, isLocal }: Subject,
+  isSlow: boolean
+): string {
+  const printed = node.faults?.outage?.line ?? error
+  const names = affected.map((one) => one.node.name)
   const where = isLocal ? '' : ` on ${listFirst(names, namedMax)}`
   const cause = printed === '' ? '' : `, with "${printed}"`
-  const problem = { kind: 'outage', severity: 'critical', channel: channel.channel } as const
-  const rest = { node: null, release, figure: null }
-  const output = showOutput(witness, 'to see the errors')
-  if (release === null) {
-    const text = `the app fails${where}${cause}; a service that it needs may be down`
-    return { ...problem, ...rest, text, remedies: [output, ...replaceVersion(witness)] }
-  }
-  const label = labelOf(channel, release)
-  const isOpen = channel.rollout?.release === release && channel.rollout.outcome === null
-  const next = isOpen ? `${label} is not blamed, and will be tried again` : 'neither is blamed'
-  const text = `both ${label} and the previous version fail${where}${cause}, as in an outage; ${next}`
-  const stop = { ...abort(first, release), purpose: `if ${label} has caused this` }
-  return { ...problem, ...rest, text, remedies: [output, ...(isOpen ? [stop] : [])] }
+  if (release === null)
+    return isPresent
+      ? `the app fails${where}${cause}; a service that it needs may be down`
+      : `the app had errors${where}${cause}, as in an outage`
+  // The version before a rollback is the newer one.
+  const { rollsBack } = channel.releases.find((one) => one.release === release) ?? {}
+  const other = rollsBack === undefined ? 'the previous version' : labelOf(channel, rollsBack)
+  const symptom = !isPresent ? 'were affected' : isSlow ? 'are slow' : 'fail'
+  return `both ${labelOf(channel, release)} and ${other} ${symptom}${where}${cause}, as in an outage`
+}
+
+function describeVerdict(
+  { affected, isPresent }: Outage,
+  channel: ChannelFacts,
+  release: string
+): string {
+  const { rollout, releases } = channel
+  const { rollsBack, isAborted } = releases.find((one) => one.release === release) ?? {}
+  if (isAborted === true) return ''
+  const isOpen = rollout?.release === release && rollout.outcome === null
+  if (rollsBack !== undefined || (isPresent && !isOpen)) return 'neither is blamed'
+  const isRunning = !isPresent && affected.every(({ node }) => node.release === release)
+  const next = isRunning ? 'is being judged again' : 'will be tried again'
+  return `${labelOf(channel, release)} is not blamed, and ${next}`
 }

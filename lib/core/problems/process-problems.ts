@@ -1,7 +1,14 @@
 /** The problems of a node's workers and scheduled jobs. */
 import type { NodeFaults } from '../records/node-faults.ts'
 import { processNamePattern } from '../records/ota-json/process-names.ts'
-import { labelOf, onNode, replaceVersion, showFailure, type Subject } from './remedies.ts'
+import {
+  labelOf,
+  onNode,
+  replaceVersion,
+  showFailure,
+  showOutput,
+  type Subject
+} from './remedies.ts'
 import { remedy, type Remedy } from './remedy.ts'
 import type { Problem } from './types.ts'
 
@@ -45,16 +52,11 @@ function remediesOf(subject: Subject, { name, state }: ProcessFault): readonly R
     return [onNode(subject, 'to choose its processes', { kind: 'node-choose-processes' })]
   }
   // A node chooses the name, so only a plain word may become part of a command.
-  const named = processNamePattern.test(name) && { process: name }
-  const showOutput = remedy(
-    'to see its output',
-    subject.isLocal
-      ? { kind: 'node-logs', ...named }
-      : { kind: 'logs', node: subject.node.key.slice(0, 8), ...named }
-  )
-  if (state === 'skipped') return [...stopRun(subject, name), showOutput]
-  if (!['crashing', 'unstable', 'unhealthy', 'failed'].includes(state)) return [showOutput]
-  return [showFailure(subject), showOutput, ...replaceVersion(subject)]
+  const named = processNamePattern.test(name) ? name : undefined
+  const output = showOutput(subject, 'to see its output', named)
+  if (state === 'skipped') return [...stopRun(subject, name), output]
+  if (!['crashing', 'unstable', 'unhealthy', 'failed'].includes(state)) return [output]
+  return [showFailure(subject), output, ...replaceVersion(subject)]
 }
 
 /** The run may be on another node of the channel, which had the schedule before. */

@@ -1,5 +1,5 @@
 /** Chooses the commands that help with a problem. */
-import type { ChannelFacts, NodeFacts } from './facts.ts'
+import { isBlamedOn, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { remedy, type Action, type Remedy } from './remedy.ts'
 
 /** One node, and where it stands. */
@@ -33,12 +33,25 @@ export function showFailure(subject: Subject): Remedy {
   return remedy(purpose, isLocal ? { kind: 'node-why' } : { kind: 'why', node: shortId(node.key) })
 }
 
-export function showOutput({ node, isLocal }: Subject, purpose: string): Remedy {
-  if (node.kind === 'library') return showProgramState
-  return remedy(
-    purpose,
-    isLocal ? { kind: 'node-logs' } : { kind: 'logs', node: shortId(node.key) }
-  )
+export function showOutput(subject: Subject, purpose: string, process?: string): Remedy {
+  const { node, isLocal } = subject
+  const only = process === undefined ? {} : { process }
+  if (isLocal || node.kind === 'library' || node.withholdsFailures === true)
+    return onNode(subject, purpose, { kind: 'node-logs', ...only })
+  return remedy(purpose, { kind: 'logs', node: shortId(node.key), ...only })
+}
+
+const inspections = new Set<Remedy['kind']>(['why', 'logs', 'nodes', 'node-why', 'node-logs'])
+
+/** An abort is final. So for a release that is not blamed, a command that shows the evidence comes first. */
+export function withEvidenceFirst(
+  subject: Subject,
+  remedies: readonly Remedy[]
+): readonly Remedy[] {
+  const [first] = remedies
+  if (first?.kind !== 'abort' || isBlamedOn(subject.channel, first.release)) return remedies
+  const evidence = remedies.find(({ kind }) => inspections.has(kind)) ?? showFailure(subject)
+  return [evidence, ...remedies.filter((one) => one !== evidence)]
 }
 
 export function abort({ channel }: Subject, release: string): Remedy {
@@ -88,7 +101,8 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   if (rollout !== null && rollout.outcome !== 'completed') {
     const { release, outcome } = rollout
     if (node.release === release) return outcome === 'aborted' ? [] : [abort(subject, release)]
-    if (outcome !== null || rollout.admitsEveryNode === true) return []
+    const { isPaused } = releases.find((one) => one.release === release) ?? {}
+    if (outcome !== null || rollout.admitsEveryNode === true || isPaused === true) return []
     const purpose = `to give every node ${labelOf(channel, release)}, which works`
     return failsOnlyOldVersion ? [remedy(purpose, { kind: 'widen-all', release })] : []
   }

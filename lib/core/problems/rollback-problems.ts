@@ -7,13 +7,19 @@ export function failedOperatorRollback(subject: Subject): Omit<Problem, 'channel
   const rejected = node.faults?.unexplained?.release
   if (node.reason?.kind !== 'operator-rollback' || node.release === null || !rejected) return null
   const label = labelOf(channel, rejected)
-  const apply = { kind: 'node-apply', release: rejected } as const
+  const apply = onNode(subject, `to start ${label} again`, {
+    kind: 'node-apply',
+    release: rejected
+  })
+  const { isAborted, isPaused } = channel.releases.find((one) => one.release === rejected) ?? {}
+  const isHalted = channel.rollout?.release === rejected && channel.rollout.outcome === 'halted'
+  const isRefused = isAborted === true || isPaused === true || isHalted
   return {
     kind: 'failed',
     severity: 'critical',
     release: node.release,
     text: `${labelOf(channel, node.release)} does not start after the operator's rollback from ${label}, and the node keeps trying it`,
     figure: null,
-    remedies: [onNode(subject, `to start ${label} again`, apply), showFailure(subject)]
+    remedies: [...(isRefused ? [] : [apply]), showFailure(subject)]
   }
 }

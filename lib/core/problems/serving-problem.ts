@@ -13,6 +13,7 @@ import {
   type Subject
 } from './remedies.ts'
 import { remedy } from './remedy.ts'
+import { comparedRoute, describeRoute, withDetails } from './route-text.ts'
 import type { Problem } from './types.ts'
 
 export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
@@ -29,7 +30,11 @@ export function servingProblem(subject: Subject): Omit<Problem, 'channel' | 'nod
   const accept = errors === '' ? [acceptResources(release)] : []
   const problem = {
     release,
-    text: `${labelOf(channel, release)} measures worse: ${found}${errors && `; ${errors}`}`,
+    text: withDetails(
+      `${labelOf(channel, release)} measures worse: ${found}`,
+      errors,
+      describeRoute(comparedRoute(node, release))
+    ),
     figure: null,
     remedies: [
       facts?.isAborted === true
@@ -92,5 +97,24 @@ function variablesQuestion(
     text: `with the new variables, ${text}`,
     figure: null,
     remedies: [remedy(purpose, { kind: 'set-variable', channel })]
+  }
+}
+
+/** The running release stays clearly worse than the old version, and the node has no proof yet. */
+export function doubtProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
+  const { node, channel } = subject
+  const { release, faults: { diagnosis } = {} } = node
+  const { compared } = diagnosis ?? {}
+  if (release === null || compared?.release !== release.slice(0, 8) || !compared.isInDoubt)
+    return null
+  const label = labelOf(channel, release)
+  const route = describeRoute(compared.route)
+  return {
+    kind: 'doubt',
+    severity: 'warning',
+    release,
+    text: `${label} measures worse so far${route && `: ${route}`}; it may still be warming up, and is measured for longer`,
+    figure: null,
+    remedies: [showOutput(subject, 'to see its output'), ...replaceVersion(subject)]
   }
 }

@@ -10,6 +10,7 @@ export const problemKinds = [
   'no-app',
   'errors',
   'regression',
+  'doubt',
   'reading',
   'failed',
   'process',

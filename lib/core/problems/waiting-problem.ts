@@ -44,7 +44,7 @@ export function memberRemedies(
 }
 
 function remediesFor(
-  { node: { group } }: Subject,
+  { node: { group, withholdsFailures } }: Subject,
   { key, state }: { key: string; state: string }
 ): readonly Remedy[] {
   if (state === 'outdated') {
@@ -54,7 +54,9 @@ function remediesFor(
   const repair =
     state === 'silent'
       ? remedy(`start or reconnect ${key}; to check, on that server`, { kind: 'node-doctor' })
-      : remedy(`repair ${key}; to see its failure`, { kind: 'why', node: key })
+      : withholdsFailures === true
+        ? remedy(`repair ${key}; to see its failure, on that server`, { kind: 'node-why' })
+        : remedy(`repair ${key}; to see its failure`, { kind: 'why', node: key })
   if (state !== 'silent' && state !== 'down')
     return [remedy(`to see what ${key} is doing`, { kind: 'nodes' })]
   const purpose =

@@ -1,3 +1,4 @@
+import type { Diagnosis } from './diagnosis.ts'
 import type { FindingKind } from './status-reason.ts'
 
 /** An optional part that does not work. The node runs without it, and keeps trying it. */
@@ -134,6 +135,8 @@ export type NodeFaults = {
     /** The app's own text. Not sent, since it may hold secrets. */
     readonly line?: string
   }
+  /** Details of the other faults. Nodes before 0.32.0 omit it. */
+  readonly diagnosis?: Diagnosis
   /** The release of the node's rollout measured worse here, and has no final result yet. */
   readonly regression?: {
     /** The state of the canary analysis. */

@@ -8,6 +8,7 @@ import { text, u8, uint } from './codec/primitives.ts'
  * - `peers`, `metrics`: `verify.peer`, or a reading with `bad`, has yet to pass.
  * - `requests`, `time`: the analysis needs more requests, or has them and needs more time.
  * - `idle`: there is nothing to measure, so the node only watches for crashes.
+ * - `warm-up`: as `time`, but the version looks worse so far, as many do in their first minute.
  * - `doubt`: the version looks worse, without proof.
  * - `workers`: it is not yet known whether the workers do their jobs.
  */
@@ -18,6 +19,7 @@ export type AwaitedKind =
   | 'metrics'
   | 'requests'
   | 'time'
+  | 'warm-up'
   | 'idle'
   | 'doubt'
   | 'workers'

@@ -3,7 +3,7 @@ import { alloc, fromText, type Bytes } from '../base/bytes.ts'
 import { orNull } from '../base/errors.ts'
 import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
 import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
-import { fixed, id, oneOf, text, u8, uint } from './codec/primitives.ts'
+import { bool, fixed, id, oneOf, text, u32, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 import type { NodeFaults } from './node-faults.ts'
 import { nodePace, nodeTiming, type NodePace } from './node-pace.ts'
@@ -33,6 +33,7 @@ const groupTag = 172
 const runningProcessesTag = 180
 const recordsErrorsTag = 191
 const kindsTag = 214
+const routeNamesTag = 221
 const runningProcessesMax = 32
 /** A report names this many optional parts that do not work. */
 const partFaultsMax = 4
@@ -132,6 +133,8 @@ export interface StatusReport extends Omit<Infer<typeof report>, 'ext' | 'reason
   readonly group?: NodeGroup | undefined
   /** What has judged each process of the running release. Older nodes and libraries omit it. */
   readonly checks?: readonly ProcessChecks[]
+  /** What the aliases of routes stand for. Sent only with the node's name, in a private network. */
+  readonly routeNames?: Infer<typeof routeNames> | undefined
   /** Absent if it has none. Older nodes omit them. */
   readonly faults?: NodeFaults | undefined
 }
@@ -179,6 +182,23 @@ const brokenCheck = struct({
   cause: clipped(128)
 })
 
+const routeChange = struct({
+  measure: clipped(16),
+  old: opt(uint),
+  new: uint,
+  others: uint,
+  alias: u32
+})
+const routeNames = firstOf(2, struct({ alias: u32, name: clipped(128) }))
+
+const diagnosis = struct({
+  worksAgain: bool,
+  isUnblamed: bool,
+  shared: opt(struct({ release: clipped(52), isOngoing: bool })),
+  risenRoute: opt(routeChange),
+  compared: opt(struct({ release: clipped(8), isInDoubt: bool, route: opt(routeChange) }))
+})
+
 /** Each fault is an extension of its own, so that a reader skips only those that it does not know. */
 const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Faults[Name]>] } = {
   errors: [
@@ -198,6 +218,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   parts: [148, parts],
   brokenChecks: [197, firstOf(brokenChecksMax, brokenCheck)],
   peerTest: [213, struct({ state: clipped(16) })],
+  diagnosis: [220, diagnosis],
   processes: [154, firstOf(3, processFault)],
   variables: [145, struct({ state: clipped(16) })]
 }
@@ -270,6 +291,10 @@ function checksFields({ checks = [] }: StatusReport): readonly Ext[] {
   return [{ tag: checksTag, bytes: encodeWhole(processChecks, checks, 'status') }]
 }
 
+function routeNameFields({ routeNames: names }: StatusReport): readonly Ext[] {
+  return names ? [{ tag: routeNamesTag, bytes: encodeWhole(routeNames, names, 'status') }] : []
+}
+
 function timingFields({ pace }: StatusReport): readonly Ext[] {
   if (pace?.timing === undefined) return []
   return [{ tag: timingTag, bytes: encodeWhole(nodeTiming, pace.timing, 'status') }]
@@ -301,7 +326,13 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   if (value.responsibility !== undefined)
     flags.push({ tag: responsibilityTag, bytes: encodeWhole(u8, value.responsibility, 'status') })
   // The causes of an outage and of broken checks are only shown, so they must not displace a field that other nodes act on.
-  const { outage, brokenChecks, peerTest, ...faults }: NodeFaults = value.faults ?? {}
+  const {
+    outage,
+    brokenChecks,
+    peerTest,
+    diagnosis: details,
+    ...faults
+  }: NodeFaults = value.faults ?? {}
   flags.push(...faultNames.flatMap((name) => encodeFault(name, (faults as NodeFaults)[name])))
   if (value.group !== undefined)
     flags.push({ tag: groupTag, bytes: encodeWhole(nodeGroup, value.group, 'status') })
@@ -316,6 +347,8 @@ export function encodeStatusReport(value: StatusReport): Bytes {
     encodeFault('outage', outage),
     brokenCheckFields(brokenChecks),
     encodeFault('peerTest', peerTest),
+    encodeFault('diagnosis', details),
+    routeNameFields(value),
     [...runningFields(value)],
     checksFields(value),
     // Without these, a reader gets the same kinds from the texts. So they displace nothing.
@@ -356,6 +389,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const listenedMs = read(listenedTag, uint)
   const running = read(runningProcessesTag, runningProcesses)
   const checks = read(checksTag, processChecks)
+  const names = read(routeNamesTag, routeNames)
   const [pace, timing] = [read(paceTag, nodePace), read(timingTag, nodeTiming)]
   return {
     ...value,
@@ -363,6 +397,7 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
     ...(running && { runningProcesses: running }),
     ...(pace && { pace: { ...pace, ...(timing && { timing }) } }),
     ...(checks && { checks }),
+    ...(names && { routeNames: names }),
     ...(responsibility !== null && { responsibility }),
     ...(group && { group }),
     ...(typeof listenedMs === 'number' && { listenedMs }),

@@ -19,7 +19,7 @@ import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { DeploymentView } from '../status/deployment.ts'
 import { killWarnings, mistakeProblem } from '../status/local-notices.ts'
 import type { ReleaseDetails } from '../status/release-details.ts'
-import { ownProblems } from '../status/own-problems.ts'
+import { ownProblems, refusedReleases } from '../status/own-problems.ts'
 import { buildFleetReport } from '../status/publish-status.ts'
 import type { BundleService } from '../bundles/bundle-service.ts'
 import { fleetView } from '../status/fleet-versions.ts'
@@ -148,6 +148,7 @@ export function createControlHandlers(
         ...status,
         ...audienceOf(deps),
         problems: mistake === null ? problems : [...problems, mistakeProblem(mistake)],
+        refusedReleases: refusedReleases([why, behind ? await node.why(behind.release) : why]),
         ...(mistake && { configMistake: mistake }),
         slot: await ownSlot(deps),
         cloned: deps.gossip.status?.hasClone === true,

@@ -109,7 +109,7 @@ export class Node extends Resource {
       channel: options.channel,
       state: () => this.#executor.state
     }))
-    events.onEvent((event, { release }) => faults.onEvent(event, release))
+    events.onEvent((event, facts) => faults.onEvent(event, facts))
     const onChange = (): void => {
       faults.update()
       this.#controller.scheduleReconcile()
@@ -262,8 +262,13 @@ export class Node extends Resource {
       ...this.#controller.analysis.fault
     }
     const outage = await this.#faults.readOutage(faults, this.#services.findServiceError)
+    const diagnosis = this.#faults.diagnose(status, faults, this.#controller.analysis.measured)
     const shown = withProbeFault(status, parts)
-    return { ...shown, faults: { ...faults, ...outage }, ...(variables && { variables }) }
+    return {
+      ...shown,
+      faults: { ...faults, ...outage, ...diagnosis },
+      ...(variables && { variables })
+    }
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */
@@ -413,7 +418,12 @@ export class Node extends Resource {
     if (options.force === true) this.#stops?.override(result.release)
     this.#controller.scheduleReconcile()
     if (!options.now || result.waits !== null) return result
-    const deps = { ...parts, clock: this.#ports.clock, stops: this.#stops }
+    const deps = {
+      ...parts,
+      clock: this.#ports.clock,
+      stops: this.#stops,
+      services: this.#services
+    }
     return { ...result, waits: await findStartDelay(deps, result.release) }
   }
 

@@ -15,6 +15,8 @@ import type { NoPeersCause } from '../../net/gossip/discovery/no-peers.ts'
 export interface NodeStatus extends StatusView {
   /** This node's current problems, worst first. Older daemons omit it. */
   readonly problems?: readonly Problem[]
+  /** The releases that this status mentions, and that `ota-node apply` would refuse. Older daemons omit it. */
+  readonly refusedReleases?: readonly string[]
   /** Set in a public or open network, whose operators have no keys. */
   readonly isPublic?: true
   /** Set while the configuration has a mistake, and the node keeps its previous settings. */

@@ -6,7 +6,7 @@ import type { StatusReport } from '../../core/records/status-report.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import type { StatusView } from '../node/views/views.ts'
+import type { StatusView, WhyView } from '../node/views/views.ts'
 
 export function ownProblems(
   status: StatusView,
@@ -50,4 +50,10 @@ function rolloutFacts({ rollout, treatment, node }: StatusView): ChannelFacts['r
     outcome: aborted ? 'aborted' : hasEnded ? phase : null,
     retrying: new Set(retrying > 0 && hasFailedHere ? [node] : [])
   }
+}
+
+/** The releases among these that a hint must not tell the operator to apply. */
+export function refusedReleases(explained: readonly WhyView[]): readonly string[] {
+  const refused = explained.filter(({ isApplyRefused }) => isApplyRefused === true)
+  return [...new Set(refused.flatMap(({ release }) => release ?? []))]
 }

@@ -5,6 +5,7 @@ import type { NodeConfig } from '../../host/config/schema.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import { withRouteAliases } from '../../net/gossip/status/route-names.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { busyText, isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
@@ -80,11 +81,11 @@ export function publishStatus(
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && networkRules(pool).knowsMembers)
-    const trust = authority.trustState.trust?.body
     const { service }: RunnerStatus = services.status()
     const isServiceFailing = service?.health === 'bad'
     const facts = { isServiceFailing, hasOwnArguments: config.app.args.length > 0 }
-    const report = buildFleetReport({ status, why, name, failures: failures.all, ...facts })
+    const own = buildFleetReport({ status, why, name, failures: failures.all, ...facts })
+    const report = withSharedRoutes(context, deployer.mask, own)
     const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
@@ -109,7 +110,7 @@ export function publishStatus(
         status.member &&
         networkRules(pool).knowsMembers &&
         gossip.peers().every(({ member }) => member === null),
-      sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
+      sharesFailures: isSharing(context)
     }
   }
   connectReleaseCommand(context, gossip, command)
@@ -122,6 +123,22 @@ export function publishStatus(
       unsubscribe()
     }
   }
+}
+
+function isSharing({ authority, config }: DaemonContext): boolean {
+  const trust = authority.trustState.trust?.body
+  return trust !== undefined && sharesFailures(config.policy, trust)
+}
+
+/** Members and signers may learn a route where signers may read the node's failures, which name it too. */
+function withSharedRoutes(
+  context: DaemonContext,
+  mask: Deployer['mask'],
+  report: StatusReport
+): StatusReport {
+  const { trust } = context.authority.trustState
+  if (trust === null || !isPrivate(trust.body) || !isSharing(context)) return report
+  return withRouteAliases(report, context.identity.pair.secret, (route) => mask.hide(route))
 }
 
 /** Lets the release command see what the other members are doing. */

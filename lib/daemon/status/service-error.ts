@@ -54,13 +54,14 @@ function portAfter({ input, index, 0: words }: RegExpExecArray): string | undefi
   return port.exec(input.slice(index + words.length))?.[1]
 }
 
-/** In a JSON line, that is the string with the error. */
+/** In a JSON line or a quoted message, that is the string with the error. */
 function excerpt(text: string, index: number): string {
   const isJson = text.includes('{"') && text.trimEnd().endsWith('}')
-  const quoted = isJson ? text.lastIndexOf('"', index) + 1 : 0
+  const isQuoted = isJson || text.slice(0, index).split('"').length % 2 === 0
+  const quoted = isQuoted ? text.lastIndexOf('"', index) + 1 : 0
   const start = Math.max(quoted, index - lineMax / 2)
   const part = text.slice(start, start + lineMax)
-  return (isJson ? part.replace(/(?:"|\\n).*/, '') : part).trim()
+  return (isQuoted ? part.replace(/(?:"|\\n).*/, '') : part).trim()
 }
 
 /** The returned function reads the log at most every few seconds, since a status is read often. */

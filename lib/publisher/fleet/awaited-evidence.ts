@@ -13,13 +13,17 @@ function roundedUp(ms: number): string {
   return formatDuration(Math.max(1, Math.ceil(ms / unitMs)) * unitMs)
 }
 
+const observed = ({ leftMs }: AwaitedEvidence): string =>
+  `observed for another ${roundedUp(leftMs ?? 0)}`
+
 const texts: Readonly<Record<AwaitedKind, (awaits: AwaitedEvidence) => string>> = {
   shadow: () => 'shadow run',
   verify: () => 'running verify.run',
   peers: () => 'being tested by its peers',
   metrics: () => 'waiting for its metrics to reach their usual values, or to rise',
   requests: ({ requests, needed }) => `${count(requests)} of ${count(needed)} requests`,
-  time: ({ leftMs }) => `no regression so far, observed for another ${roundedUp(leftMs ?? 0)}`,
+  time: (awaits) => `no regression so far, ${observed(awaits)}`,
+  'warm-up': () => 'worse than the old version so far, but it may still be warming up',
   idle: () => 'too little measured traffic to compare, watched for crashes',
   workers: () => 'checking for failed jobs and idle workers',
   doubt: () => 'may be worse than the old version, measured for longer'
@@ -125,7 +129,16 @@ export function describeRisePace({ gapMs }: RisePace): string {
   return `about every ${formatDuration(Math.max(1, Math.round(gapMs / unitMs)) * unitMs)}`
 }
 
+/** The analysis knows only its present attempt, and only some kinds of faults. Null if there are none. */
+function describeTimeWithFaults({ faults = {} }: NodeRow, awaits: AwaitedEvidence): string | null {
+  const { app, errors, processes, regression, unexplained, diagnosis } = faults
+  if ([app, processes, errors && !diagnosis?.worksAgain].some(Boolean)) return observed(awaits)
+  const hasFailedBefore = [errors, regression, unexplained, diagnosis].some(Boolean)
+  return hasFailedBefore ? `this attempt works so far, ${observed(awaits)}` : null
+}
+
 function describeNode(node: NodeRow, awaits: AwaitedEvidence): string {
+  if (awaits.kind === 'time') return describeTimeWithFaults(node, awaits) ?? describe(awaits)
   const rises = awaits.kind === 'metrics' ? awaitedRises(node) : null
   if (rises === null) return describe(awaits)
   const pace = rises.gaps > 0 && rises.gapMs >= MINUTE ? describeRisePace(rises) : null

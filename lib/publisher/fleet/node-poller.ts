@@ -3,6 +3,7 @@ import type { Clock } from '../../core/base/ports.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { statusRecordsMax } from '../../core/records/frames/status.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
+import { awaitsRouteName } from '../../net/gossip/status/route-names.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
 import { isRevoked } from '../members/find-node.ts'
 import type { KnownNode } from '../members/known-nodes.ts'
@@ -72,6 +73,7 @@ export class NodePoller {
         .list()
         // In a private network, the name comes in a record of its own.
         .filter(({ ageMs, report }) => ageMs <= this.connectedForMs && report.name !== '')
+        .filter(({ report }) => !awaitsRouteName(report))
         .map(({ key }) => toZ32(key))
     )
     const remembered = [...this.#known].filter(([, node]) => !node.isRevoked).map(([key]) => key)

@@ -2,6 +2,7 @@
 import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import { isTestedByPeers } from '../../core/problems/check-problem.ts'
+import { blamesTarget } from '../../core/problems/facts.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -60,7 +61,8 @@ const namedMax = 3
 export function troubleWith({ problems = [], release }: ObservedRollout) {
   const own = problems.filter(
     (problem) =>
-      problem.release === release && !['behind', 'resources', 'outage'].includes(problem.kind)
+      problem.release === release &&
+      !['behind', 'resources', 'outage', 'doubt'].includes(problem.kind)
   )
   return {
     troubled: new Set(own.map(({ node }) => node?.key)).size,
@@ -68,8 +70,12 @@ export function troubleWith({ problems = [], release }: ObservedRollout) {
   }
 }
 
+/** An outage that is over stays listed as a warning about no single node. */
 function hasOutage({ problems = [], release }: ObservedRollout): boolean {
-  return problems.some((problem) => problem.kind === 'outage' && problem.release === release)
+  return problems.some(
+    ({ kind, severity, node, ...problem }) =>
+      kind === 'outage' && problem.release === release && (severity === 'critical' || node !== null)
+  )
 }
 
 /** A failure that may be an outage, or a fault of the machine, is not the release's. */
@@ -77,14 +83,9 @@ export function isBlamed(rollout: ObservedRollout): boolean {
   const { outcome, view, release } = rollout
   if (outcome === 'halted' || view.phase === 'halted') return true
   const isCertain = (node: NodeRow): boolean =>
-    !isUnable(node, release) && node.faults?.unexplained?.release !== release
+    blamesTarget(node) && node.faults?.unexplained?.release !== release
   return !hasOutage(rollout) && failedNodes(rollout).some(isCertain)
 }
-
-const isWell = ({ state: now, faults = {} }: NodeRow): boolean =>
-  now === 'trial' &&
-  [faults.app, faults.errors, faults.processes].every((fault) => fault === undefined) &&
-  faults.regression?.state !== 'regressed'
 
 /** Why an open rollout is behind, if that says more than its state. */
 export function delayOf(
@@ -93,10 +94,18 @@ export function delayOf(
 ): 'outage' | 'retrying' | null {
   if (!['filling', 'baking', 'hold', 'failing'].includes(state) || rollout.isSuspended) return null
   if (hasOutage(rollout)) return 'outage'
-  const canaries = rollout.nodes.filter(({ release }) => release === rollout.release)
-  const hasFailed = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
-  const isRetry = hasFailed && failedNodes(rollout).length === 0 && canaries.length > 0
-  return isRetry && canaries.every(isWell) ? 'retrying' : null
+  const { problems = [], release } = rollout
+  const hasLeft = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
+  const doesHarm = problems.some((one) => one.release === release && one.severity === 'critical')
+  // A failure that only the evidence shows may be final.
+  const isOpen = problems.some((one) => one.release === release) || isTriedAgain(rollout)
+  return hasLeft && isOpen && !doesHarm && !failedNodes(rollout).some(blamesTarget)
+    ? 'retrying'
+    : null
+}
+
+function isTriedAgain({ nodes, release }: ObservedRollout): boolean {
+  return nodes.some((node) => node.release === release && node.state === 'trial')
 }
 
 /** The number of nodes, and of those that last reported running the release. */
@@ -330,7 +339,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const remedies = view.reasons.flatMap((reason) => /to stop it, run: .*/.exec(reason) ?? [])
   const causes = cause === null ? [...view.reasons, awaited] : [cause, ...remedies]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
-  return `${label} ${activities[delay ?? state]} and ${runs} on ${share}${notes.join('')}${caveats}.`
+  const activity = delay === 'retrying' && !isTriedAgain(rollout) ? 'undecided' : (delay ?? state)
+  return `${label} ${activities[activity]} and ${runs} on ${share}${notes.join('')}${caveats}.`
 }
 
 function isDownEverywhere({ nodes, release }: ObservedRollout): boolean {
@@ -350,6 +360,7 @@ const activities = {
   hold: 'is blocked',
   failing: 'is failing',
   retrying: 'is being tried again',
+  undecided: 'has no verdict yet',
   'pending-halt': 'is about to be halted',
   stalled: 'has stalled',
   ended: 'was replaced',
@@ -396,14 +407,22 @@ function describeCaveats({ nodes, release, view }: ObservedRollout): string {
 }
 
 function describeFailures(rollout: ObservedRollout): string | null {
-  const [first, ...others] = failedNodes(rollout)
+  const failed = failedNodes(rollout)
+  const blaming = failed.filter(blamesTarget)
+  const [first, ...others] = blaming.length > 0 ? blaming : failed
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
   // A version without a single success has no figures that explain its failure.
   const isUnserved = first.rates?.new.p95Ms === null && first.rates.new.errors === 0
   const rates = first.rates === null || isUnserved ? '' : `; ${describeRates(first.rates)}`
-  return `failed on ${first.name}${more}${cause}${rates}`
+  return `${failureLead(first)} ${first.name}${more}${cause}${rates}`
+}
+
+/** Follows the name of a release, and precedes that of a node whose state is `failed`. */
+export function failureLead(node: NodeRow): string {
+  if (blamesTarget(node)) return 'failed on'
+  return node.reason?.kind === 'host-fault' ? 'cannot run on' : 'is not blamed, but is stuck on'
 }
 
 function describeNodes(lead: string, nodes: readonly NodeRow[]): string | null {

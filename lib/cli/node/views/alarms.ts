@@ -1,6 +1,7 @@
 import type { Code } from '../../../core/base/error-codes.ts'
 import { hasOnlyOneRelease, type OtherReleases } from '../../../core/cutover/only-release.ts'
-import { probeFault, type NodeFaults } from '../../../core/records/node-faults.ts'
+import { probeFault } from '../../../core/records/node-faults.ts'
+import type { StatusView } from '../../../daemon/node/views/views.ts'
 
 /** The meaning and remedy of each alarm code, as shown by `status`. */
 const descriptions: Partial<Readonly<Record<Code, string>>> = {
@@ -48,15 +49,23 @@ export const noPreviousText = 'the release failed, and there is no previous vers
 /** Returns the description of an alarm, or a pointer to the documentation. */
 export function describeAlarm(
   code: string,
-  node?: OtherReleases & { readonly faults?: NodeFaults; readonly wayBack?: string | null }
+  node?: OtherReleases & Partial<Pick<StatusView, 'faults' | 'wayBack' | 'app' | 'analysis'>>
 ): string {
   if (code === 'HEALTH_FAILED' && probeFault(node?.faults?.parts) !== undefined)
     return "the app's health is unknown: another instance answers its probes; see --listen"
   if (code === 'TAKE_BACK_FAILED' && node !== undefined && hasOnlyOneRelease(node))
     return `${noPreviousText}: wait for the signers to release a fix, or correct the machine or its settings`
+  if (code === 'HEALTH_FAILED' && node?.app?.health === 'well' && isWorse(node.analysis))
+    return 'the app passes its health probes, but the analysis has found a regression: see ota-node why'
+  if (code === 'TAKE_BACK_FAILED' && node?.faults?.diagnosis?.isUnblamed === true)
+    return 'the rollback failed: the node keeps trying by itself; see ota-node why'
   if (code === 'NOTHING_PERMITTED' && node?.wayBack === 'none')
     return 'the release was stopped, but this node cannot go back: wait for the signers to release a fix'
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
+}
+
+function isWorse(analysis: StatusView['analysis']): boolean {
+  return analysis?.state === 'regressed' || analysis?.state === 'failed'
 }
 
 const fallback = 'see the table of codes in docs/reference/exit-codes.md'

@@ -86,13 +86,13 @@ function stateText(view: NodeStatus): string {
 }
 
 function rolloutText(rollout: RolloutStatus, isPaused: boolean): string {
-  const { label, phase, aborted, treated, good, retrying = 0 } = rollout
-  const failed = rollout.failed + retrying
+  const { label, phase, aborted, treated, good, failed, retrying = 0 } = rollout
   const isActive = phase === 'filling' || phase === 'baking'
   const isFailing = failed > 0 && good === 0
   const state = isActive && isFailing ? 'failing' : isActive && isPaused ? 'hold' : phase
   const tried =
     phase === 'completed' || treated === 0 ? '' : `: tried on ${pluralize(treated, 'node')}`
   const failures = failed === 0 ? '' : `, ${failed} failed`
-  return `${escapeText(label)} ${aborted ? 'aborted' : stateName(state)}${tried}${failures}`
+  const retries = retrying === 0 || aborted === true ? '' : `, ${retrying} to try again`
+  return `${escapeText(label)} ${aborted ? 'aborted' : stateName(state)}${tried}${failures}${retries}`
 }

@@ -86,7 +86,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
   rows.push(['peers', String(view.peers)])
-  if (view.behind) rows.push(['behind', formatNewerRelease(view.behind)])
+  if (view.behind) rows.push(['behind', formatNewerRelease(view.behind, view)])
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
   if (view.slot?.exposed === true)
     rows.push(['warning', 'a removed signer can use its invite; see ota-node doctor'])
@@ -106,11 +106,11 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
   return [...rows, ...failureRows(view.failures?.filter((one) => !isOvercome(view, one)))]
 }
 
-function levelRows(view: StatusView): Row[] {
+function levelRows(view: NodeStatus): Row[] {
   const level = levelText(view)
   return [
     ...namedRows('level', level === null ? [] : [level]),
-    ...namedRows('approval', view.awaitsApproval ? [approvalText(view.awaitsApproval)] : [])
+    ...namedRows('approval', view.awaitsApproval ? [approvalText(view.awaitsApproval, view)] : [])
   ]
 }
 
@@ -122,10 +122,16 @@ function levelText({ level, approve }: StatusView): string | null {
   return approve === 'major' ? 'auto, but a major version waits for ota-node apply' : null
 }
 
-function approvalText(need: NonNullable<StatusView['awaitsApproval']>): string {
+function mayApply({ refusedReleases = [] }: NodeStatus, release: string): boolean {
+  return !refusedReleases.includes(release)
+}
+
+function approvalText(need: NonNullable<StatusView['awaitsApproval']>, view: NodeStatus): string {
   const id = shortId(need.release)
   const text = escapeText(`${need.label || id} ${describeApprovalNeed(need)}`)
-  return `${text}; to install it, run: ota-node apply ${id}`
+  return mayApply(view, need.release)
+    ? `${text}; to install it, run: ota-node apply ${id}`
+    : `${text}; for what else keeps it from starting, run: ota-node why`
 }
 
 /** A start that was late is no longer a failure once that release is healthy. */
@@ -159,19 +165,21 @@ function quarantineText(entry: StatusView['quarantine'][number], nowMs: number):
   const { release: id, why, code, reason, text, retryMs } = entry
   const head = `${shortId(id)} ${why}, ${code}`
   if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
+  const when = reason === 'baseline-bad' ? 'once that version works, or in' : 'in'
   const retry =
-    retryMs === null || retryMs <= nowMs ? '' : `, retry in ${formatDuration(retryMs - nowMs)}`
+    retryMs === null || retryMs <= nowMs ? '' : `, retry ${when} ${formatDuration(retryMs - nowMs)}`
   return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
 }
 
 /** For a release that only a failure on this machine keeps out, and that is not retried by itself. */
-function retryHint(entry: StatusView['quarantine'][number], view: StatusView): string {
+function retryHint(entry: StatusView['quarantine'][number], view: NodeStatus): string {
   const { release, retryMs, text } = entry
   const isRefused = view.quarantine.some(
     (other) => other.release === release && (other.why === 'fleet' || other.reason === 'operator')
   )
   const isWanted = release === view.rollout?.release && release !== view.running?.release
   if (isRefused || !isWanted || retryMs !== null || text !== undefined) return ''
+  if (!mayApply(view, release)) return ''
   return `; it is tried again when the app's settings change, or with: ota-node apply ${shortId(release)}`
 }
 
@@ -327,10 +335,10 @@ function formatDate(date: EraView['date'], nowMs: number): string {
 }
 
 /** Describes a newer release that the fleet runs, and how to install it. */
-function formatNewerRelease({ release, label, sinceMs, by }: BehindView): string {
+function formatNewerRelease({ release, label, sinceMs, by }: BehindView, view: NodeStatus): string {
   const id = release.slice(0, 8)
   const summary = `${escapeText(label)}  ${id} was released ${formatTime(sinceMs)}`
-  const hint = `see ota-node why ${id}, or install it: ota-node apply ${id}`
+  const hint = `see ota-node why ${id}${mayApply(view, release) ? `, or install it: ota-node apply ${id}` : ''}`
   return `${summary}, reported by ${pluralize(by, 'peer')}; ${hint}`
 }
 

@@ -90,10 +90,14 @@ function channelRows(
   const isListed = problems.some(
     ({ kind, release }) => kind === 'failed' && release === rollout.release
   )
-  const isShared = all.some(({ withholdsFailures }) => withholdsFailures !== true)
+  const isShared = all.some(
+    ({ kind, withholdsFailures }) => kind !== null && withholdsFailures !== true
+  )
   if (rollout.failures > 0 && !isListed && isShared)
     rows.push(['', "for a node's output, run: ota-publish why NODE"])
   const advice = endingAdvice(shownState, rollout)
+  if (advice !== null && rollout.isBlamed !== true && problems.length === 0)
+    rows.push(['', 'to see what each node is doing, run: ota-publish nodes'])
   if (advice !== null && !rollout.summary.includes('ota-publish abort'))
     rows.push(['', `${advice}: ota-publish abort ${rollout.release.slice(0, 8)}`])
   if (shownState === 'halted' && all.some((one) => one.member && one.release === rollout.release))

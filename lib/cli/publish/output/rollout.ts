@@ -112,7 +112,9 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
         : `stage ${view.stage} of ${view.stages} (${width})`
     )
     if (!view.small) parts.push(`${view.canaries} canary ${view.controls} baseline`)
-    parts.push(pluralize(view.failures, 'failure'))
+    const retrying = Math.min(view.failures, row.facts.rollout?.retrying.size ?? 0)
+    parts.push(pluralize(view.failures - retrying, 'failure'))
+    if (retrying > 0) parts.push(`${retrying} to try again`)
     if (!view.small) parts.push(`evidence ${view.e.toFixed(1)}`)
     if (view.reading.tag !== 'none') parts.push(`verdict ${view.reading.tag}`)
   }

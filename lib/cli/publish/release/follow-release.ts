@@ -24,7 +24,7 @@ import type { Problem } from '../../../core/problems/types.ts'
 import { describeReason } from '../../../core/records/status-reason.ts'
 import type { NodeList, NodeRow, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { combineChecks, endChecks } from '../../../publisher/fleet/node-rows.ts'
-import { countedNodes } from '../../../publisher/fleet/rollout-state.ts'
+import { countedNodes, failureLead } from '../../../publisher/fleet/rollout-state.ts'
 import { problemsOf } from '../../../publisher/fleet/snapshot.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publisher/fleet/rollout-observer.ts'
@@ -473,7 +473,7 @@ class ReleaseProgress {
       const text =
         size > FAILURES_SHOWN || status.progress.delay === 'outage'
           ? null
-          : `  failed on ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
+          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
       out.result('node-failed', { key, name, detail, code }, text)
       if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
     }

@@ -10,6 +10,7 @@ import {
 import type { Analysis } from './analysis.ts'
 import { blockMs, type History } from './baseline.ts'
 import { awaitsPeers, awaitsReadings } from './declared/checks.ts'
+import { isPastUsualWarmUp, suspectedSignal } from './doubt.ts'
 import { isCheckingWorkers, earlyResultsOf, isRising } from './early-result.ts'
 import { userOutcomes } from './routes.ts'
 import { awaitsVerification, isVerified } from './verification.ts'
@@ -44,7 +45,11 @@ export function awaitedEvidence(
   if (awaitsVerification(analysis)) return untimed('verify')
   if (awaitsPeers(analysis)) return untimed('peers')
   if (awaitsReadings(analysis, settings)) return untimed('metrics')
-  if (isRising(analysis)) return untimed('doubt')
+  const looksWorse = suspectedSignal(analysis, settings) !== null
+  // A first attempt prolongs its warm-up only because the version looks worse.
+  const isProlonged = state === 'measuring' && warmedUpMs === null && analysis.attempt === 1
+  const isInDoubt = isPastUsualWarmUp(analysis, settings) && (looksWorse || isProlonged)
+  if (isInDoubt || isRising(analysis)) return untimed('doubt')
   if (awaitsWorkers) return untimed('workers')
   const hasPass = isVerified(analysis)
   if (state === 'not-measured' || !(hasPass || isMeasuredAt(rate, settings))) return untimed('idle')
@@ -53,6 +58,6 @@ export function awaitedEvidence(
   // It would have passed by now if nothing looked worse.
   if (next.leftMs <= 0) return untimed('doubt')
   const needed = hasPass ? 0 : next.needed
-  const kind: AwaitedKind = requests < needed ? 'requests' : 'time'
+  const kind: AwaitedKind = requests < needed ? 'requests' : looksWorse ? 'warm-up' : 'time'
   return { kind, requests, needed, leftMs: Math.round(next.leftMs) }
 }

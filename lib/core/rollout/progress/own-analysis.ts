@@ -53,7 +53,10 @@ export function analysisBlock(context: RolloutContext): CheckOutcome | null {
   if (running === null || equal(running, facts.id)) return null
   const { unexplained } = input.node
   if (unexplained?.isTestingOldVersion === true && equal(unexplained.release, facts.id))
-    return result(false, 'it failed here; the old version is being observed, to rule out an outage')
+    return result(
+      false,
+      'it did not work here, which an outage can cause too; the old version is being observed'
+    )
   const state = ownState(context)
   if (state === 'regressed' || state === 'verifying' || state === 'outage') {
     const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`

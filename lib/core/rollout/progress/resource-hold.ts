@@ -45,7 +45,8 @@ export function resourceReasons(context: RolloutContext): readonly string[] {
   const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
   const { list } = facts.rollout.stagePlan
   const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
-  const abort = `to roll back, run: ota-publish abort ${toShortZ32(facts.id)}`
+  const inspect = 'for details, run: ota-publish nodes'
+  const abort = `${inspect}; to roll back, run: ota-publish abort ${toShortZ32(facts.id)}`
   const command = `ota-publish widen ${toShortZ32(facts.id)}${facts.rollout.rules.hasStages ? ` --to ${next}` : ''}`
   return [`${figure} on ${nodeNames(input, holders)}; ${abort}; to accept that, run: ${command}`]
 }

@@ -8,6 +8,7 @@ import { isRejected } from '../../../core/cutover/quarantine.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
 import type { ErrorWatch } from '../../../core/problems/error-rise.ts'
+import { describeRise } from '../../../core/problems/rise-details.ts'
 import { hasVerify, workChecksOf } from '../../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import type { TrafficPort } from '../../../core/records/measurement.ts'
@@ -57,8 +58,15 @@ import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { PeerChecks } from '../peers/peer-checks.ts'
+import type { Measured } from '../views/diagnosis.ts'
 import { analysisContext, isWidened } from './analysis-context.ts'
-import { analysisFacts, milestoneOf, rollbackFault, rollbackTargets } from './analysis-facts.ts'
+import {
+  analysisFacts,
+  comparisonOf,
+  milestoneOf,
+  rollbackFault,
+  rollbackTargets
+} from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { findBegunRelease } from './begun-release.ts'
 import { recordFinding } from './finding-record.ts'
@@ -146,6 +154,13 @@ export class AnalysisController {
     return windows.at(-1)?.release === servingRelease(this.#deps.executor.state) ? rise : null
   }
 
+  get measured(): Measured {
+    const { attempt } = this.#store.canary
+    const { trustState } = this.#deps.services.authority
+    const compared = attempt && comparisonOf(attempt, this.#settings(attempt.release), trustState)
+    return { ...describeRise(this.#sampler.riseDetails, this.errorRise !== null), compared }
+  }
+
   get view(): AnalysisView | null {
     const { attempt } = this.#store.canary
     return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
@@ -187,7 +202,8 @@ export class AnalysisController {
     const awaits = awaitedEvidence(attempt.analysis, analysisSettings(policy), rate)
     // A hotfix or a rollback does not wait for traffic.
     const isSkipped =
-      !planRules(policy).awaitsAnalysis && ['requests', 'time'].includes(awaits?.kind ?? '')
+      !planRules(policy).awaitsAnalysis &&
+      ['requests', 'time', 'warm-up'].includes(awaits?.kind ?? '')
     return { requestsPerHour, awaits: isSkipped ? null : awaits }
   }
 
@@ -543,11 +559,11 @@ export class AnalysisController {
   }
 
   #armTimer(): void {
-    const { ports, queue } = this.#deps
+    const { queue } = this.#deps
     this.#cancelTimer()
     if (!this.#isOpen) return
     const idleMs = this.#sampler.workers === undefined ? idleSampleMs : workerSampleMs
-    this.#cancelTimer = ports.clock.after(this.#windowMs() ?? idleMs, () => {
+    this.#cancelTimer = this.#sampler.awaitWindow(this.#windowMs() ?? idleMs, () => {
       queue.push(async () => await this.#sample())
     })
   }

@@ -1,5 +1,8 @@
 import type { Clock } from '../../../core/base/ports.ts'
-import { emptyErrorWatch, watchErrors } from '../../../core/problems/error-rise.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import { emptyErrorWatch, watchErrors, type Span } from '../../../core/problems/error-rise.ts'
+import { followRecovery, followRise, noRiseDetails } from '../../../core/problems/rise-details.ts'
 import {
   unmeasuredText,
   type AppMeasurement,
@@ -17,9 +20,13 @@ import {
 } from '../../../core/rollout/analysis/sample.ts'
 import type { AnalysisStore } from './analysis-store.ts'
 
+/** How often the counters are read while requests fail, so that the end of that shows early. */
+const recoveryCheckMs = 10 * SECOND
+
 /** Turns cumulative counters into windows and adds them to the history. */
 export class TrafficSampler {
   errors = emptyErrorWatch
+  riseDetails = noRiseDetails
   /** False while the app has values on trial, which must not become the baseline. */
   isRecording = true
   readonly #clock: Clock
@@ -29,6 +36,8 @@ export class TrafficSampler {
   #apps: readonly AppMeasurement[] = []
   /** It outlasts the gap of an `exclusive` handover, in which no version serves. */
   #lastRouted: AppMeasurement | undefined
+  /** The same from any reading, also from one between two windows. */
+  #lastChecked: AppMeasurement | undefined
   #readMs: number
 
   constructor(
@@ -69,7 +78,8 @@ export class TrafficSampler {
     for (const { release, fromMs: wallMs, sample } of blocks) {
       const fromMs = Math.min(nowMs, wallMs + offsetMs)
       const toMs = Math.min(nowMs, fromMs + blockMs)
-      this.errors = watchErrors(this.errors, sample, { release, fromMs, toMs })
+      this.#watchErrors(sample, { release, fromMs, toMs })
+      this.riseDetails = followRecovery(this.riseDetails, sample)
     }
   }
 
@@ -107,11 +117,47 @@ export class TrafficSampler {
     if (this.isRecording)
       this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
     const span = { release: this.#running(), fromMs: this.#readMs, toMs: this.#readMs + durationMs }
-    this.errors = watchErrors(this.errors, samples.get(span.release) ?? emptySample, span)
+    const left = this.riseDetails.release
+    const lastOfLeft = left === span.release ? undefined : samples.get(left)
+    if (lastOfLeft !== undefined) this.#watchErrors(lastOfLeft, { ...span, release: left })
+    this.#watchErrors(samples.get(span.release) ?? emptySample, span)
+    this.#checkRecovery(apps)
     this.#readMs += durationMs
     this.#apps = apps
     this.#lastRouted = apps.find(({ isRouted }) => isRouted) ?? this.#lastRouted
     return window
+  }
+
+  /**
+   * Calls `onDue` when the window ends, and returns a function that cancels that. During a rise in
+   * errors it also reads the counters meanwhile, without any effect on the windows.
+   */
+  awaitWindow(windowMs: number, onDue: () => void): () => void {
+    const check = (): void =>
+      void this.#traffic.read().then(({ apps }) => this.#checkRecovery(apps), noop)
+    const length = this.errors.rise === null ? 0 : Math.ceil(windowMs / recoveryCheckMs) - 1
+    const cancels = Array.from({ length }, (_, index) =>
+      this.#clock.after((index + 1) * recoveryCheckMs, check)
+    )
+    cancels.push(this.#clock.after(windowMs, onDue))
+    return () => {
+      for (const cancel of cancels) cancel()
+    }
+  }
+
+  #watchErrors(sample: Sample, span: Span): void {
+    const before = this.errors
+    this.errors = watchErrors(before, sample, span)
+    this.riseDetails = followRise(this.riseDetails, { before, after: this.errors }, sample, span)
+  }
+
+  #checkRecovery(apps: readonly AppMeasurement[]): void {
+    const app = apps.find((one) => one.isRouted && one.release === this.riseDetails.release)
+    if (app === undefined) return
+    const before = this.#lastChecked?.series === app.series ? this.#lastChecked : null
+    this.#lastChecked = app
+    if (this.riseDetails.last !== null)
+      this.riseDetails = followRecovery(this.riseDetails, sampleBetween(before, app, 0))
   }
 
   /**

@@ -4,7 +4,9 @@ import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { overrideText } from '../../../core/cutover/guard/wait-text.ts'
+import { describeDisk } from '../../../core/problems/fault-text.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { NodeDeps } from '../dependencies.ts'
 import type { StopController } from '../stop-guard/stop-controller.ts'
 
 /** Long enough for a member to count as silent. */
@@ -14,13 +16,18 @@ interface StartDelayDeps {
   readonly clock: Clock
   readonly executor: Pick<CutoverExecutor, 'state'>
   readonly stops: Pick<StopController, 'wait' | 'facts'> | null
+  readonly services: Pick<NodeDeps, 'checkDisk' | 'describeDiskShortfall'>
 }
 
 /** Describes what the release waits for besides its download, or returns null. */
 export async function findStartDelay(
-  { clock, executor, stops }: StartDelayDeps,
+  { clock, executor, stops, services }: StartDelayDeps,
   release: string
 ): Promise<string | null> {
+  const disk = await services.checkDisk?.()
+  if (disk) return describeDisk(disk)
+  const shortfall = await services.describeDiskShortfall?.(release)
+  if (shortfall) return shortfall
   const { op, group } = executor.state
   if (op?.state === 'back') return 'a rollback has not ended'
   if (op?.state === 'trial' && op.from !== null && op.release !== release)

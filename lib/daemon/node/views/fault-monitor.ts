@@ -1,6 +1,7 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
+import { isOldFailureExpected } from '../../../core/cutover/edges/failed-conversion.ts'
 import { isBackOnRelease } from '../../../core/cutover/edges/failed-rollback.ts'
 import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
@@ -14,6 +15,7 @@ import { isRegressionOpen } from '../../../core/rollout/analysis/types.ts'
 import type { StatusView } from './views.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import { releaseFailingLikeOld, unexplainedFault } from '../app-health.ts'
+import { awaitsVerdict, diagnose, type Measured } from './diagnosis.ts'
 import { appHealth } from './status.ts'
 import { versionHealth } from '../../../core/cutover/version-health.ts'
 import { isFailureExcused } from '../../../core/cutover/failure-blame.ts'
@@ -33,6 +35,8 @@ export class FaultMonitor {
   readonly #deps: FaultMonitorDeps
   readonly #startedMs: number
   #unservedMs: number | null = null
+  /** The release that has failed here like its predecessor, until it has a verdict. */
+  #sharedRelease: string | null = null
   /** When this process learned that each release had completed. */
   readonly #completedMs = new Map<string, number>()
 
@@ -51,10 +55,12 @@ export class FaultMonitor {
         ? authority.trustState.releases.some(({ body }) => body.channel === channel)
         : !versionHealth(state, routed ?? live).isServing
     this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
+    this.#sharedRelease = releaseFailingLikeOld(state) ?? this.#sharedRelease
   }
 
-  onEvent(event: string, release: unknown): void {
+  onEvent(event: string, { release, state }: Readonly<Record<string, unknown>>): void {
     if (typeof release !== 'string') return
+    if (event === 'analysis' && state === 'outage') this.#sharedRelease = release
     if (event === 'halted') this.#completedMs.delete(release)
     if (event !== 'completed') return
     for (const name of this.#completedMs.keys())
@@ -98,6 +104,28 @@ export class FaultMonitor {
     const isFailing = [app, errors, processes, regression, unexplained].some(Boolean)
     const found = isFailing && state.pointer !== null ? await findServiceError?.() : null
     return release === '' && !found ? {} : { outage: { release, error: '', ...found } }
+  }
+
+  /** `faults` are the node's other faults. */
+  diagnose(
+    status: StatusView,
+    faults: NodeFaults,
+    measured: Measured
+  ): Pick<NodeFaults, 'diagnosis'> {
+    const state = this.#deps.state()
+    const earlier = isOldFailureExpected(state) ? null : measured.earlierFailingRelease
+    const ongoing = this.#newerOf(status.running?.release, earlier)
+    const known = ongoing ?? this.#sharedRelease
+    this.#sharedRelease = known !== null && awaitsVerdict(state, status, known) ? known : null
+    const release = ongoing ?? this.#sharedRelease
+    const shared = release === null ? null : { release, isOngoing: ongoing !== null }
+    return diagnose(state, { ...status, faults }, { ...measured, shared })
+  }
+
+  #newerOf(running: string | undefined, other: string | null): string | null {
+    if (running === undefined || other === null) return null
+    const [own, left] = [this.#bodyOf(running), this.#bodyOf(other)]
+    return own && left && compareToInstalled(left, own) > 0 ? other : running
   }
 
   #behindSinceMs(release: string): number | null {

@@ -246,6 +246,8 @@ export interface WhyView {
   readonly queued?: QueuedView
   /** A suggested action when waiting may not be enough. */
   readonly hint?: string
+  /** Set if `ota-node apply` would refuse the release. */
+  readonly isApplyRefused?: true
 }
 
 /** A condition from the rollout decision or from local state. */

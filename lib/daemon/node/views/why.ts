@@ -21,7 +21,8 @@ import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import { mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { drawProof } from '../../../core/trust/queries/draw-proof.ts'
 import { queuedView, queueText } from './queued-release.ts'
-import type { NodeSnapshot } from './snapshot.ts'
+import { isApplyRefused } from './apply-refusal.ts'
+import { isNotifyOnly, type NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 import { artifactsFor } from '../../../core/records/authority/platforms.ts'
 import { includesId } from '../../../core/rollout/state/input.ts'
@@ -55,6 +56,11 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const progress = (isChecked ? stopWait?.text : null) ?? progressText(snapshot, release)
   const queued = requested === null ? queuedView(snapshot) : null
   const reason = isRunning ? runningText(label, conditions) : (progress ?? first?.text ?? label)
+  const mayRetry = mayRequestRetry(state, release)
+  const isRefused = isApplyRefused(conditions, {
+    mayRetry,
+    isNotifyOnly: isNotifyOnly(snapshot, id)
+  })
   return {
     release,
     label,
@@ -68,7 +74,8 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
     ...(snapshot.analysis?.release === release && { analysis: snapshot.analysis }),
     ...decisionView(snapshot, release),
     ...groundView(snapshot, release, isNext && first === null),
-    ...(status === 'waiting' && hintFor(snapshot, first, release))
+    ...(status === 'waiting' && hintFor(snapshot, first, { release, isRefused })),
+    ...(status === 'waiting' && isRefused && { isApplyRefused: true })
   }
 }
 
@@ -98,11 +105,11 @@ function groundView(
 }
 
 function hintFor(
-  { gossip, state }: NodeSnapshot,
+  { gossip }: NodeSnapshot,
   first: ConditionView | null,
-  release: string
+  { release, isRefused }: { readonly release: string; readonly isRefused: boolean }
 ): Pick<WhyView, 'hint'> {
-  if (first?.id === 'quarantine' && mayRequestRetry(state, release))
+  if (first?.id === 'quarantine' && !isRefused)
     return { hint: `to try the release again, run: ota-node apply ${release.slice(0, 8)}` }
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
   // A node without peers may wait for its turn forever.

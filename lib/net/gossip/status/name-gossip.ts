@@ -12,13 +12,14 @@ import type { GossipContext } from '../context.ts'
 import { maySeeNames, sendMembershipProof } from '../membership-proof.ts'
 import type { GossipOptions } from '../options.ts'
 import type { Peer } from '../peer.ts'
+import { withRouteNames } from './route-names.ts'
 import { StatusGossip } from './status-gossip.ts'
 import type { StatusSource } from './status-reporter.ts'
 import type { KnownStatus } from './status-table.ts'
 
 /** Four feeds and a reader key, with room for a change of trust. */
 const signerKeysMax = 16
-const anonymous = { name: '', labels: [], hasInvite: undefined }
+const anonymous = { name: '', labels: [], hasInvite: undefined, routeNames: undefined }
 const stateless = {
   channel: '',
   state: '',
@@ -40,7 +41,7 @@ interface NameGossipDeps {
 }
 
 /**
- * Keeps node names and labels among the members and signers of a private network. The status is then
+ * Keeps node names, labels and routes among the members and signers of a private network. The status is then
  * anonymous, and they travel in a second table of records, which no other peer is sent.
  */
 export class NameGossip {
@@ -73,7 +74,7 @@ export class NameGossip {
   report({ pair, read, systemMs }: StatusSource): void {
     const readPublic = async (): Promise<StatusReport> => {
       const report = await read()
-      if (this.#privacy === 'public') return report
+      if (this.#privacy === 'public') return { ...report, routeNames: undefined }
       if (this.#privacy === 'private') this.#publishName(pair, report)
       return { ...report, ...anonymous }
     }
@@ -85,8 +86,9 @@ export class NameGossip {
     return this.#deps.status.table.list().map((status) => {
       const named = this.#privateReport(status.key)
       if (named === null) return status
-      const { name, labels, hasInvite } = named
-      return { ...status, report: { ...status.report, name, labels, hasInvite } }
+      const { name, labels, hasInvite, routeNames } = named
+      const report = withRouteNames(status.report, routeNames)
+      return { ...status, report: { ...report, name, labels, hasInvite } }
     })
   }
 

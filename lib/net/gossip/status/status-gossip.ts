@@ -241,6 +241,14 @@ export class StatusGossip {
     this.#reporter?.renew()
   }
 
+  /** For a table without polls of its own: the peer gets its changes as if it had polled. */
+  followPoll(peer: Peer): void {
+    const link = this.#links.get(peer)
+    if (link?.polls.take() !== true) return
+    link.forwardUntilMs = this.#context.clock.steadyMs() + forwardForMs
+    this.offer(peer)
+  }
+
   #relayPoll(id: Bytes, from: Peer | null): void {
     this.#knownPolls.add(toHex(id))
     evictOldest(this.#knownPolls, knownPollsMax)

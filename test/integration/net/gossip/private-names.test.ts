@@ -4,6 +4,7 @@ import { fromHex, fromText, toHex, type Bytes } from '../../../../lib/core/base/
 import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
 import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
 import { proveFeedKey } from '../../../../lib/net/gossip/status/name-gossip.ts'
+import { withRouteAliases } from '../../../../lib/net/gossip/status/route-names.ts'
 import { privacyExtension } from '../../../../lib/core/records/authority/privacy.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { encodeHello, HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
@@ -94,6 +95,47 @@ test('members and signers learn names and labels, and other peers only the state
     [['', []]]
   )
   t.is(stranger.pool.items.size, 0, 'nor the invites with labels')
+})
+
+function reportRoute(node: Node, name: () => string): void {
+  const read = () => {
+    const risenRoute = { measure: 'failed', old: 0, new: 1e6, others: 0, alias: 0, name: name() }
+    const diagnosis = { worksAgain: false, isUnblamed: false, shared: null, compared: null }
+    const own = makeReport({ name: 'web', faults: { diagnosis: { ...diagnosis, risenRoute } } })
+    return withRouteAliases(own, web.secret, String)
+  }
+  node.gossip.names.report({ pair: web, read })
+}
+
+const routeAt = ({ gossip }: Node) => gossip.names.list()[0]?.report.faults?.diagnosis?.risenRoute
+
+test('only members and signers learn a route, and a poll brings its change along', async (t) => {
+  const node = await join(t, null, member(0))
+  const greeting = encodeHello({ ...hello, features: HELLO_FEATURE.status | HELLO_FEATURE.privacy })
+  const rogue = await dialAsRogue(t, network, { address: node.gossip.address()!, greeting })
+  let name = 'GET /secret-one'
+  reportRoute(node, () => name)
+  const relay = await join(t, node, member(1))
+  const publisher = await join(t, relay, { feedPairs: [feedPair] })
+  const stranger = await join(t, node)
+  await waitFor('the route', () => routeAt(publisher)?.name === name && hasStatus(stranger))
+  name = 'GET /secret-two'
+  const startMs = Date.now()
+  publisher.gossip.status.poll()
+  await waitFor('the next route', () => routeAt(publisher)?.name === name)
+  t.ok(Date.now() - startMs < 25_000, 'it does not wait for the next offer')
+  t.alike([routeAt(stranger)?.name, routeAt(stranger)?.new], [undefined, 1e6])
+  t.absent(rogue.frames.some(({ bytes }) => mentions(bytes, 'secret-')))
+})
+
+test('a public network gets the figures of a route, and never its name', async (t) => {
+  const open = makeNetwork('any')
+  const node = await join(t, null, member(0, open), open)
+  reportRoute(node, () => 'GET /secret')
+  const other = await join(t, node, member(1, open), open)
+  await waitFor('the status', () => hasStatus(other))
+  t.alike([routeAt(other)?.name, routeAt(other)?.new], [undefined, 1e6])
+  t.is(other.gossip.status.table.reportOf(web.key)?.routeNames, undefined)
 })
 
 test('a revoked node and a removed feed learn no further names', async (t) => {

@@ -69,7 +69,7 @@ test('the command for risen errors depends on which versions have them', (t) => 
   const failing = { ...canary, faults: errors(20) }
   t.alike(
     commands(null, old, failing),
-    ['ota-publish logs a', 'ota-node logs', 'ota-publish abort two'],
+    ['ota-publish logs a', 'ota-node logs', 'ota-node logs'],
     'an outage'
   )
   t.alike(commands(null, old, canary, makeRow('c'), makeRow('d')), ['ota-node logs'], 'one server')
@@ -85,7 +85,7 @@ test('the command for risen errors depends on which versions have them', (t) => 
 test('a canary is listed from its regression until the release is aborted', (t) => {
   const back = makeRow('a', { rates, faults: regression('retrying') })
   const line = 'a: rolled back from 2.0.0, and will try it again: errors 0.0 % → 33.3 %'
-  t.alike(list(null, back), [`${line} | ota-publish abort two`])
+  t.alike(list(null, back), [`${line} | ota-publish why a`])
   t.ok(list(null, makeRow('a', { rates }))[0]?.includes('from 2.0.0: errors'), 'an older node')
   const checking = makeRow('a', { faults: regression('verifying') })
   t.ok(list(null, checking)[0]?.includes('and is checking the previous version'), 'no promise yet')
@@ -188,7 +188,7 @@ test('a finding stays listed while its version serves, also after a fix is publi
     const rollout = { ...base.rollout!, release: 'three' }
     return { ...base, releases: [fix, ...base.releases], rollout }
   }
-  const line = ['a: 2.0.0 measures worse: memory rose | ota-publish abort two']
+  const line = ['a: 2.0.0 measures worse: memory rose | ota-publish why a']
   for (const state of ['waiting', 'downloading', 'upgrading']) {
     for (const kind of ['hold', 'regressed']) {
       const faults = { finding: { state: kind, text: 'memory rose' } }

@@ -78,6 +78,11 @@ test('only fixed words and a port of the output leave the node', (t) => {
       'connect ECONNREFUSED 127.0.0.1:5432'
     ],
     ['connection to server at "db", port 5432 failed', 'connection to server, port 5432'],
+    [
+      `OperationalError: (2003, "Can't connect to MySQL server on 'db' (refused)")`,
+      "Can't connect",
+      "Can't connect to MySQL server on 'db' (refused)"
+    ],
     ['Connection refused at 12:30:45', 'Connection refused'],
     ['getaddrinfo ENOTFOUND user:secret@db', 'ENOTFOUND']
   ] as const) {

@@ -5,6 +5,8 @@ import {
   awaitedEvidence,
   recentRequestRate
 } from '../../../../../lib/core/rollout/analysis/progress.ts'
+import { describeComparison } from '../../../../../lib/core/rollout/analysis/doubt.ts'
+import { failingRoutes } from '../../../../../lib/core/rollout/analysis/failing-routes.ts'
 import { sampleBetween } from '../../../../../lib/core/rollout/analysis/sample.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
@@ -51,6 +53,43 @@ test('a node says whether it lacks requests, time or traffic, or has doubts', (t
   for (let i = 0; i < 14; i++)
     worse.serve(traffic(9, 1), 10 * SECOND).serve(traffic(10), 50 * SECOND)
   t.is(awaits(worse, 1)?.kind, 'doubt')
+})
+
+const shop = (productsMs: number) => ({
+  routes: { 'GET /cart': route(150, 5), 'GET /products': route(50, productsMs) }
+})
+
+function upgradedShop(): AnalysedNode {
+  return new AnalysedNode({ isPaced: true }).serve(shop(5), HOUR, false).upgrade()
+}
+
+const comparison = (node: AnalysedNode) => describeComparison(node.canary.attempt!, settings)
+
+test('a slow route is never called fine, and is named once the usual warm-up is over', (t) => {
+  const node = upgradedShop().serve(shop(400), 20 * SECOND, false)
+  const seen = new Set<string>()
+  while (node.view.state === 'measuring') {
+    seen.add(`${awaits(node, 20)?.kind} ${comparison(node)?.route?.name}`)
+    node.serve(shop(400), 10 * SECOND, false)
+  }
+  seen.delete('requests undefined')
+  t.alike([...seen], ['warm-up undefined', 'doubt GET /products'])
+  const { isInDoubt, route: worst } = comparison(node)!
+  t.alike([isInDoubt, worst?.name, worst?.others], [false, 'GET /products', 0])
+  t.ok(worst!.old! < 7_000 && worst!.new >= 400_000)
+  t.alike(
+    failingRoutes(node.analysis).map(({ name }) => name),
+    ['GET /products']
+  )
+})
+
+test('a good release that is slow in its first minute is not doubted', (t) => {
+  const node = upgradedShop().serve(shop(400), MINUTE, false)
+  while (node.view.state === 'measuring') {
+    t.alike([awaits(node, 20)?.kind === 'doubt', comparison(node)], [false, null])
+    node.serve(shop(5), 10 * SECOND, false)
+  }
+  t.is(node.view.state, 'passed')
 })
 
 test('the request rate is that of the last minutes, without health checks', (t) => {

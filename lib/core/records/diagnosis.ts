@@ -1,0 +1,42 @@
+/**
+ * What a node knows about its faults beyond what released readers understand. It only changes how
+ * the faults are described. The browser code shares these types, so this file has no imports.
+ */
+
+/** The route that a fault affects most. */
+export type RouteChange = {
+  /** `failed`, `unanswered` or `refused` for a share in ppm, or `p50`, `p95` or `p99` for microseconds. */
+  readonly measure: string
+  /** Null if the route had no requests before. */
+  readonly old: number | null
+  readonly new: number
+  /** How many further routes are affected. */
+  readonly others: number
+  /** Stands for the name in a status, which anyone can read. It is 0 if the name stays on the node. */
+  readonly alias: number
+  /** Chosen by the app and its clients, so escape it. Not sent with the status. */
+  readonly name?: string
+}
+
+export type Diagnosis = {
+  /** The app's processes work, and its latest requests have succeeded. */
+  readonly worksAgain: boolean
+  /** A rollback has failed, and the node does not blame the release for it. */
+  readonly isUnblamed: boolean
+  /** This release and its predecessor have both failed here, and the release has no verdict since. */
+  readonly shared: {
+    readonly release: string
+    /** The requests that failed on one version now fail on the other. */
+    readonly isOngoing: boolean
+  } | null
+  /** The route behind the rise in errors. */
+  readonly risenRoute: RouteChange | null
+  /** The route behind the finding or the doubt of the analysis. */
+  readonly compared: {
+    /** The first eight characters of the release's id. */
+    readonly release: string
+    /** It is still clearly worse after the usual warm-up, but that is not proven yet. */
+    readonly isInDoubt: boolean
+    readonly route: RouteChange | null
+  } | null
+}
