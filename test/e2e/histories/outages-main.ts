@@ -1,11 +1,12 @@
 /**
  * Plays many outages of a service:
- * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --events] [--trace] [--hashes]`.
+ * `npm run test:outages -- [--runs N] [--from SEED] [--bad | --incidents | --words | --events] [--trace] [--hashes]`.
  */
 import { parseArgs } from 'node:util'
 import { playRandomEvents } from '../../support/core/cutover/random-events.ts'
 import { drawIncidentHistory, playIncident } from '../../support/histories/incident-history.ts'
 import { drawOutageHistory, playOutage } from '../../support/histories/outage-history.ts'
+import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 import { hashDecisions } from './decision-hash.ts'
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
@@ -15,6 +16,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
     bad: { type: 'boolean', default: false },
     incidents: { type: 'boolean', default: false },
+    words: { type: 'boolean', default: false },
     events: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     hashes: { type: 'boolean', default: false }
@@ -26,6 +28,7 @@ const hashOf = values.hashes ? hashDecisions() : null
 
 async function play(seed: number): Promise<{ violation: string | null; trace: readonly string[] }> {
   if (values.incidents) return await playIncident(drawIncidentHistory(seed))
+  if (values.words) return await playWords(drawWordsHistory(seed), { logsScreens: values.trace })
   if (!values.events) return await playOutage(drawOutageHistory(seed, quality))
   try {
     return { violation: null, trace: [playRandomEvents(seed)] }
@@ -44,6 +47,7 @@ for (let seed = first; seed < first + runs; seed++) {
   wrong++
   print(violation)
 }
-const kind = values.incidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
+const hasIncidents = values.incidents || values.words
+const kind = hasIncidents ? 'incidents' : values.events ? 'runs' : `${quality} releases`
 print(`${wrong} of ${runs} ${kind} ended wrongly`)
 process.exitCode = wrong === 0 && runs > 0 ? 0 : 1

@@ -58,7 +58,7 @@ const absences = {
   absence: { isOrderly: false, forMs: 4 * MINUTE }
 }
 
-class IncidentWorld extends ServiceWorld {
+export class IncidentWorld extends ServiceWorld {
   readonly changes: IncidentHistory
   readonly rules: IncidentChecker = new IncidentChecker(this)
   isOldBroken = false

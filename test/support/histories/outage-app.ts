@@ -6,7 +6,7 @@ import { emptyState } from '../../../lib/core/cutover/journal-replay.ts'
 import { defaultBackoff } from '../../../lib/core/cutover/restart-backoff.ts'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
 import { emptyCrashRecord } from '../../../lib/core/processes/crash-record.ts'
-import { ProcessJudge } from '../../../lib/core/processes/process-judge.ts'
+import { ProcessJudge, type ProcessTrouble } from '../../../lib/core/processes/process-judge.ts'
 import type { Measurements } from '../../../lib/core/records/measurement.ts'
 import { App, type AppWorld } from './app.ts'
 import type { Host } from './network.ts'
@@ -45,6 +45,8 @@ const startTimeoutMs = MINUTE
 const jobsPerSecond = 5
 
 export class OutageApp extends App {
+  /** What the judge has last found wrong with the processes. */
+  troubles: readonly ProcessTrouble[] = []
   readonly #world: OutageWorld
   readonly #judge = new ProcessJudge(emptyCrashRecord)
   readonly #web = new Map<SlotName, Running>()
@@ -78,6 +80,7 @@ export class OutageApp extends App {
     this.count()
     this.#web.clear()
     this.#worker = null
+    this.troubles = []
     this.#state = emptyState
     this.recover(false)
   }
@@ -122,6 +125,11 @@ export class OutageApp extends App {
       const isWebBusy = [...this.#web].map(([slot, web]) => this.#observeWeb(slot, web))
       if (this.#observeWorker() || isWebBusy.includes(true)) this.wake()
     })
+  }
+
+  /** Whether the worker waits for its next start after a crash. */
+  get isWorkerDown(): boolean {
+    return this.#worker !== null && this.#worker.startMs > this.#nowMs
   }
 
   fails(release: string): boolean {
@@ -203,7 +211,8 @@ export class OutageApp extends App {
     const isCurrent = facts !== null && worker?.release === pointer?.release && op?.state !== 'back'
     this.#judge.follow(this.#state, this.#nowMs)
     this.#judge.observe(isCurrent ? [facts] : [], this.#nowMs)
-    const { troubles: _troubles, ...found } = this.#judge.judge(this.#state)
+    const { troubles, ...found } = this.#judge.judge(this.#state)
+    this.troubles = troubles
     const slot = slots[live]
     const isRepeated = facts?.newCrashes === 1 && found.finding?.status === 'crashing'
     const isNew = JSON.stringify(slot?.finding) !== JSON.stringify(found.finding)

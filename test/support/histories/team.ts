@@ -211,7 +211,7 @@ export class Team {
     }
   }
 
-  async rollBack({ hasPlan = false } = {}): Promise<void> {
+  async rollBack({ hasPlan = false, to = null as string | null } = {}): Promise<void> {
     const { checker } = this.#world
     await this.openLaptop()
     const history = fleetHistory(
@@ -220,7 +220,7 @@ export class Team {
     )
     let selected
     try {
-      selected = selectRollback(history, 'stable', null)
+      selected = selectRollback(history, 'stable', to)
     } catch (error) {
       if (isOtaError(error, 'NOTHING_TO_DO')) return
       throw error

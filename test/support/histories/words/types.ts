@@ -1,0 +1,42 @@
+/** What the parts of a history of words know of each other. */
+import type { Problem } from '../../../../lib/core/problems/types.ts'
+import type { KnownStatus } from '../../../../lib/net/gossip/status/status-table.ts'
+import type { IncidentAction } from '../incident-checker.ts'
+import type { IncidentHistory, IncidentWorld } from '../incident-history.ts'
+import type { Server } from '../server.ts'
+
+export const obstacles = ['pause', 'hold', 'full-disk', 'node-rollback'] as const
+export type WordsAction = IncidentAction | (typeof obstacles)[number]
+
+export interface WordsHistory extends IncidentHistory {
+  /** The symptom of the outage and of a bad release is a slow route, and nothing fails. */
+  readonly hasSlowQuery: boolean
+  /** How long that route is slow after each start of the second build, even if it is good. */
+  readonly coldMs: number
+  readonly followsHints: boolean
+  /** In place of `steps`. With `outage`, the first one is timed from the outage's begin. */
+  readonly actions: readonly { readonly action: WordsAction; readonly afterMs: number }[]
+  readonly actionsFrom: 'steps' | 'outage'
+}
+
+export interface Screen {
+  readonly command: 'ota-node status' | 'ota-node why' | 'ota-publish status' | '--wait'
+  /** The node on which it is read; null at the publisher. */
+  readonly node: Server | null
+  readonly lines: readonly string[]
+  readonly problems: readonly Problem[]
+}
+
+export interface WordsWorld extends IncidentWorld {
+  readonly changes: WordsHistory
+  readonly isPrivate: boolean
+  /** The nodes, also those that are off. */
+  readonly machines: readonly Server[]
+  /** The nodes whose operators have rolled a release back. */
+  readonly rejecting: Set<Server>
+  readonly screens: { readonly statuses: readonly KnownStatus[] }
+  readonly words: { forgetVerdict(node: Server): void }
+  fail(rule: string, screen: Screen, text: string): void
+  /** The result of a node's command, or its refusal. */
+  answerOf<T extends object>(command: Promise<T>): Promise<T | string>
+}

@@ -1,0 +1,81 @@
+/** An app with several routes, which notes what its users really get. */
+import { SECOND } from '../../../../lib/core/base/units.ts'
+import type { Measurements, RouteCounts } from '../../../../lib/core/records/measurement.ts'
+import { addRouteCounts, emptyRoute } from '../../../../lib/core/rollout/analysis/sample.ts'
+import type { LauncherView, SlotView } from '../../../../lib/host/launcher/types.ts'
+import { route } from '../../core/analysis.ts'
+import { IncidentApp } from '../incident-app.ts'
+import type { Host } from '../network.ts'
+import type { WordsWorld } from './types.ts'
+
+/** By name, each route's share of the requests. Only the second build has the wish list. */
+const shares = { 'GET /cart': 0.5, 'POST /pay': 0.2, 'GET /products': 0.2, 'GET /wishlist': 0.1 }
+export const routeNames = Object.keys(shares)
+const usualMs = 40
+const slowFactor = 9
+
+export class WordsApp extends IncidentApp {
+  /** When each route last failed a request, or was slow. */
+  readonly troubledMs = new Map<string, number>()
+  readonly #world: WordsWorld
+  readonly #served = new WeakMap<object, { sinceMs: number; routes: Map<string, RouteCounts> }>()
+  #countedMs = 0
+
+  constructor(server: Host, world: WordsWorld) {
+    super(server, world)
+    this.#world = world
+  }
+
+  override count(): void {
+    super.count()
+    const { network, traffic } = this.#world
+    const seconds = Math.floor((network.nowMs - this.#countedMs) / SECOND)
+    this.#countedMs += seconds * SECOND
+    const process = this.routed === null ? null : this.slots[this.routed]
+    if (process?.status !== 'healthy' || seconds === 0) return
+    const served = this.#served.get(process) ?? { sinceMs: network.nowMs, routes: new Map() }
+    this.#served.set(process, served)
+    for (const [name, share] of Object.entries(shares)) {
+      const requests = Math.round(seconds * traffic * share)
+      const counts = this.#answer(name, requests, process.release, network.nowMs - served.sinceMs)
+      served.routes.set(name, addRouteCounts(served.routes.get(name) ?? emptyRoute, counts))
+    }
+  }
+
+  override measure(): Measurements {
+    const { apps, split } = super.measure()
+    const routesOf = (slot: 'a' | 'b') => this.#served.get(this.slots[slot]!)?.routes ?? []
+    return {
+      apps: apps.map((app) => ({ ...app, routes: Object.fromEntries(routesOf(app.slot)) })),
+      split
+    }
+  }
+
+  override async view(): Promise<LauncherView> {
+    const viewOf = (slot: 'a' | 'b') =>
+      this.slots[slot] && ({ pid: 3, exits: [] } as unknown as SlotView)
+    return { ...(await super.view()), slots: { a: viewOf('a'), b: viewOf('b') } }
+  }
+
+  #answer(name: string, requests: number, release: string, ageMs: number): RouteCounts {
+    const { changes, network, isDatabaseDown, isDown } = this.#world
+    const isSecond = this.#world.buildOf(release).number === 2
+    const note = (counts: RouteCounts): RouteCounts => {
+      this.troubledMs.set(name, network.nowMs)
+      return counts
+    }
+    if (name === 'GET /wishlist') {
+      // Clients learn of the route from the second release, and keep asking for it.
+      if (changes.missingRoute === null || this.#world.seqOf(release) === 1) return emptyRoute
+      if (!isSecond && changes.missingRoute === 404) return route(0, 0, { refusals: requests })
+      if (!isSecond) return note(route(0, 0, { failures: requests }))
+    }
+    if (isDatabaseDown || (name === 'POST /pay' && this.failsRequests(release)))
+      return note(route(0, 0, { failures: requests }))
+    const isSlow =
+      (changes.hasSlowQuery && this.fails(release)) ||
+      (isSecond && !isDown && ageMs < changes.coldMs)
+    if (name === 'GET /products' && isSlow) return note(route(requests, slowFactor * usualMs))
+    return route(requests, changes.isFaster && isSecond ? usualMs / 2 : usualMs)
+  }
+}

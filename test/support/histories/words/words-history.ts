@@ -1,0 +1,214 @@
+/**
+ * An incident in which people read `status`, `why` and `--wait` at every step, and follow the hints.
+ * `words-checker.ts` and `hint-reader.ts` have the rules.
+ */
+import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
+import type { IncidentAction } from '../incident-checker.ts'
+import { drawIncidentHistory, IncidentWorld } from '../incident-history.ts'
+import type { Process } from '../network.ts'
+import { NodeHost, type Server } from '../server.ts'
+import { HintReader, refusalOf } from './hint-reader.ts'
+import { Screens } from './screens.ts'
+import {
+  obstacles,
+  type Screen,
+  type WordsAction,
+  type WordsHistory,
+  type WordsWorld
+} from './types.ts'
+import { WordsApp } from './words-app.ts'
+import { WordsChecker } from './words-checker.ts'
+
+export function drawWordsHistory(seed: number): WordsHistory {
+  const random = new SeededRandom(seed + 0x3042_0000)
+  const pick = <const T>(...values: T[]): T => values[Math.floor(random.next() * values.length)]!
+  const upTo = (mostMs: number): number => Math.round(SECOND * (mostMs / SECOND) ** random.next())
+  const incident = drawIncidentHistory(seed)
+  const hasSlowQuery = pick(true, false, false, false, false, false)
+  const obstacle = { action: pick(...obstacles), afterMs: upTo(10 * MINUTE) }
+  const apply = { action: 'apply-now', afterMs: upTo(3 * MINUTE) } as const
+  const rollback = { action: 'rollback', afterMs: 20 * SECOND + upTo(3 * MINUTE) } as const
+  const { steps } = incident
+  const actions = pick<WordsHistory['actions']>(
+    [],
+    steps,
+    steps,
+    [...steps, obstacle],
+    [obstacle, apply],
+    [rollback]
+  )
+  const isRollback = actions[0] === rollback
+  return {
+    ...incident,
+    ...(hasSlowQuery && { web: 'none', worker: 'none' }),
+    ...(isRollback && { from: pick('completion', incident.from) }),
+    hasSlowQuery,
+    coldMs: pick(0, 0, 0, 30, 110) * SECOND,
+    followsHints: pick(true, false),
+    actions,
+    actionsFrom: isRollback ? 'outage' : 'steps'
+  }
+}
+
+const observeMs = 2 * SECOND
+/** The screens are read after every event, and otherwise as often as a node measures. */
+const readMs = 10 * SECOND
+/** Everything is read for this long after the last event. */
+const aftermathMs = 5 * MINUTE
+const limitMs = HOUR
+
+class ReadWorld extends IncidentWorld implements WordsWorld {
+  declare readonly changes: WordsHistory
+  readonly words: WordsChecker = new WordsChecker(this)
+  readonly screens: Screens = new Screens(this)
+  readonly rejecting = new Set<Server>()
+  /** The first violation of each rule on each kind of screen. */
+  readonly violations = new Map<string, string>()
+  logsScreens = false
+  lastEventMs = 0
+  readonly #reader: HintReader = new HintReader(this)
+  readonly #logged = new Map<string, string>()
+  #readMs = 0
+  #isActing = false
+
+  get isPrivate(): boolean {
+    return this.changes.followers === 0 && this.changes.rollout !== 'open'
+  }
+
+  get machines(): readonly Server[] {
+    return this.network.hosts.filter((host) => host instanceof NodeHost)
+  }
+
+  get isOver(): boolean {
+    const sinceMs = Math.max(this.lastEventMs, this.endMs ?? 0)
+    return this.network.nowMs > sinceMs + aftermathMs && !this.#reader.isWaiting
+  }
+
+  fail(rule: string, { command, node }: Screen, text: string): void {
+    const violation = `${rule}: ${command}${node ? ` on ${node.name}` : ''}: ${text.trim()}`
+    if (this.violations.has(`${rule} ${command}`)) return
+    this.violations.set(`${rule} ${command}`, violation)
+    this.log(`VIOLATION ${violation}`)
+  }
+
+  /** A release that goes forward again has the second build, which the migration suits. */
+  override fails(release: string, ageMs: number): boolean {
+    const { defectMs } = this.changes
+    if (this.buildOf(release).number === 1) return this.isDown || this.isOldBroken
+    return this.isDown || ageMs >= (defectMs ?? NaN)
+  }
+
+  override createApp(server: Server): WordsApp {
+    return Object.assign(new WordsApp(server, this), { plan: { handover: this.changes.handover } })
+  }
+
+  override async equip(server: Server, process: Process) {
+    const { deps, options } = await super.equip(server, process)
+    const app = server.app as WordsApp
+    const processFaults = () => {
+      const processes = app.troubles.map((trouble) => ({ ...trouble, dueMs: null, exit: '' }))
+      return processes.length === 0 ? {} : { processes }
+    }
+    const findServiceError = async () => {
+      const isRecent = this.isDown || this.network.nowMs - (this.endMs ?? 0) < MINUTE
+      const hasBegun = this.isDown || this.network.nowMs > (this.endMs ?? Infinity)
+      const isPrinted = this.changes.isWordingKnown && !this.changes.hasSlowQuery
+      return isRecent && hasBegun && isPrinted ? { error: 'ECONNREFUSED' } : null
+    }
+    this.words.forgetVerdict(server)
+    return { deps: { ...deps, processFaults, findServiceError }, options }
+  }
+
+  override onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
+    super.onEvent(server, event, facts)
+    const seq = this.seqOf(facts['release'])
+    if (seq > 1 && event !== 'guards') this.lastEventMs = this.network.nowMs
+    this.words.onEvent(server, seq, event, facts)
+  }
+
+  override async passUntil(isDone: () => boolean, ms: number): Promise<void> {
+    const { network } = this
+    const endMs = network.nowMs + ms
+    while (network.nowMs < endMs && !isDone()) {
+      await network.run(Math.min(observeMs, endMs - network.nowMs))
+      if (this.checker.releases.length < 2) continue
+      for (const node of this.machines) this.words.truthOf(node).observe()
+      if (this.lastEventMs >= this.#readMs || network.nowMs >= this.#readMs + readMs)
+        await this.#read()
+    }
+  }
+
+  async answerOf<T extends object>(command: Promise<T>): Promise<T | string> {
+    let answer: T | string | undefined
+    command.then(
+      (result) => (answer = result),
+      (error: unknown) => (answer = refusalOf(error))
+    )
+    await this.passUntil(() => answer !== undefined, MINUTE)
+    return answer ?? 'no answer'
+  }
+
+  async perform(action: WordsAction): Promise<void> {
+    const server = this.rules.tried.at(-1) ?? this.online[0]!
+    this.#reader.onDisturbance()
+    await this.#alone(async () => {
+      if (action === 'apply-now') return await this.#reader.applyNow(server)
+      if (!obstacles.some((one) => one === action)) return await this.act(action as IncidentAction)
+      this.log(`next: ${action} on ${server.name}`)
+      if (action === 'pause') await this.team.pause()
+      if (action === 'hold') await server.setHold(true)
+      if (action === 'full-disk') server.app.isDiskFull = true
+      if (action !== 'node-rollback') return
+      await this.answerOf(server.node!.rollback())
+      this.rejecting.add(server)
+      this.words.forgetVerdict(server)
+    })
+  }
+
+  /** The screens are still read while a command runs, but nobody follows a hint. */
+  async #alone(command: () => Promise<void>): Promise<void> {
+    this.#isActing = true
+    await command()
+    this.#isActing = false
+    this.lastEventMs = this.network.nowMs
+  }
+
+  async #read(): Promise<void> {
+    this.#readMs = this.network.nowMs + 1
+    const screens = await this.screens.read()
+    if (this.logsScreens) for (const screen of screens) this.#logScreen(screen)
+    for (const screen of screens) this.words.check(screen)
+    const hint = this.#reader.read(screens)
+    if (hint !== undefined && !this.#isActing) await this.#alone(() => this.#reader.run(hint))
+  }
+
+  /** Leaves out a screen on which only figures have changed. */
+  #logScreen({ command, node, lines }: Screen): void {
+    const title = `${command}${node ? ` on ${node.name}` : ''}`
+    const words = lines.join('\n').replace(/\b\d[\d.,]*\b/g, '')
+    if (this.#logged.get(title) === words) return
+    this.#logged.set(title, words)
+    this.log([`$ ${title}`, ...lines].join(`\n${' '.repeat(17)}`))
+  }
+}
+
+export async function playWords(history: WordsHistory, { logsScreens = false } = {}) {
+  const world = new ReadWorld(history)
+  const { network, checker, trace, reached, violations } = world
+  world.logsScreens = logsScreens
+  world.team.migrates = history.migration !== 'none'
+  await world.beginRollout()
+  world.lastEventMs = network.nowMs
+  const hasBegun = (): boolean => (history.actionsFrom === 'outage' ? world.isDown : world.hasBegun)
+  await world.passUntil(() => hasBegun() || world.isOver, limitMs)
+  for (const { action, afterMs } of history.actions) {
+    await world.pass(afterMs)
+    await world.perform(action)
+  }
+  await world.passUntil(() => world.isOver, limitMs)
+  if (checker.violation?.rule === 'crash') violations.set('crash', checker.violation.message)
+  const [first] = violations.values()
+  const violation = first === undefined ? null : `${first}: ${JSON.stringify(history)}`
+  return { violation, violations: [...violations.values()], trace, reached }
+}
