@@ -109,9 +109,9 @@ export class AnalysedNode {
     })
   }
 
-  /** The release begins, here or on another node. */
-  begin(): this {
-    this.canary = keepBaseline(this.canary, { release: newRelease, previous: 'old' })
+  /** The release begins, here or on another node. A node that was cut off hears that it began at `beganMs`. */
+  begin(beganMs?: number): this {
+    this.canary = keepBaseline(this.canary, { release: newRelease, previous: 'old' }, beganMs)
     return this
   }
 

@@ -167,7 +167,7 @@ function beginAttempt(
   const last = attempt?.release === upgrade.release ? attempt.analysis : null
   const precedent = installation.precedent(upgrade.release)
   const usesRecent = installation.isWidened === true || (last !== null && hasNewBaseline(last))
-  const measured = usesRecent ? canary : comparedHistories(canary, upgrade, precedent.isFirstNode)
+  const measured = usesRecent ? canary : comparedHistories(canary, upgrade, precedent)
   const isCompared = settings.policy !== 'off'
   const past = isCompared ? measured : emptyCanary
   const earlier = isCompared ? returnsTo.flatMap((one) => samplesOf(canary.history, one)) : []

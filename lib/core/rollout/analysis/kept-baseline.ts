@@ -4,7 +4,8 @@
  */
 import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Activities } from './activity.ts'
-import { baselineOf, samplesOf, type History } from './baseline.ts'
+import type { Precedent } from './analysis.ts'
+import { baselineOf, blockMs, samplesOf, type History } from './baseline.ts'
 import { beginOutputChecks, exceedsLimit, outputSignal } from './error-output.ts'
 import { isMeasurable } from './measuring.ts'
 import { beginResourceCheck, type Usage } from './resources.ts'
@@ -38,11 +39,21 @@ export function hasKeptBaseline({ kept }: Measurements, { release, previous }: V
   return kept?.release === release && kept.previous === previous
 }
 
-/** Call it once the release may have changed something, here or on another node. */
-export function keepBaseline<T extends Measurements>(record: T, versions: Versions): T {
+/**
+ * Call it once the release may have changed something, here or on another node. A node that learns of
+ * that late passes the time as `beganMs`, and keeps only its earlier blocks if it has any.
+ */
+export function keepBaseline<T extends Measurements>(
+  record: T,
+  versions: Versions,
+  beganMs = Infinity
+): T {
   if (hasKeptBaseline(record, versions)) return record
-  const ofPrevious = <U>(blocks: History<U>): History<U> =>
-    blocks.filter(({ release }) => release === versions.previous)
+  const ofPrevious = <U>(blocks: History<U>): History<U> => {
+    const all = blocks.filter(({ release }) => release === versions.previous)
+    const earlier = all.filter(({ fromMs }) => fromMs + blockMs <= beganMs)
+    return earlier.length > 0 ? earlier : all
+  }
   const { history, usage, activities } = record
   const kept = {
     ...versions,
@@ -56,16 +67,17 @@ export function keepBaseline<T extends Measurements>(record: T, versions: Versio
 /**
  * The histories that an attempt is compared with. Until a node has passed the release, they are the
  * kept ones. Later nodes use their recent ones, unless the old version has begun to fail since.
+ * A slower old version counts as failing until a node has measured the release.
  */
 export function comparedHistories(
   record: Measurements,
   upgrade: Versions & { readonly settings: AnalysisSettings },
-  isFirstNode: boolean
+  { isFirstNode, isFirstStage }: Precedent
 ): Histories {
   const { kept } = record
   const { previous, settings } = upgrade
   if (kept === undefined || !hasKeptBaseline(record, upgrade)) return record
-  if (!isFirstNode && !hasBegunToFail(kept, record, settings)) return record
+  if (!isFirstNode && !hasBegunToFail(kept, record, settings, isFirstStage)) return record
   // A node that had only just started has nothing better than its recent measurements.
   const hasRequests = ({ history }: Histories): boolean =>
     isMeasurable(baselineOf(history, previous), settings)
@@ -74,12 +86,17 @@ export function comparedHistories(
   return { history: (isTooShort ? record : kept).history, usage, activities }
 }
 
-function hasBegunToFail(kept: KeptBaseline, now: Histories, settings: AnalysisSettings): boolean {
+function hasBegunToFail(
+  kept: KeptBaseline,
+  now: Histories,
+  settings: AnalysisSettings,
+  includesLatency: boolean
+): boolean {
   const { previous } = kept
   const recent = baselineOf(now.history, previous)
-  const failsRequests = signalsFor(baselineOf(kept.history, previous), settings, driftFactor).some(
-    (signal) => signal.duringWarmUp === 'gross' && isWorse(signal, recent)
-  )
+  const failsRequests = signalsFor(baselineOf(kept.history, previous), settings, driftFactor)
+    .filter(({ duringWarmUp: kind }) => kind === 'gross' || (kind === 'nothing' && includesLatency))
+    .some((signal) => isWorse(signal, recent))
   const blocks = samplesOf(now.usage, previous)
   return failsRequests || printsMore(samplesOf(kept.usage, previous), blocks, driftFactor)
 }

@@ -16,7 +16,11 @@ const dates = new WeakMap<StageReport, number>()
 
 /** The date of a node's latest report, by that node's clock. */
 export function reportedMs({ live }: Reporter, network: Bytes): number {
-  return cached(dates, live, () => decodeEvidence(fromChars(live.chars), network).tsS * SECOND)
+  return dateOf(live, network)
+}
+
+export function dateOf(report: StageReport, network: Bytes): number {
+  return cached(dates, report, () => decodeEvidence(fromChars(report.chars), network).tsS * SECOND)
 }
 
 /**

@@ -68,7 +68,7 @@ import {
   rollbackTargets
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
-import { findBegunRelease } from './begun-release.ts'
+import { findBegunRelease, missedStartMs } from './begun-release.ts'
 import { recordFinding } from './finding-record.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 import { TrialAnalyser } from './trial-analyser.ts'
@@ -367,7 +367,7 @@ export class AnalysisController {
   }
 
   async #keepBaseline(): Promise<void> {
-    const { executor, services, options } = this.#deps
+    const { executor, services, options, ports } = this.#deps
     const { authority, pool } = services
     const { state, persisted } = executor
     const previous = state.pointer?.release
@@ -378,7 +378,8 @@ export class AnalysisController {
     if (hasKeptBaseline(this.#store.canary, versions)) return
     // The news of another canary may be late, so only the node's own start includes the last window.
     if (begun.isHere && !this.isJudging && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
-    this.#store.canary = keepBaseline(this.#store.canary, versions)
+    const beganMs = missedStartMs(begun.release, sources, ports.clock.wallMs())
+    this.#store.canary = keepBaseline(this.#store.canary, versions, beganMs)
     await this.#store.save()
   }
 

@@ -1,7 +1,10 @@
 /** Tells which later release may already have changed what the running version depends on. */
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { networkRules } from '../../../core/evidence/modes.ts'
+import { maxClockSkewMs } from '../../../core/evidence/offer-results.ts'
 import type { PoolView } from '../../../core/evidence/pool-view.ts'
-import { isWithdrawn } from '../../../core/evidence/reports/reporter.ts'
+import { isWithdrawn, type Reporter } from '../../../core/evidence/reports/reporter.ts'
+import { dateOf } from '../../../core/rollout/state/accepted-failures.ts'
 import { resumeNumber } from '../../../core/trust/queries/release-permission.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../../core/trust/state/release-order.ts'
@@ -11,7 +14,7 @@ import type { PersistedState } from '../persisted-state.ts'
 
 interface Sources {
   readonly trustState: TrustState
-  readonly pool: Pick<PoolView, 'reporters'>
+  readonly pool: Pick<PoolView, 'reporters' | 'isOpen'>
   readonly persisted: Pick<PersistedState, 'attempts' | 'migration'>
   readonly nodeKey: Bytes
 }
@@ -24,7 +27,7 @@ export interface BegunRelease {
 
 /** The newest release after `running` that this node or another canary has begun, or null. */
 export function findBegunRelease(running: string, sources: Sources): BegunRelease | null {
-  const { trustState, pool, persisted, nodeKey } = sources
+  const { trustState, persisted } = sources
   const current = findHeldRelease(trustState, fromZ32(running))
   for (const { id } of current ? admittedReleases(trustState, current.body.channel) : []) {
     const release = toZ32(id)
@@ -34,10 +37,27 @@ export function findBegunRelease(running: string, sources: Sources): BegunReleas
     const hasBegun =
       isHere ||
       resumeNumber(trustState, id) > 0 ||
-      pool
-        .reporters(toHex(id))
-        .some((node) => node.arm === 'canary' && !isWithdrawn(node) && !equal(node.key, nodeKey))
+      sources.pool.reporters(toHex(id)).some((node) => isOtherCanary(node, sources))
     if (hasBegun) return { release, isHere }
   }
   return null
+}
+
+function isOtherCanary(node: Reporter, { nodeKey }: Sources): boolean {
+  return node.arm === 'canary' && !isWithdrawn(node) && !equal(node.key, nodeKey)
+}
+
+/**
+ * When the first other canary enrolled, if that is longer ago than clocks may differ, as for a node
+ * that was cut off. Otherwise Infinity. In an open network, anyone could claim such a date.
+ */
+export function missedStartMs(release: string, sources: Sources, nowMs: number): number {
+  const { pool, trustState } = sources
+  if (!networkRules(pool).trustsSuccesses) return Infinity
+  const firstMs = pool
+    .reporters(toHex(fromZ32(release)))
+    .filter((node) => isOtherCanary(node, sources))
+    .flatMap(({ reports }) => reports)
+    .reduce((least, report) => Math.min(least, dateOf(report, trustState.network)), Infinity)
+  return firstMs < nowMs - maxClockSkewMs ? firstMs : Infinity
 }

@@ -52,6 +52,23 @@ test('without the kept baseline, the same release would pass', (t) => {
   }
 })
 
+/** The node hears of the release half an hour after it began. */
+function cutOff(since: Behaviour, isDated = true): AnalysedNode {
+  const node = new AnalysedNode({ isPaced: true }).serve(site(0), 11 * MINUTE)
+  return node.serve(since, 30 * MINUTE).begin(isDated ? 11 * MINUTE : Infinity)
+}
+
+test('a node that was cut off leaves out what it measured after the release had begun', (t) => {
+  for (const [name, fault] of Object.entries(faults)) {
+    const state = playAlike(cutOff(fault).upgrade(), fault, 10)
+    t.absent(['passed', 'not-measured', 'failed'].includes(state), `${name}: ${state}`)
+    t.is(playAlike(cutOff(fault, false).upgrade(), fault, 10), 'passed', 'without the date')
+    t.is(cutOff(fault).upgrade().serve(site(0)).analysis.state, 'passed', 'a good release')
+  }
+  const joined = new AnalysedNode({ isPaced: true }).serve(site(0), 10 * MINUTE).begin(-HOUR)
+  t.is(joined.canary.kept?.history.length, 5, 'a node without earlier blocks keeps all')
+})
+
 test('a good release passes at once, although it has broken the old version', (t) => {
   for (const fault of Object.values(faults))
     for (const precedent of [{}, laterNode])
@@ -63,6 +80,14 @@ test('a later node follows a drift in latency, but not an old version that has b
     (fault) => begun(fault, HOUR).upgrade(laterNode).serve(fault).analysis.state
   )
   t.alike(states, ['regressed', 'regressed', 'passed'])
+})
+
+test('after a success without a measurement, only a small drift in latency is followed', (t) => {
+  const states = [400, 70].map((ms) => {
+    const node = begun(site(0, ms), HOUR).upgrade({ isFirstStage: true, isFirstNode: false })
+    return node.serve(site(0, ms)).analysis.state
+  })
+  t.alike(states, ['regressed', 'passed'])
 })
 
 test('a lasting change counts as normal if it is older than the release, or the rollout is widened', (t) => {
