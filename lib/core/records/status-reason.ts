@@ -42,7 +42,7 @@ export type FindingKind = (typeof findingKinds)[number]
 export const failureKinds = ['start-timeout', 'old-launcher'] as const
 export type FailureKind = (typeof failureKinds)[number]
 
-/** Who can end what a reason describes. It is `nobody` if the node only has to wait. */
+/** Who should look into a reason first. It is `nobody` if waiting may be enough. */
 export const reasonAudiences = ['operator', 'signers', 'nobody'] as const
 export type ReasonAudience = (typeof reasonAudiences)[number]
 
@@ -87,6 +87,7 @@ const signersCodes = new Set([
   'brake',
   'attestations',
   'votes',
+  'endorsement',
   'platform',
   'selector',
   'dead-end',

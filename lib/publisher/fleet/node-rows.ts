@@ -36,8 +36,6 @@ export interface NodeRowInput {
 
 type Releases = ReadonlyMap<string, KnownRelease>
 
-const inviteDetail = 'still has its invite file'
-
 const collator = new Intl.Collator('en', { numeric: true })
 const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
 
@@ -82,8 +80,7 @@ function statusRow(
   const faults = isCurrent ? faultsOf(input, status) : undefined
   const departure = isCurrent ? null : departureOf(input, status)
   const isRevoked = membership === null && input.known?.get(toZ32(key))?.isRevoked === true
-  const invite = report.hasInvite === true ? inviteDetail : ''
-  const details = [
+  const detailsWith = (invite: string): readonly string[] => [
     departure === 'stopped' ? 'shut down' : '',
     isCurrent ? '' : `last reported: ${report.state}`,
     faults?.errors ? describeErrors(faults.errors) : '',
@@ -93,6 +90,9 @@ function statusRow(
     invite,
     rates === null || report.state === 'running' ? '' : describeRates(rates)
   ]
+  // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
+  const detailWith = (invite: string): string =>
+    (isRevoked ? ['revoked', invite] : detailsWith(invite)).filter((text) => text !== '').join('; ')
   return {
     key: toZ32(key),
     name: shownName(report.name) || toShortZ32(key),
@@ -117,8 +117,8 @@ function statusRow(
     ...(isCurrent && report.pace && { pace: report.pace }),
     ...(isCurrent && report.group && { group: report.group }),
     ...(report.checks && { checks: report.checks }),
-    // Older nodes that are revoked report a release that they cannot decrypt as incompatible.
-    detail: (isRevoked ? ['revoked', invite] : details).filter((text) => text !== '').join('; ')
+    detail: detailWith(report.hasInvite === true ? 'still has its invite file' : ''),
+    ...(report.hasInvite === true && { detailWithoutInvite: detailWith('') })
   }
 }
 

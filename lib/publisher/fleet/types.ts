@@ -66,6 +66,8 @@ export type NodeRow = {
   readonly checks?: readonly ProcessChecks[]
   /** Faults, reason and rates in one line. */
   readonly detail: string
+  /** Present if the node still has its invite file: `detail` without that note. */
+  readonly detailWithoutInvite?: string
 }
 
 /** What a view is based on. */

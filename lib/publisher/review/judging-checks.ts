@@ -37,10 +37,11 @@ interface Subject {
 interface Checks {
   readonly active: readonly string[]
   readonly gaps: readonly string[]
+  /** Whether a declared check does not count, since it cannot run on most nodes. */
+  readonly hasBrokenCheck?: boolean
 }
 
 const none: Checks = { active: [], gaps: [] }
-const notCounted = 'not by '
 
 /** The first line completes "judged". Empty for files that the node neither runs nor activates. */
 export function describeJudging(subject: Subject): readonly string[] {
@@ -51,11 +52,11 @@ export function describeJudging(subject: Subject): readonly string[] {
   const isRollback = !awaitsAnalysis && !provesFirstNode
   const declared = isRollback ? [] : [readings(subject), peerTest(subject)]
   const verify = { ...none, active: hasVerify(policy) ? ['verify.run'] : [] }
-  const { active, gaps } = combined([ownChecks(subject), planMetrics(subject), verify, ...declared])
+  const all = [ownChecks(subject), planMetrics(subject), verify, ...declared]
+  const { active, gaps, hasBrokenCheck } = combined(all)
   const hasProbe = otaJson.health.probe.tag !== 'alive'
   if (active.length > 0)
     return [`by ${[...active, ...(hasProbe ? ['its probe'] : [])].join(', ')}`, ...gaps]
-  const hasBrokenCheck = gaps.some((gap) => gap.startsWith(notCounted))
   const remedies = isData
     ? '"metrics"'
     : '"metrics", "verify.peer", "verify.run" or "handover.proxy"'
@@ -167,12 +168,16 @@ function unlessBroken(
   const working =
     kind === 'metric' ? nodes.length - faults.length : nodes.filter(isTestedByPeers).length
   const isCounted = working > faults.length
-  const gap = `${isCounted ? '' : `${notCounted}${label}: `}on ${faults.length} of ${pluralize(nodes.length, 'node')}, ${cause}`
-  return { active: isCounted ? [label] : [], gaps: [gap] }
+  const gap = `${isCounted ? '' : `not by ${label}: `}on ${faults.length} of ${pluralize(nodes.length, 'node')}, ${cause}`
+  return { active: isCounted ? [label] : [], gaps: [gap], hasBrokenCheck: !isCounted }
 }
 
 function combined(all: readonly Checks[]): Checks {
-  return { active: all.flatMap(({ active }) => active), gaps: all.flatMap(({ gaps }) => gaps) }
+  return {
+    active: all.flatMap(({ active }) => active),
+    gaps: all.flatMap(({ gaps }) => gaps),
+    hasBrokenCheck: all.some((one) => one.hasBrokenCheck)
+  }
 }
 
 function planMetrics(subject: Subject): Checks {
@@ -191,13 +196,13 @@ function readings(subject: Subject): Checks {
   const names = declaration.readings.map(({ name }) => name)
   const isRead = (name: string): boolean =>
     previous === 'unknown' || old?.metrics?.read.some((one) => one.name === name) === true
-  const { active, gaps } = combined(
+  const read = combined(
     names.filter(isRead).map((name) => unlessBroken(subject, 'metric', name, `metric ${name}`))
   )
   return {
-    active,
+    ...read,
     gaps: [
-      ...gaps,
+      ...read.gaps,
       ...names
         .filter((name) => !isRead(name))
         .map((name) => `metric ${name} is new, so it is compared from the next release on`),

@@ -6,8 +6,6 @@ import type { NodeList, NodeRow, RolloutSummary } from '../../fleet/types.ts'
 
 export type KnownNodes = Pick<NodeList, 'nodes' | 'sample'>
 
-const inviteDetail = 'still has its invite file'
-
 /** Nodes choose their names, so only a plain word may become part of a command. */
 const plainName = /^[a-z\d][\w.-]{0,39}$/i
 
@@ -47,13 +45,12 @@ export function shownNodeState({ state, pace }: NodeRow): string {
 
 /** One sentence in place of the same note on every row; null if some nodes lack the note. */
 export function inviteNote(nodes: readonly NodeRow[]): string | null {
-  const isCommon = nodes.length > 1 && nodes.every(({ detail }) => detail.includes(inviteDetail))
-  return isCommon ? `each of these nodes ${inviteDetail}` : null
+  const isCommon = nodes.length > 1 && nodes.every((node) => node.detailWithoutInvite !== undefined)
+  return isCommon ? 'each of these nodes still has its invite file' : null
 }
 
-export function shownDetail({ detail }: NodeRow, hasInviteNote: boolean): string {
-  const parts = detail.split('; ').filter((part) => !hasInviteNote || part !== inviteDetail)
-  return withoutQuarantineCode(parts.join('; '))
+export function shownDetail(node: NodeRow, hasInviteNote: boolean): string {
+  return withoutQuarantineCode((hasInviteNote ? node.detailWithoutInvite : null) ?? node.detail)
 }
 
 /** The process of `start` has the name `web`, even in a program that serves no requests. */

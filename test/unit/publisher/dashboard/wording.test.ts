@@ -6,8 +6,15 @@ import { Output } from '../../../../lib/cli/shared/output.ts'
 import type { Problem } from '../../../../lib/core/problems/types.ts'
 import { shownProcessName, withNodeName } from '../../../../lib/publisher/dashboard/page/wording.ts'
 import { planValues } from '../../../../lib/publisher/drafts/read-plan.ts'
-import { makeFleet, makeProblem, makeRow } from '../../../support/publisher/dashboard/samples.ts'
+import {
+  makeFleet,
+  makeProblem,
+  makeReport,
+  makeRow
+} from '../../../support/publisher/dashboard/samples.ts'
 import { remedy } from '../../../../lib/core/problems/remedy.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 
 const fleetOf = (...names: readonly string[]) =>
   makeFleet(
@@ -65,7 +72,14 @@ test('one failure on two nodes takes four lines, and JSON still has every change
 })
 
 test('the invite file is mentioned once if every node has it, and else on its row', (t) => {
-  const [a, b] = ['a', 'b'].map((name) => makeRow(name, { detail: 'still has its invite file' }))
+  const statuses = ['a', 'b'].map((name, index) => {
+    const report = makeReport({ name, hasInvite: true, reason: statusReason('hold', 'held') })
+    return { key: new Uint8Array(32).fill(index), ageMs: 0, report }
+  })
+  const pool = { memberOf: () => ({ labels: {} }) as never, isOpen: false }
+  const [a, b] = buildNodeRows({ statuses, census: [], releases: [], pool, nowMs: 0, ageMaxMs: 1 })
+  t.is(a?.detail, 'held; still has its invite file')
+  t.ok(nodeTable([a!, b!], false)[1]?.endsWith('held'))
   t.is(nodeTable([a!, b!], false).filter((line) => line.includes('invite')).length, 1)
   t.ok(nodeTable([a!, makeRow('c')], false)[1]?.includes('invite'))
 })
