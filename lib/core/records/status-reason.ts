@@ -121,8 +121,8 @@ export function isFailedTest(findingKind: FindingKind | undefined): boolean {
 }
 
 export function describeReason({ code, text, exitCode, signal }: StatusReason): string {
-  // A condition id adds nothing to its text.
-  const facts = isErrorCode(code) ? [code] : []
+  // A condition id adds nothing to its text. `QUARANTINED` says only that no attempt follows.
+  const facts = isErrorCode(code) && code !== 'QUARANTINED' ? [code] : []
   if (exitCode !== null) facts.push(`exit status ${exitCode}`)
   if (signal !== null) facts.push(signal)
   return facts.length === 0 ? text : `${text} (${facts.join(', ')})`

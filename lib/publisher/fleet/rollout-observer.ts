@@ -47,6 +47,7 @@ import {
   offlineCount,
   rolloutState,
   sampleScale,
+  joinClauses,
   summarizeRollout,
   delayOf,
   isBlamed,
@@ -455,6 +456,7 @@ function describeProgress(
   const isOpen = observed.outcome === null && awaited.text !== null
   const { troubled, rolledBack } = troubleWith(observed)
   const delay = delayOf(observed, state)
+  const clauses = summarizeRollout(observed, state)
   // Nobody can say when a rollout goes on that waits for an outage or a canary's second attempt.
   const isWaiting = delay === 'outage' || (rolledBack.length > 0 && (view.small || view.good === 0))
   return {
@@ -462,7 +464,8 @@ function describeProgress(
     release,
     label,
     state,
-    summary: summarizeRollout(observed, state),
+    summary: joinClauses(clauses),
+    clauses,
     processes: combineChecks(observed.nodes, release),
     ...offlineCount(observed),
     ...(observed.isFirst

@@ -7,11 +7,12 @@ import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
 import type { Phase } from '../../core/rollout/state/memory.ts'
+import { describeAwaitedNodes } from '../../core/rollout/state/node-names.ts'
 import { describeReason } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
 import { undecidedMembers } from './undecided-members.ts'
-import type { NodeList, NodeRow } from './types.ts'
+import type { Clause, NodeList, NodeRow } from './types.ts'
 
 /**
  * `installing` and `failed` apply to first installs, which have no stages. A `failing`
@@ -293,54 +294,92 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
   return 'by the verdict of the fleet; its reports have not been received'
 }
 
-/** The verdict in a sentence. It quotes nodes, so escape it for a terminal. */
-export function summarizeRollout(rollout: ObservedRollout, state: RolloutState): string {
+/** The verdict and its reasons. They quote nodes, so escape them for a terminal. */
+export function summarizeRollout(rollout: ObservedRollout, state: RolloutState): readonly Clause[] {
   const { label, nodes, view, scale } = rollout
   const { running, nodes: total } = adoption(rollout)
   const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, offlineCount(rollout).offline)}`
   const isDown = isDownEverywhere(rollout)
   const runs = isDown ? 'is installed, but not healthy,' : 'runs'
   const remaining =
-    running === 0 ? '' : `; it ${isDown ? 'is still installed' : 'still runs'} on ${share}`
+    running === 0 ? null : `it ${isDown ? 'is still installed' : 'still runs'} on ${share}`
   const failure = describeFailures(rollout)
   const caveats = describeCaveats(rollout)
   if (state === 'unknown') {
-    return `The state of ${label} is unknown: ${rollout.peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}.`
+    return verdict(
+      `The state of ${label} is unknown: ${rollout.peers === 0 ? noPeerText(rollout.isRefused) : 'no node answered'}`
+    )
   }
-  if (state === 'aborted') return `${label} was aborted by its signers${remaining}.`
+  if (state === 'aborted') return verdict(`${label} was aborted by its signers`, remaining)
   if (state === 'halted') {
     const cause =
       failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
-    return `${label} was halted ${cause}${remaining}.`
+    return verdict(`${label} was halted ${cause}`, remaining)
   }
   if (state === 'completed' && running === 0 && total > 0)
-    return `${label} has completed, but no node runs it now.`
+    return verdict(`${label} has completed, but no node runs it now`)
   if (state === 'completed')
-    return `${label} is complete and ${runs} on ${share}${caveats}${describeUndecided(rollout)}.`
+    return verdict(
+      `${label} is complete and ${runs} on ${share}`,
+      ...caveats,
+      describeUndecided(rollout)
+    )
   if (isBlocked(rollout)) {
     const others = rollout.rivals?.join(' and ') ?? ''
-    return `${label} has the same number as ${others}, so nodes wait for a new release${remaining}.`
+    return verdict(
+      `${label} has the same number as ${others}, so nodes wait for a new release`,
+      remaining
+    )
   }
-  if (state === 'failed') return `${label} ${failure ?? 'failed'}.`
-  if (nodes.length === 0) return `${label} is published, but no node has reported yet.`
+  if (state === 'failed') return verdict(`${label} ${failure ?? 'failed'}`)
+  if (nodes.length === 0) return verdict(`${label} is published, but no node has reported yet`)
   if (state === 'rejected')
-    return `${label} was rejected: ${view.reasons[0] ?? 'it lost its vote'}${remaining}.`
+    return verdict(`${label} was rejected: ${view.reasons[0] ?? 'it lost its vote'}`, remaining)
   if (lacksMembers(rollout)) {
-    return `${label} cannot advance because no member can report: nodes need an invite.`
+    return verdict(`${label} cannot advance because no member can report: nodes need an invite`)
   }
   const delay = delayOf(rollout, state)
-  if (delay === 'outage') return `${label} waits for an outage to end, and ${runs} on ${share}.`
+  if (delay === 'outage')
+    return verdict(`${label} waits for an outage to end, and ${runs} on ${share}`)
+  const activity = delay === 'retrying' && !isTriedAgain(rollout) ? 'undecided' : (delay ?? state)
+  return [
+    ...verdict(`${label} ${activities[activity]} and ${runs} on ${share}`),
+    ...delayClauses(rollout, state, failure),
+    ...clauses('note', ...caveats)
+  ]
+}
+
+export function joinClauses(all: readonly Clause[]): string {
+  return `${all.map(({ text }) => text).join('; ')}.`
+}
+
+function clauses(kind: Clause['kind'], ...texts: readonly (string | null)[]): readonly Clause[] {
+  return texts.flatMap((text) => (text ? { kind, text } : []))
+}
+
+function verdict(text: string, ...notes: readonly (string | null)[]): readonly Clause[] {
+  return [{ kind: 'verdict', text }, ...clauses('note', ...notes)]
+}
+
+/** What an open rollout waits for. A node that has failed, or cannot run the release, says the most. */
+function delayClauses(
+  rollout: ObservedRollout,
+  state: RolloutState,
+  failure: string | null
+): readonly Clause[] {
+  const { reasons, remedy = null, hasResourceHold, awaited = null, awaitedNodes } = rollout.view
   const cause =
     failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
+  if (cause !== null) return [...clauses('note', cause), ...clauses('advice', remedy)]
+  const own = clauses(remedy !== null || hasResourceHold ? 'advice' : 'note', reasons.join('; '))
+  if (own.length > 0 && (rollout.isSuspended === true || state === 'failing')) return own
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
-  const isExplained =
-    view.reasons.length > 0 && (rollout.isSuspended === true || state === 'failing')
-  const awaited = isExplained ? '' : (held ?? describeRetry(rollout) ?? describeAwaited(rollout))
-  const remedies = view.reasons.flatMap((reason) => /to stop it, run: .*/.exec(reason) ?? [])
-  const causes = cause === null ? [...view.reasons, awaited] : [cause, ...remedies]
-  const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
-  const activity = delay === 'retrying' && !isTriedAgain(rollout) ? 'undecided' : (delay ?? state)
-  return `${label} ${activities[activity]} and ${runs} on ${share}${notes.join('')}${caveats}.`
+  const obstacle = held ?? describeRetry(rollout)
+  if (obstacle !== null || awaitedNodes === undefined)
+    return [...own, ...clauses('note', obstacle ?? awaited)]
+  const isTurn = awaitedNodes.action === 'upgrade' || awaitedNodes.action === 'report'
+  const text = describeAwaitedNodes(awaitedNodes, namedMax)
+  return [...own, ...clauses(isTurn ? 'awaited' : 'note', text)]
 }
 
 function isDownEverywhere({ nodes, release }: ObservedRollout): boolean {
@@ -367,10 +406,10 @@ const activities = {
   'no rollout': 'is not being rolled out'
 } as const
 
-function describeUndecided({ isFirst, nodes, release }: ObservedRollout): string {
+function describeUndecided({ isFirst, nodes, release }: ObservedRollout): string | null {
   const names = isFirst ? [] : undecidedMembers(nodes, release).map(({ name }) => name)
-  if (names.length === 0) return ''
-  return `; whether it has failed on ${listFirst(names, namedMax)} is not decided yet`
+  if (names.length === 0) return null
+  return `whether it has failed on ${listFirst(names, namedMax)} is not decided yet`
 }
 
 function describeRetry(rollout: ObservedRollout): string | null {
@@ -378,32 +417,21 @@ function describeRetry(rollout: ObservedRollout): string | null {
   return rolledBack.length === 0 ? null : `it did not pass on ${listFirst(rolledBack, namedMax)}`
 }
 
-/** The decision lists many nodes, each as `NAME (KEY)` or `KEY`. This keeps the first few. */
-function describeAwaited({ view }: ObservedRollout): string {
-  const text = view.awaited ?? ''
-  const parts = /^waiting for (.+?)(?: and (\d+) more)? to (\w+|become able to run it)$/.exec(text)
-  const [, list = '', more = '0', action] = parts ?? []
-  const names = list.split(/(?<=\b[a-z\d]{8}\)?), /)
-  if (names.length <= namedMax) return text
-  const others = names.length - namedMax + Number(more)
-  return `waiting for ${names.slice(0, namedMax).join(', ')} and ${others} more to ${action}`
-}
-
 /** The nodes that run the release without a clean measurement. */
-function describeCaveats({ nodes, release, view }: ObservedRollout): string {
-  const describe = (code: string): string => {
+function describeCaveats({ nodes, release, view }: ObservedRollout): readonly (string | null)[] {
+  const describe = (code: string): string | null => {
     const affected = nodes.filter((node) => node.release === release && node.reason?.code === code)
     const [first] = affected
-    const text = first?.reason?.text ?? ''
-    if (first === undefined || view.reasons.some((reason) => reason.includes(text))) return ''
+    // The rollout's own reasons quote such a hold.
+    if (!first?.reason || (code === analysisCodes.hold && view.hasResourceHold)) return null
     const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
-    return `; on ${first.name}${more}, ${text}`
+    return `on ${first.name}${more}, ${first.reason.text}`
   }
   const upgraded = nodes.filter((node) => node.release === release)
   const isUntested =
     upgraded.some(({ faults }) => faults?.peerTest !== undefined) && !upgraded.some(isTestedByPeers)
   const codes = [analysisCodes.hold, analysisCodes.unmeasured, analysisCodes.gaps]
-  return (isUntested ? '; no peer has tested it' : '') + codes.map(describe).join('')
+  return [isUntested ? 'no peer has tested it' : null, ...codes.map(describe)]
 }
 
 function describeFailures(rollout: ObservedRollout): string | null {

@@ -105,12 +105,23 @@ export type FollowerSummary = {
   readonly hint: string | null
 }
 
+/**
+ * A part of a rollout's summary. The `verdict` comes first. `awaited` names the nodes whose turn it is,
+ * and `advice` has the commands that end the rollout.
+ */
+export type Clause = {
+  readonly kind: 'verdict' | 'awaited' | 'advice' | 'note'
+  readonly text: string
+}
+
 export type RolloutSummary = {
   readonly channel: string
   readonly release: string
   readonly label: string
   readonly state: string
+  /** `clauses` as one sentence. */
   readonly summary: string
+  readonly clauses: readonly Clause[]
   readonly stages: readonly Stage[]
   /** Estimated time to completion; null unless the rollout is advancing. */
   readonly leftMs: number | null

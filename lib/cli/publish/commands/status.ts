@@ -1,9 +1,5 @@
-import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
-import {
-  endingAdvice,
-  shownProcessName,
-  withoutQuarantineCode
-} from '../../../publisher/dashboard/page/wording.ts'
+import { clauseLines, escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
+import { endingAdvice, shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { describeShare, countedNodes } from '../../../publisher/fleet/rollout-state.ts'
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'
@@ -81,11 +77,10 @@ function channelRows(
     'rollout',
     `${nameOf(rollout)}  ${[stateName(shownState), ...trouble, ...progress].join(', ')}`
   ])
-  const [sentence = '', ...details] = withoutQuarantineCode(rollout.summary)
-    .replace(/\.$/, '')
-    .split('; ')
   const isSettled = state === 'completed' && inService?.release === rollout.release
-  for (const text of isSettled ? details : [sentence, ...details]) rows.push(['', escapeText(text)])
+  const clauses = rollout.clauses.filter(({ kind }) => !isSettled || kind !== 'verdict')
+  for (const line of clauses.flatMap(({ text }) => clauseLines(text)))
+    rows.push(['', escapeText(line)])
   if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
   const isListed = problems.some(
     ({ kind, release }) => kind === 'failed' && release === rollout.release
@@ -98,7 +93,7 @@ function channelRows(
   const advice = endingAdvice(shownState, rollout)
   if (advice !== null && rollout.isBlamed !== true && problems.length === 0)
     rows.push(['', 'to see what each node is doing, run: ota-publish nodes'])
-  if (advice !== null && !rollout.summary.includes('ota-publish abort'))
+  if (advice !== null && !clauses.some(({ kind }) => kind === 'advice'))
     rows.push(['', `${advice}: ota-publish abort ${rollout.release.slice(0, 8)}`])
   if (shownState === 'halted' && all.some((one) => one.member && one.release === rollout.release))
     rows.push(['', 'the next release goes first to the members that are left on this one'])

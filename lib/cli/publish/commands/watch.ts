@@ -107,7 +107,8 @@ class StatusPrinter {
     const { out } = this.#context
     const beacons = observer.freshness()
     const trust = this.#home.authority.trustState.trust?.body ?? null
-    const lines = rows.map((row) => rolloutLines(this.#context, row))
+    const linesOf = (row: ChannelStatus): readonly string[] => rolloutLines(this.#context, row)
+    const lines = rows.map(linesOf)
     const text = [list.peers > 0, ...lines.flat()].join('\n')
     const next = rows
       .filter(isOpenHalt)
@@ -127,7 +128,7 @@ class StatusPrinter {
       let isNew = rows.length === 0
       for (const [index, row] of rows.entries()) {
         const own = lines[index] ?? []
-        if (!this.#changes.isNew(row, own) && !out.options.json) continue
+        if (!this.#changes.isNew(row, linesOf) && !out.options.json) continue
         isNew = true
         out.result('rollout', rolloutData(row), own)
         if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)

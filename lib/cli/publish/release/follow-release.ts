@@ -2,10 +2,7 @@
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND, MINUTE } from '../../../core/base/units.ts'
-import {
-  shownProcessName,
-  withoutQuarantineCode
-} from '../../../publisher/dashboard/page/wording.ts'
+import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -426,7 +423,9 @@ class ReleaseProgress {
   ): void {
     const { out } = this.#context
     // The first line holds counters that change with every report.
-    const lines = ownLine === null ? rolloutLines(this.#context, status).slice(1) : [`  ${ownLine}`]
+    const linesOf = (row: ChannelStatus): readonly string[] =>
+      ownLine === null ? rolloutLines(this.#context, row).slice(1) : [`  ${ownLine}`]
+    const lines = linesOf(status)
     const left = ownLine === null ? timeLeftText(status.progress) : null
     const { awaited } = status.progress
     const evidence = ownLine !== null || awaited === undefined ? [] : [`  ${escapeText(awaited)}`]
@@ -445,7 +444,7 @@ class ReleaseProgress {
     if (evidence.length > 0 && !out.options.json && this.#changes.isProgressDue(list.atMs))
       out.note(`${evidence.join('')}${left === null ? '' : `; ${left}`}`)
     const text = [status.state, status.view.failures, ...lines].join()
-    const isNew = this.#changes.isNew(status, lines) || out.options.json
+    const isNew = this.#changes.isNew(status, linesOf) || out.options.json
     if (!isNew || text === this.#printed) return
     this.#printed = text
     // Between a first failure and the verdict, the problems tell each step.
@@ -473,7 +472,7 @@ class ReleaseProgress {
       const text =
         size > FAILURES_SHOWN || status.progress.delay === 'outage'
           ? null
-          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
+          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
       out.result('node-failed', { key, name, detail, code }, text)
       if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
     }

@@ -97,7 +97,15 @@ export function makeFleet(
     trust: { version: 1, expiresMs: atMs + 300 * DAY, warning: null, threshold: 1, signers: ['a'] },
     problems: [],
     rollouts: [
-      { ...release, ...counts, summary: `2.0.0 is ${state}.`, stages, leftMs: 900_000, rates }
+      {
+        ...release,
+        ...counts,
+        summary: `2.0.0 is ${state}.`,
+        clauses: [{ kind: 'verdict', text: `2.0.0 is ${state}` }],
+        stages,
+        leftMs: 900_000,
+        rates
+      }
     ],
     releases: [{ ...release, issuedMs: atMs, signers: ['a'], resume: 0 }],
     adoption: { two: [[atMs - 60_000, 1, nodes.length]] }

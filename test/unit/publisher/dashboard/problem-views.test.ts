@@ -19,7 +19,7 @@ import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.
 import { ProblemEvents } from '../../../../lib/publisher/dashboard/problem-events.ts'
 import { webhookBody } from '../../../../lib/publisher/dashboard/webhook-formats.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
-import { summarizeRollout } from '../../../../lib/publisher/fleet/rollout-state.ts'
+import { joinClauses, summarizeRollout } from '../../../../lib/publisher/fleet/rollout-state.ts'
 import type { ChannelStatus } from '../../../../lib/publisher/fleet/rollout-observer.ts'
 import {
   makeFleet,
@@ -95,23 +95,26 @@ test('the webhook announces a lasting problem once, and again after it has ended
 
 test('progress names a few awaited nodes, and a log does not repeat it when they change', (t) => {
   const keys = ['ybndrfg8', 'ejkmcpqx', 'ot1uwisz', 'a345h769', 'b59jro6e']
-  const summaryOf = (from: number): string => {
+  const clausesOf = (from: number) => {
     const names = keys.slice(from).map((key, i) => (i === 1 ? key : `web, ${from + i} (${key})`))
-    const view = { ...emptyView, awaited: `waiting for ${names.join(', ')} and 11 more to report` }
+    const awaitedNodes = { names, count: names.length + 11, action: 'report' } as const
+    const view = { ...emptyView, awaitedNodes }
     const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1 }
     const rollout = { ...fields, release: 'two', label: 'v2', view, nodes: [makeRow('a')] }
     return summarizeRollout(rollout, 'baking')
   }
   const awaited =
     'waiting for web, 0 (ybndrfg8), ejkmcpqx, web, 2 (ot1uwisz) and 13 more to report.'
-  t.ok(summaryOf(0).endsWith(awaited), summaryOf(0))
+  t.ok(joinClauses(clausesOf(0)).endsWith(awaited), joinClauses(clausesOf(0)))
   const release = { body: { seq: 2 } }
   const status = { channel: '', release, state: 'baking', running: 1, nodes: 30, view: emptyView }
   const filter = new ChangeFilter()
-  t.alike(
-    [0, 1, 2, 3].map((from) => filter.isNew(status as ChannelStatus, [summaryOf(from)])),
-    [true, false, false, false]
-  )
+  const isNew = (from: number): boolean => {
+    const clauses = clausesOf(from)
+    const row = { ...status, summary: joinClauses(clauses), progress: { clauses } }
+    return filter.isNew(row as ChannelStatus, ({ summary }) => [summary])
+  }
+  t.alike([0, 1, 2, 3].map(isNew), [true, false, false, false])
 })
 
 test('a row shows faults, names other nodes, and tells a revoked node from a stranger', (t) => {

@@ -13,7 +13,7 @@ import {
   makeRow
 } from '../../../support/publisher/dashboard/samples.ts'
 import { remedy } from '../../../../lib/core/problems/remedy.ts'
-import { statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { describeReason, statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 
 const fleetOf = (...names: readonly string[]) =>
@@ -32,7 +32,7 @@ function openOutput(json = false): { out: Output; lines: string[] } {
 function failure(node: number, severity: Problem['severity']): Problem {
   const problem = makeProblem(`web-${node}`)
   const why = remedy('to see it', { kind: 'why', node: String(node).repeat(8) })
-  const text = '2.0.0 failed: it exited (QUARANTINED, exit status 3)'
+  const text = `2.0.0 failed: ${describeReason(statusReason('QUARANTINED', 'it exited', { exitCode: 3 }))}`
   return { ...problem, kind: 'failed', severity, text, remedies: [why, ...problem.remedies] }
 }
 

@@ -8,6 +8,7 @@ import { buildNodeRows, combineRates } from '../../../../lib/publisher/fleet/nod
 import {
   countedNodes,
   rolloutState,
+  joinClauses,
   summarizeRollout,
   type ObservedRollout
 } from '../../../../lib/publisher/fleet/rollout-state.ts'
@@ -37,7 +38,7 @@ function describe(fields: Partial<ObservedRollout>): string {
     nodes: [makeRow('a')],
     ...fields
   }
-  return summarizeRollout(rollout, rolloutState(rollout))
+  return joinClauses(summarizeRollout(rollout, rolloutState(rollout)))
 }
 
 const first = (...nodes: ObservedRollout['nodes']) =>
@@ -173,7 +174,11 @@ test('before any node has measured traffic, the time left is what the review sai
 test('status says what is in service, what is rolling out and what is queued', (t) => {
   const fleet = makeFleet('baking')
   const inService = { release: 'one', label: '1.0.0', running: 1 }
-  const rollouts = [{ ...fleet.rollouts[0]!, inService, summary: 'It runs; waiting for web.' }]
+  const clauses = [
+    { kind: 'verdict', text: 'It runs' },
+    { kind: 'awaited', text: 'waiting for web' }
+  ] as const
+  const rollouts = [{ ...fleet.rollouts[0]!, inService, clauses }]
   const releases = [{ ...fleet.releases[0]!, release: 'three', label: '3.0.0', state: 'queued' }]
   t.alike(statusLines({ ...fleet, rollouts, releases }), [
     'in service  1.0.0  one  on 1 of 1 node',
@@ -183,6 +188,24 @@ test('status says what is in service, what is rolling out and what is queued', (
     'queued      3.0.0  three',
     'nodes       1 node: 1 waiting'
   ])
+})
+
+test('status names the command that ends a rollout once, whatever the words of its advice', (t) => {
+  const fleet = makeFleet('stalled')
+  const abortsWith = (view: object, nodes = [makeRow('a')]): readonly string[] => {
+    const fields = { isFirst: false, peers: 1, outcome: null, shadows: null, scale: 1, nodes }
+    const rollout = { ...fields, release: 'two', label: 'v2', view: { ...emptyView, ...view } }
+    const rollouts = [{ ...fleet.rollouts[0]!, clauses: summarizeRollout(rollout, 'stalled') }]
+    return statusLines({ ...fleet, rollouts }).flatMap(
+      (line) => /abort two|END IT/.exec(line) ?? []
+    )
+  }
+  t.alike(abortsWith({ reasons: ['it is late'] }), ['abort two'])
+  t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }), ['END IT'])
+  t.alike(abortsWith({ reasons: ['memory rose; END IT'], hasResourceHold: true }), ['END IT'])
+  const failed = [makeRow('a', { state: 'failed', target: 'two' })]
+  t.alike(abortsWith({ reasons: ['it is late', 'END IT'], remedy: 'END IT' }, failed), ['END IT'])
+  t.alike(abortsWith({ reasons: ['END IT'], hasResourceHold: true }, failed), ['abort two'])
 })
 
 test('a release that every node installed out of turn is complete', (t) => {
