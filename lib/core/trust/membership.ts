@@ -80,6 +80,12 @@ export function checkMembershipTerms(
   return { ...refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`), isRevoked: true }
 }
 
+/** Whether it was valid, and no longer is. A joining node may have yet to get the trust that lists its enrol key. */
+export function hasMembershipEnded(trustState: TrustState, membership: Membership): boolean {
+  const isKnown = trustState.trusts.some(({ body }) => isInviteOf(body, membership.invite))
+  return isKnown && checkMembershipTerms(trustState, membership)?.code === 'NOT_ELIGIBLE'
+}
+
 /** Identifies a slot. If two node keys claim the same slot, neither counts. */
 export function slotIdOf({ invite, certificate }: Membership): string {
   return `${toHex(invite.invite)}:${certificate.slot}`

@@ -206,6 +206,7 @@ function createControlServer(
     configMistake,
     isHookRunning,
     kills: () => readKills(home),
+    hasOwnArguments: context.config.app.args.length > 0,
     stopTimeoutMs: local.stopTimeoutMs,
     details: async (release, since) => {
       const { trustState } = context.authority

@@ -52,6 +52,8 @@ export interface ControlDeps {
   readonly isHookRunning?: () => boolean
   /** The processes that the launcher had to kill, oldest first. */
   readonly kills?: () => readonly Kill[]
+  /** Whether the operator has set `[app] args`, which a failed first install has too. */
+  readonly hasOwnArguments?: boolean
   /** The operator's `stopTimeout`. */
   readonly stopTimeoutMs?: number | undefined
   /** The self-update status, or null if self-update is not configured. */

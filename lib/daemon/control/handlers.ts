@@ -137,7 +137,7 @@ export function createControlHandlers(
       const measurements = await deps.traffic?.read()
       const isServiceFailing = machine.service?.health === 'bad'
       const why = await node.why(null)
-      const hasOwnArguments = machine.ownArguments !== undefined
+      const hasOwnArguments = deps.hasOwnArguments ?? machine.ownArguments !== undefined
       const facts = { failures: all, isServiceFailing, hasOwnArguments, name: null }
       const report = buildFleetReport({ status, why, ...facts })
       const { authority, pool, clock } = deps

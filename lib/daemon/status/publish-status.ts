@@ -9,7 +9,7 @@ import { withRouteAliases } from '../../net/gossip/status/route-names.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { busyText, isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
-import { checkMembershipTerms } from '../../core/trust/membership.ts'
+import { hasMembershipEnded } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import {
@@ -164,10 +164,8 @@ function connectReleaseCommand(
 }
 
 function hasEnded({ identity, authority: { trustState } }: DaemonContext): boolean {
-  if (identity.membership === null || isBelowCheckpoint(trustState) || !trustState.trust)
-    return false
-  const refusal = checkMembershipTerms(trustState, decodeMembership(identity.membership))
-  return refusal?.code === 'NOT_ELIGIBLE'
+  if (identity.membership === null || isBelowCheckpoint(trustState)) return false
+  return hasMembershipEnded(trustState, decodeMembership(identity.membership))
 }
 
 /** Without an invite the publisher may be a stranger, so the host name is not disclosed. */

@@ -25,7 +25,7 @@ const texts: Readonly<Record<AwaitedKind, (awaits: AwaitedEvidence) => string>> 
   time: (awaits) => `no regression so far, ${observed(awaits)}`,
   'warm-up': () => 'worse than the old version so far, but it may still be warming up',
   idle: () => 'too little measured traffic to compare, watched for crashes',
-  workers: () => 'checking for failed jobs and idle workers',
+  workers: () => 'checking its output for errors, and that any workers take jobs',
   doubt: () => 'may be worse than the old version, measured for longer'
 }
 

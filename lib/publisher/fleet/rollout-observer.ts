@@ -44,7 +44,7 @@ import {
   asLastReported,
   countedNodes,
   failedNodes,
-  offlineCount,
+  countNotServing,
   rolloutState,
   sampleScale,
   joinClauses,
@@ -467,7 +467,7 @@ function describeProgress(
     summary: joinClauses(clauses),
     clauses,
     processes: combineChecks(observed.nodes, release),
-    ...offlineCount(observed),
+    ...countNotServing(observed),
     ...(observed.isFirst
       ? { stages: [], leftMs: null }
       : stageProgress({
@@ -512,7 +512,7 @@ function findInService(
     release: toZ32(id),
     label: known.body.label || toShortZ32(id),
     running: adoption({ ...observed, release: toZ32(id) }).running,
-    ...offlineCount({ ...observed, release: toZ32(id) })
+    ...countNotServing({ ...observed, release: toZ32(id) })
   })
   const decided = state === 'completed' ? current : releaseInService(fleet, channel)
   if (decided !== null && describe(decided).running > 0) return describe(decided)
@@ -521,7 +521,9 @@ function findInService(
     observed.nodes.some(({ release }) => release === toZ32(id))
   )
   const [commonest] = used.map(describe).toSorted((a, b) => b.running - a.running)
-  return commonest ?? (decided === null || decided.first ? null : describe(decided))
+  // A first release may never have worked. It has if nodes upgrade from it, since only those enrol.
+  const isProven = decided !== null && (!decided.first || observed.view.canaries > 0)
+  return commonest ?? (isProven ? describe(decided) : null)
 }
 
 /**

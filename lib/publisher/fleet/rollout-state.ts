@@ -3,6 +3,7 @@ import { listFirst, pluralize } from '../../core/base/format-text.ts'
 import { noPeerText } from '../../net/gossip/discovery/no-peers.ts'
 import { isTestedByPeers } from '../../core/problems/check-problem.ts'
 import { blamesTarget } from '../../core/problems/facts.ts'
+import { graceMs } from '../../core/problems/facts.ts'
 import type { Problem } from '../../core/problems/types.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/state/decision.ts'
@@ -12,7 +13,7 @@ import { describeReason } from '../../core/records/status-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
 import { undecidedMembers } from './undecided-members.ts'
-import type { Clause, NodeList, NodeRow } from './types.ts'
+import type { Clause, NodeList, NodeRow, RolloutSummary } from './types.ts'
 
 /**
  * `installing` and `failed` apply to first installs, which have no stages. A `failing`
@@ -115,18 +116,29 @@ export function adoption({ nodes, release, scale }: ObservedRollout) {
   return { nodes: Math.round(nodes.length * scale), running: Math.round(running * scale) }
 }
 
-/** The nodes that `adoption` counts as running the release, although they do not answer. */
-export function offlineCount({ nodes, release, scale }: ObservedRollout): {
-  readonly offline?: number
-} {
-  const { length } = nodes.filter((node) => node.release === release && node.state === 'offline')
-  return length === 0 ? {} : { offline: Math.round(length * scale) }
+/** Nodes that `adoption` counts as running a release, although they do not answer or have no working app. */
+export type NotServing = Pick<RolloutSummary, 'offline' | 'down'>
+
+export function countNotServing({ nodes, release, scale }: ObservedRollout): NotServing {
+  const count = (test: (node: NodeRow) => boolean): number =>
+    Math.round(nodes.filter((node) => node.release === release && test(node)).length * scale)
+  const [offline, down] = [count(({ state }) => state === 'offline'), count(lacksApp)]
+  return { ...(offline > 0 && { offline }), ...(down > 0 && { down }) }
 }
 
-/** `offline` are among `running`, but nobody knows whether their app runs. */
-export function describeShare(running: number, nodes: number, offline = 0): string {
-  const rest = offline === 0 ? '' : ` (and on ${offline} offline, when last seen)`
-  return `${running - offline} of ${pluralize(nodes, 'node')}${rest}`
+/** An app may be away for a moment, as in a handover. */
+function lacksApp({ state, faults: { app } = {} }: NodeRow): boolean {
+  return state === 'down' || app?.health === 'failing' || (app?.forMs ?? 0) >= graceMs
+}
+
+export function describeShare(running: number, nodes: number, others: NotServing = {}): string {
+  const { offline = 0, down = 0 } = others
+  const notes = [
+    ...(offline === 0 ? [] : [`on ${offline} offline, when last seen`]),
+    ...(down === 0 ? [] : [`installed on ${down} without a working app`])
+  ]
+  const rest = notes.length === 0 ? '' : ` (and ${notes.join(', and ')})`
+  return `${running - offline - down} of ${pluralize(nodes, 'node')}${rest}`
 }
 
 /** Anyone can report without an invite, so such nodes count only in a fleet without members. */
@@ -298,8 +310,9 @@ export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows'
 export function summarizeRollout(rollout: ObservedRollout, state: RolloutState): readonly Clause[] {
   const { label, nodes, view, scale } = rollout
   const { running, nodes: total } = adoption(rollout)
-  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, offlineCount(rollout).offline)}`
   const isDown = isDownEverywhere(rollout)
+  const notServing = { ...countNotServing(rollout), ...(isDown && { down: 0 }) }
+  const share = `${scale > 1 ? 'about ' : ''}${describeShare(running, total, notServing)}`
   const runs = isDown ? 'is installed, but not healthy,' : 'runs'
   const remaining =
     running === 0 ? null : `it ${isDown ? 'is still installed' : 'still runs'} on ${share}`

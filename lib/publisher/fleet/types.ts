@@ -123,7 +123,7 @@ export type RolloutSummary = {
   readonly summary: string
   readonly clauses: readonly Clause[]
   readonly stages: readonly Stage[]
-  /** Estimated time to completion; null unless the rollout is advancing. */
+  /** Estimated time to completion; null unless the rollout is advancing at a pace that is known. */
   readonly leftMs: number | null
   /** The longer estimate without traffic, or the same once the nodes have reported theirs. */
   readonly idleLeftMs?: number | null
@@ -135,11 +135,14 @@ export type RolloutSummary = {
     readonly label: string
     readonly running: number
     readonly offline?: number
+    readonly down?: number
   } | null
   readonly nodes: number
   readonly running: number
   /** How many of `running` do not answer, and ran the release when they last did. Absent if none. */
   readonly offline?: number
+  /** How many of `running` have the release installed, but no working app. Absent if none. */
+  readonly down?: number
   /** What has judged each process on the nodes that run the release, also in words. */
   readonly processes?: readonly (ProcessChecks & { readonly text: string })[]
   /** Absent if the channel has none. */

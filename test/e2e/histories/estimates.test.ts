@@ -40,3 +40,12 @@ test("the wait that a node's why names for a queued release is real", { timeout 
   const realMin = (world.network.nowMs - startMs) / MINUTE
   t.ok(realMin >= statedMin - 1 && realMin <= 2 * statedMin, `${statedMin} and ${realMin} min`)
 })
+
+test('the first release is in service until its upgrade has completed', { timeout }, async (t) => {
+  const { followed } = await timeRollout({ ...chain, app: 'server', nodes: 1, traffic: 10 })
+  const shown = followed.map(({ progress }) => progress!.inService)
+  t.alike(
+    new Set(shown.map((one) => `${one?.label} on ${one?.running}`)),
+    new Set(['1.0.0 on 1', '1.0.0 on 0'])
+  )
+})

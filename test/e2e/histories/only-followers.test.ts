@@ -83,8 +83,9 @@ test('under maxUnavailable, followers without members wait for nobody', { timeou
 
 test('under a small plan, a follower says that no member can go first', { timeout }, async (t) => {
   const { arrived } = await publishTwice(null, compilePlan('fast', { nodes: 3 }), async (one) => {
-    const { sentence } = await one.node!.why(null)
+    const { sentence, hint } = await one.node!.why(null)
     t.ok(sentence.startsWith('waiting: no member is online'), sentence)
+    t.ok(hint?.endsWith('ota-node apply --now'), hint)
   })
   t.alike(arrived, [true, false])
 })

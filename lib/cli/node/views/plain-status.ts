@@ -17,7 +17,7 @@ const upgradeSteps: Readonly<Record<string, string>> = {
   ),
   waiting: 'waiting to install the next release; see: ota-node why',
   snapshot: 'copying the state for a test run',
-  migrated: 'testing the migration',
+  migrated: 'testing the next release without traffic',
   shadow: 'testing the next release without traffic',
   checked: 'ready to switch to the next release',
   cutover: 'switching to the next release',
@@ -73,7 +73,8 @@ function releaseText(view: ReleaseView | null): string {
 
 function stateText(view: NodeStatus): string {
   const { state, hold, undo, next, machine } = view
-  if (isStartingLate(view)) return 'the app is late, and is left to finish its start'
+  if (isStartingLate(view))
+    return 'the app is late, and is left to finish its start; if it hangs: ota-node restart'
   const idle = undo ? ['the running release is withdrawn'] : []
   const settings = machine?.settings?.state
   const isSettings =

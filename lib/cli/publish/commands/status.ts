@@ -64,14 +64,16 @@ function channelRows(
 ): Row[] {
   const { channel, inService, state, stages, nodes } = rollout
   const rows: Row[] = rollouts.length > 1 ? [['channel', escapeText(channel)]] : []
-  const share = `on ${describeShare(inService?.running ?? 0, nodes, inService?.offline)}`
+  const share = `on ${describeShare(inService?.running ?? 0, nodes, inService ?? {})}`
   const none =
     rollout.running > 0 ? `no completed release; nodes run ${nameOf(rollout)}` : 'nothing'
   rows.push(['in service', inService ? `${nameOf(inService)}  ${share}` : none])
   const shownState = rollout.delay ?? state
   const stage = stages.findIndex((one) => one.state === 'current') + 1
   const left = timeLeftText(rollout)
-  const progress = left === null ? [] : [`stage ${stage} of ${stages.length}`, left]
+  const isAdvancing = shownState === 'filling' || shownState === 'baking'
+  const place = isAdvancing && stage > 0 ? [`stage ${stage} of ${stages.length}`] : []
+  const progress = left === null ? place : [...place, left]
   const trouble = rollout.troubled ? [`problems on ${pluralize(rollout.troubled, 'node')}`] : []
   rows.push([
     'rollout',

@@ -11,7 +11,7 @@ import type { Analysis } from './analysis.ts'
 import { blockMs, type History } from './baseline.ts'
 import { awaitsPeers, awaitsReadings } from './declared/checks.ts'
 import { isPastUsualWarmUp, suspectedSignal } from './doubt.ts'
-import { isCheckingWorkers, earlyResultsOf, isRising } from './early-result.ts'
+import { isCheckingWorkers, earlyResultsOf, isRising, mayEndUnmeasured } from './early-result.ts'
 import { userOutcomes } from './routes.ts'
 import { awaitsVerification, isVerified } from './verification.ts'
 
@@ -53,11 +53,13 @@ export function awaitedEvidence(
   if (awaitsWorkers) return untimed('workers')
   const hasPass = isVerified(analysis)
   if (state === 'not-measured' || !(hasPass || isMeasuredAt(rate, settings))) return untimed('idle')
-  const progress = { rate: hasPass ? Infinity : rate, requests, elapsedMs, warmedUpMs }
+  // A node that relies on earlier ones does not wait for the requests that a measurement needs.
+  const counted = Math.max(requests, mayEndUnmeasured(analysis, settings) ? minRequests : 0)
+  const progress = { rate: hasPass ? Infinity : rate, requests: counted, elapsedMs, warmedUpMs }
   const next = nextResult(settings, earlyResultsOf(analysis, settings), progress)
   // It would have passed by now if nothing looked worse.
   if (next.leftMs <= 0) return untimed('doubt')
-  const needed = hasPass ? 0 : next.needed
+  const needed = hasPass || (requests < counted && next.needed <= counted) ? 0 : next.needed
   const kind: AwaitedKind = requests < needed ? 'requests' : looksWorse ? 'warm-up' : 'time'
   return { kind, requests, needed, leftMs: Math.round(next.leftMs) }
 }

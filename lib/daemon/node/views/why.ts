@@ -105,7 +105,7 @@ function groundView(
 }
 
 function hintFor(
-  { gossip }: NodeSnapshot,
+  { gossip, decision }: NodeSnapshot,
   first: ConditionView | null,
   { release, isRefused }: { readonly release: string; readonly isRefused: boolean }
 ): Pick<WhyView, 'hint'> {
@@ -114,11 +114,15 @@ function hintFor(
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
   // A node without peers may wait for its turn forever.
   const isStuck = gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
-  return isStuck ? { hint: applyHint } : {}
+  if (isStuck) return { hint: applyHint }
+  const lacksMembers = decision?.view.small === true && decision.view.members === 0
+  return lacksMembers && first?.id === 'place' && !isRefused ? { hint: firstHint } : {}
 }
 
 const turnConditions = ['queue', 'place', 'shadow', 'gate', 'jitter']
 const applyHint = 'no peers are connected; if none are expected, install with: ota-node apply --now'
+
+const firstHint = 'to install it without waiting for a member, run: ota-node apply --now'
 
 const checkpointHint =
   'pass the full join string, NETWORK@N:ID, to run --network; it needs only one source'

@@ -67,7 +67,7 @@ function processList({ processes = [] }: RolloutSummary): ComponentChild {
 
 function figures(rollout: RolloutSummary): ComponentChild {
   const { running, nodes, failures, troubled = 0, stages, leftMs, idleLeftMs, inService } = rollout
-  const { offline = 0 } = rollout
+  const { offline = 0, down = 0 } = rollout
   const idle = formatSpan(idleLeftMs ?? leftMs ?? 0)
   const stage = stages.filter(({ state }) => state !== 'pending').length
   return el(
@@ -76,9 +76,10 @@ function figures(rollout: RolloutSummary): ComponentChild {
     inService && figure('In service', inService.label),
     figure(
       'On this release',
-      `${(running - offline).toLocaleString()} of ${nodes.toLocaleString()}`
+      `${(running - offline - down).toLocaleString()} of ${nodes.toLocaleString()}`
     ),
     offline > 0 && figure('Offline', offline.toLocaleString()),
+    down > 0 && figure('No working app', down.toLocaleString()),
     figure(
       troubled > failures ? 'Failing' : 'Failed',
       Math.max(failures, troubled).toLocaleString()

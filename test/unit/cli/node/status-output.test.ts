@@ -387,3 +387,14 @@ test('status reports a shadow without a verdict as skipped or inconclusive', (t)
   const machine = { user: null, overridden: false, limits: null, params: null, shadow }
   t.is(row({ ...view, machine }, 'rehearsal'), 'shadow inconclusive, egress off')
 })
+
+const stateOf = (fields: Partial<NodeStatus>): string =>
+  formatPlainStatus({ ...fresh, ...fields }, nowMs).find((line) => line.startsWith('state'))!
+
+test('the state names the way out of a late first install, and no migration in a shadow run', (t) => {
+  const next = release('b', '1.0.0')
+  const entry = { release: next.release, why: 'own', code: 'APP_DOWN', tries: 1, retryAtMs: null }
+  const quarantine = [entry] as unknown as NodeStatus['quarantine']
+  t.ok(stateOf({ state: 'cutover', next, quarantine }).endsWith('if it hangs: ota-node restart'))
+  t.ok(stateOf({ state: 'migrated', next }).endsWith('testing the next release without traffic'))
+})

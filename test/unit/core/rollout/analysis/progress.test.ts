@@ -33,8 +33,7 @@ test('the time that a node announces is the time that it takes, at any steady tr
     node.serve(traffic(perWindow), 90 * SECOND * random.next(), false)
     const dueMs = node.nowMs + awaitedEvidence(node.analysis, settings, perWindow / 10)!.leftMs!
     node.serve(traffic(perWindow), HOUR, false)
-    // A later node does not wait for the requests that a measurement needs.
-    return node.view.state === 'passed' ? Math.abs(node.nowMs - dueMs) : 0
+    return Math.abs(node.nowMs - dueMs)
   })
   t.ok(Math.max(...errors) <= settings.windowMs, `off by up to ${Math.max(...errors)} ms`)
 })
