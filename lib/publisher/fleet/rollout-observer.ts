@@ -15,8 +15,7 @@ import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
-import { awaitsMostMembers } from '../../core/rollout/state/liveness.ts'
-import { emptyMemory, type RolloutMemory, type Run } from '../../core/rollout/state/memory.ts'
+import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
@@ -30,7 +29,6 @@ import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { releaseInService } from '../../core/rollout/outcome/in-service.ts'
 import type { NetworkRules } from '../../core/evidence/mode-rules.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { newRun } from '../../core/rollout/progress/context.ts'
 import type { PublisherContext } from '../context.ts'
 import { readKnownNodes } from '../members/known-nodes.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
@@ -68,7 +66,7 @@ import { type FleetKnowledge, outcomeOf } from '../../core/rollout/outcome/outco
 import { intermittentProgress } from '../../core/rollout/outcome/intermittent-progress.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import { summarizeFollowers } from './followers.ts'
-import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
+import { followFleet, isAheadOfFleet, isFirstInstall } from './follow-fleet.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -192,8 +190,10 @@ export class RolloutObserver {
   }
 
   isFirst({ id, body }: KnownRelease): boolean {
-    return channelReleases(this.#authority.trustState, body.channel).some(
-      (facts) => isFirstInstall(this.#peer.pool, facts) && equal(facts.id, id)
+    const { trustState } = this.#authority
+    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
+    return channelReleases(trustState, body.channel).some(
+      (facts) => isFirstInstall(fleet, facts) && equal(facts.id, id)
     )
   }
 
@@ -255,7 +255,7 @@ export class RolloutObserver {
     const observed: ObservedRollout = {
       release: toZ32(id),
       label: label || toShortZ32(id),
-      isFirst: isFirstInstall(pool, facts),
+      isFirst: isFirstInstall({ trustState, pool, nowMs }, facts),
       peers: list.peers,
       isRefused: list.isRefused,
       rivals: conflictingReleases(trustState, release).map(
@@ -413,18 +413,6 @@ export class RolloutObserver {
   }
 }
 
-/** A channel's first release has no rollout, unless it replaces another, as after a raised epoch. */
-function isFirstInstall(pool: PoolView, { first, hex }: ReleaseFacts): boolean {
-  return first && pool.aggregate(hex).n === 0
-}
-
-/** Whether the observer has found a staged rollout complete that most members have yet to take. */
-function isAheadOfFleet(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  const hasStages =
-    !isFirstInstall(fleet.pool, facts) && facts.rollout.rules.progress === 'by-stage'
-  return hasStages && networkRules(fleet.pool).hasVerdicts && awaitsMostMembers(fleet, facts)
-}
-
 /** The keys of the canaries that have yet to report a result. */
 function pendingNodes(pool: PoolView, hex: string): ReadonlySet<string> {
   const pending = pool
@@ -524,53 +512,4 @@ function findInService(
   // A first release may never have worked. It has if nodes upgrade from it, since only those enrol.
   const isProven = decided !== null && (!decided.first || observed.view.canaries > 0)
   return commonest ?? (isProven ? describe(decided) : null)
-}
-
-/**
- * Moves an observer to the release and stage that the fleet has reached. Its own timers start when
- * it joins, and without a run `decide` gives no figures for a rollout that has ended.
- */
-function followFleet(
-  memory: RolloutMemory,
-  releases: readonly ReleaseFacts[],
-  fleet: FleetKnowledge
-): RolloutMemory {
-  const { pool, nowMs } = fleet
-  const index = releases.findLastIndex(
-    (facts, at) =>
-      !isFirstInstall(pool, facts) &&
-      (pool.aggregate(facts.hex).n > 0 || pool.verdicts(facts.hex).voters > 0) &&
-      isStartCredible(fleet, releases, at)
-  )
-  const started = releases[index]
-  if (started === undefined) return memory
-  const { resume } = started.rollout
-  const runs = { ...memory.runs }
-  const known = runs[started.hex]
-  // Later releases seemed live only because this one's evidence had not arrived.
-  if (known === undefined) for (const { hex } of releases.slice(index)) delete runs[hex]
-  const run: Run = known?.resume === resume ? known : newRun(resume, nowMs)
-  const verdict = pool.verdicts(started.hex)
-  // Reports prove that the first stage has opened.
-  const stage = Math.max(
-    1,
-    run.stage,
-    'stage' in verdict ? verdict.stage : reportedStage(pool, started)
-  )
-  if (verdict.tag === 'halted' || verdict.tag === 'completed') {
-    runs[started.hex] = { ...run, phase: verdict.tag, stage }
-  } else if (stage > run.stage) {
-    runs[started.hex] = { ...newRun(resume, nowMs), phase: 'filling', stage }
-  } else runs[started.hex] = run
-  return { ...memory, runs }
-}
-
-/** An open network has no verdicts on stages. One report cannot show that a stage has opened. */
-function reportedStage(pool: PoolView, { hex, rollout }: ReleaseFacts): number {
-  if (networkRules(pool).hasVerdicts || rollout.rules.progress !== 'by-stage') return 0
-  const { stages } = pool.aggregate(hex)
-  const opened = rollout.stagePlan.list.findLast(
-    ({ stage, minCanaries }) => (stages[stage]?.canaries ?? 0) >= Math.max(2, minCanaries / 2)
-  )
-  return opened?.stage ?? 0
 }

@@ -54,7 +54,9 @@ test('seeds with inputs that once failed pass', { timeout }, async (t) => {
     ['a node that waited for its operator left the list of problems for a while', 237],
     ['the queue waited for a node on which the release had failed out of turn', 257],
     ['--wait took the first release of a new epoch for a first install', 260],
-    ['a follower never took the first release of a channel without members', 294]
+    ['a follower never took the first release of a channel without members', 294],
+    ['--wait took a rollout for a first install until its first canary had enrolled', 447],
+    ['a node that had just restarted gave up a rollout whose reports it had yet to receive', 451]
   ] as const) {
     const { violation } = await playInputs(drawInputHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)

@@ -1,4 +1,4 @@
-/** Faults that only a network with followers, or an open one, can show. */
+/** Faults that only a network with followers, an open one or a dishonest member can show. */
 import type { HardStep } from '../../support/histories/hardships.ts'
 import type { Mutant } from './mutant.ts'
 
@@ -13,6 +13,22 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
     network: 'open',
     suits: ({ servers, isStaged, steps: [first, second] }) =>
       servers >= 3 && !isStaged && crashes(first) && second?.tag === 'widen'
+  },
+  'lasting-halt': {
+    description: "one member's halt never expires",
+    edits: [
+      [
+        'core/rollout/outcome/verdicts.js',
+        'const halt = loneHalt(input, facts)',
+        'const halt = null'
+      ]
+    ],
+    search: 'lies'
+  },
+  'lone-completion': {
+    description: "one member's completion outweighs the members that still follow the rollout",
+    edits: [['core/rollout/outcome/outcome.js', 'Math.max(1, followers.length)', '1']],
+    search: 'lies'
   },
   'open-newcomer': {
     description: 'a new node of an open network ignores the release in service',

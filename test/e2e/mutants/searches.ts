@@ -10,6 +10,7 @@ import { drawIncidentHistory, playIncident } from '../../support/histories/incid
 import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
 import { playInputs } from '../../support/histories/inputs/input-world.ts'
 import { checkSlowFleet, slowFleets } from '../../support/histories/stated-times.ts'
+import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
@@ -28,6 +29,8 @@ export const searches = {
   incidents: async (seed: number) => (await playIncident(drawIncidentHistory(seed))).violation,
   inputs: async (seed: number) =>
     (await playInputs(drawInputHistory(seed))).violation?.message ?? null,
+  lies: async (seed: number) =>
+    (await playLying(drawLyingHistory(seed))).violation?.message ?? null,
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),

@@ -28,7 +28,13 @@ import { hasMissedTurn } from './small-plan-queue.ts'
 import { oldEnoughMs } from '../eligibility/min-age.ts'
 import { isCandidateRelease } from '../eligibility/operator-conditions.ts'
 import { missingApproval, stallReason } from './stall.ts'
-import { followersOf, isOffline, isGone, livenessOf } from '../state/liveness.ts'
+import {
+  followersOf,
+  isOffline,
+  isGone,
+  livenessOf,
+  presenceIntervalMs
+} from '../state/liveness.ts'
 import { checkpoint, reportSeq } from '../../evidence/reports/checkpoints.ts'
 import { intermittentWait } from './intermittent-plan.ts'
 
@@ -78,8 +84,9 @@ export function yieldsTo(
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (followsPeerAhead(context, run, queued)) return true
-  if (rules.progress === 'by-node') return run.phase === 'hold' || isSmallPlanIdle(context, run)
-  if (run.phase === 'filling') return cannotFill(context, run)
+  if (rules.progress === 'by-node')
+    return run.phase === 'hold' || (isSmallPlanIdle(context, run) && knowsReports(context, run))
+  if (run.phase === 'filling') return cannotFill(context, run) && knowsReports(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return (
     run.phase === 'hold' && (run.staged.held || isSilent() || resourceHolders(context).length > 0)
@@ -122,6 +129,12 @@ function awaitsMinAge(context: RolloutContext, queued: readonly ReleaseFacts[]):
   if (atMs === null || !isCandidateRelease(input, facts)) return false
   const hasBegun = [facts, ...queued].some(({ hex }) => input.pool.aggregate(hex).n > 0)
   return !hasBegun && !wakeup.reached(atMs + reportDueMs(context, checkpoint.closing))
+}
+
+/** A node that has just restarted holds no reports, so any rollout seems idle until it has synced. */
+function knowsReports({ input: { network }, wakeup }: RolloutContext, { seenMs }: Run): boolean {
+  if (wakeup.synced(network, seenMs, { anyPeer: true })) return true
+  return wakeup.reached((network.changedMs ?? -Infinity) + presenceIntervalMs)
 }
 
 function isUntouched(context: RolloutContext, run: Run): boolean {
