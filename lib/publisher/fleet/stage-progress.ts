@@ -47,17 +47,16 @@ export function stageProgress(
 ): Pick<RolloutSummary, 'stages' | 'leftMs' | 'idleLeftMs'> {
   const { traffic, handoverMs = 0, rises = null, programs = null } = input
   const known = { ...input, handoverMs, rises, programs, traffic: traffic ?? ampleTraffic }
-  return {
-    stages: stagesOf(known),
-    leftMs: timeLeftMs(known),
-    idleLeftMs: timeLeftMs({ ...known, traffic: traffic ?? noTraffic })
-  }
+  const steps = estimateSteps(input.rollout.policy, known)
+  const leftMs = timeLeftMs(known, steps)
+  const idle = { ...known, traffic: noTraffic }
+  const idleLeftMs = traffic ? leftMs : timeLeftMs(idle, estimateSteps(input.rollout.policy, idle))
+  return { stages: stagesOf(known, steps), leftMs, idleLeftMs }
 }
 
 /** A small plan has no signed stages, so its steps are shown instead. */
-function stagesOf(input: KnownInput): readonly Stage[] {
+function stagesOf(input: KnownInput, steps: readonly Step[]): readonly Stage[] {
   const { rollout, state } = input
-  const steps = estimateSteps(rollout.policy, input)
   const current = currentStep(input, steps)
   return steps.map(({ durationMs }, index) => ({
     reach: planRules(rollout.policy).hasStages
@@ -80,10 +79,9 @@ function currentStep({ rollout, view, nodes }: KnownInput, steps: readonly Step[
 }
 
 /** Null if no time can be expected to be right within a factor of two. */
-function timeLeftMs(input: KnownInput): number | null {
+function timeLeftMs(input: KnownInput, steps: readonly Step[]): number | null {
   const { rollout, state, step, rises } = input
   if ((state !== 'filling' && state !== 'baking') || step?.isInDoubt === true) return null
-  const steps = estimateSteps(rollout.policy, input)
   const current = currentStep(input, steps)
   const { awaitsAnalysis, provesFirstNode } = planRules(rollout.policy)
   const mayWait = awaitsAnalysis || (provesFirstNode && goesFirst(input, input.view.good === 0))
@@ -91,26 +89,30 @@ function timeLeftMs(input: KnownInput): number | null {
   const later = 2 * (steps.length - current - (step?.hasUnstarted === false ? 1 : 0))
   const range = rangeOf(mayWait ? rises : null, awaited + later, (factor) => {
     const fleet = withGap(input, factor)
-    const all = estimateSteps(rollout.policy, fleet)
-    return (stepLeftMs(fleet, all, current) ?? NaN) + totalMs(all.slice(current + 1))
+    const all = factor === 1 ? steps : estimateSteps(rollout.policy, fleet)
+    return (stepLeftMs(fleet, all, current) ?? Infinity) + totalMs(all.slice(current + 1))
   })
-  return isNarrow(range) ? Math.round(range.ms) : null
+  return range.ms < Infinity && isNarrow(range) ? Math.round(range.ms) : null
 }
 
 /** Null if the step is overdue, or waits for something that has no time. */
 function stepLeftMs(input: KnownInput, steps: readonly Step[], current: number): number | null {
   const { rollout, step, view, nodes } = input
   const { policy } = rollout
-  const { hasStages, successCloses } = planRules(policy)
+  const { hasStages, successCloses, progress } = planRules(policy)
   const { resultsInMs = null, hasUnstarted = false, isUntimed = false } = step ?? {}
   const whole = steps[current] ?? { durationMs: 0, leadMs: 0 }
-  const { durationMs, leadMs } = estimateSteps(policy, { ...input, rises: null })[current] ?? whole
+  // The nodes that have begun say themselves which rises they await.
+  const withoutRises =
+    input.rises === null ? steps : estimateSteps(policy, { ...input, rises: null })
+  const { durationMs, leadMs } = withoutRises[current] ?? whole
   const risesMs = awaitedRisesMs(input)
   if (resultsInMs === null && risesMs === 0 && isOverdue(input, steps, current)) return null
   const isBetweenSteps = step?.isIdle === true && view.good < nodes
   if (!hasStages && (hasUnstarted || isBetweenSteps))
     return whole.durationMs - (hasUnstarted ? Math.min(whole.leadMs, input.elapsedMs) : 0)
-  const runningMs = step?.runningMs ?? null
+  // The nodes of an intermittent stage come and go, so their ages say nothing about its start.
+  const runningMs = progress === 'by-reports' ? null : (step?.runningMs ?? null)
   const spentMs = Math.max(input.elapsedMs, runningMs === null ? 0 : leadMs + runningMs)
   const plannedMs = (hasStages && hasUnstarted ? whole.durationMs : durationMs) - spentMs
   const leftMs = Math.max(
