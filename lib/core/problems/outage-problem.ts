@@ -59,15 +59,20 @@ function isSymptom({ node }: Subject, { kind, process, release }: Problem): bool
 function isAftermath(node: NodeFacts, { severity }: Problem): boolean {
   const { regression, diagnosis } = node.faults ?? {}
   const isNew = regression?.state === 'verifying' && regression.attempt > 1
-  return severity === 'warning' && !isNew && diagnosis?.compared?.isInDoubt !== true
+  const isInDoubt = diagnosis?.compared?.isInDoubt === true && !worksAgain(node)
+  return severity === 'warning' && !isNew && !isInDoubt
 }
 
 function sharedBy({ node }: Subject): string | undefined {
   return node.faults?.diagnosis?.shared?.release
 }
 
-function lasts(affected: readonly Subject[]): boolean {
-  return !affected.every(({ node }) => worksAgain(node))
+/** A warning, as of crashes in the last minutes, does not show that. */
+function isAffectedNow({ subject, problems }: NodeProblems): boolean {
+  const isCritical = (one: Problem): boolean =>
+    one.severity === 'critical' && isSymptom(subject, one)
+  const { node } = subject
+  return !worksAgain(node) && (ownComparison(node) !== null || problems.some(isCritical))
 }
 
 function findPastOutage(nodes: readonly NodeProblems[]): Outage | null {
@@ -94,13 +99,13 @@ function findOutage(nodes: readonly NodeProblems[]): Outage | null {
   const { channel } = first.subject
   const affected = alike.map(({ subject }) => subject)
   const release = releaseOfBoth(channel, affected)
-  if (release !== null) return { affected, release, error, isPresent: lasts(affected) }
+  if (release !== null) return { affected, release, error, isPresent: alike.some(isAffectedNow) }
   const printing = alike.filter(({ subject }) => error !== '' && errorOf(subject.node) === error)
   // An error that only the canaries print may be the release's own.
   const isOnlyNew = printing.every(({ subject }) => isCanary(channel, subject.node))
   if (isOnlyNew || printing.flatMap(symptomsOf).length < 2) return null
   const subjects = printing.map(({ subject }) => subject)
-  return { affected: subjects, release: null, error, isPresent: lasts(subjects) }
+  return { affected: subjects, release: null, error, isPresent: printing.some(isAffectedNow) }
 }
 
 /** The release that fails on this node just as its predecessor does, or null. */
@@ -165,7 +170,7 @@ function describe(outage: Outage, first: Subject): Problem {
     release,
     text: withDetails(
       describeSymptom(outage, witness, routes.length > 0 && routes.every(isSlowRoute)),
-      !lasts(affected) ? 'the app works again' : '',
+      affected.every(({ node }) => worksAgain(node)) ? 'the app works again' : '',
       release === null ? '' : describeVerdict(outage, channel, release),
       describeRoute(route)
     ),
@@ -203,7 +208,8 @@ function describeVerdict(
   const { rollsBack, isAborted } = releases.find((one) => one.release === release) ?? {}
   if (isAborted === true) return ''
   const isOpen = rollout?.release === release && rollout.outcome === null
-  if (rollsBack !== undefined || (isPresent && !isOpen)) return 'neither is blamed'
+  const awaitsVerdict = isOpen || (!isPresent && affected.some((one) => sharedBy(one) === release))
+  if (rollsBack !== undefined || !awaitsVerdict) return 'neither is blamed'
   const isRunning = !isPresent && affected.every(({ node }) => node.release === release)
   const next = isRunning ? 'is being judged again' : 'will be tried again'
   return `${labelOf(channel, release)} is not blamed, and ${next}`

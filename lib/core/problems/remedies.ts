@@ -59,9 +59,10 @@ export function abort({ channel }: Subject, release: string): Remedy {
   return remedy(purpose, { kind: 'abort', release })
 }
 
-/** For a rollback that runs, the command that returns to the release which it has rejected. */
+/** For a rollback that is the newest release, the command that returns to the release which it has rejected. */
 export function goForward({ channel }: Subject, release: string): Remedy | null {
-  const { rollsBack } = channel.releases.find((one) => one.release === release) ?? {}
+  const [newest] = channel.releases
+  const rollsBack = newest?.release === release ? newest.rollsBack : undefined
   if (rollsBack === undefined) return null
   const purpose = `to go forward to ${labelOf(channel, rollsBack)} again`
   return remedy(purpose, { kind: 'go-forward', channel: channel.channel, release: rollsBack })
@@ -95,7 +96,7 @@ export function replaceVersion(subject: Subject): readonly Remedy[] {
   const { rollout, inService, releases } = channel
   if (node.release === null) return []
   const forward = goForward(subject, node.release)
-  if (forward !== null && node.release === releases[0]?.release) return [forward]
+  if (forward !== null) return [forward]
   const isOpen = rollout?.release === node.release && rollout.outcome === null
   if (isConversion(channel, node.release) && !isOpen) return [publishFix(subject)]
   if (rollout !== null && rollout.outcome !== 'completed') {

@@ -123,7 +123,7 @@ function unresolvedVerdict(
   const countsQuestion = when === 'atTimeout' || planRules(release.body.policy).provesFirstNode
   if (!hasFailure && !(countsQuestion && questionMs >= unresolvedMs[when])) return null
   const advice = hasFailure
-    ? `It keeps failing, but an outage would look the same, so the nodes keep trying. If the release is at fault, run: ota-publish abort ${toShortZ32(release.id)}`
+    ? `It has not passed, but an outage would look the same, so the nodes keep trying. For their state, run: ota-publish nodes. If the release is at fault, run: ota-publish abort ${toShortZ32(release.id)}`
     : 'The finding has not been answered.'
   const summary = `${status.summary} ${advice}`
   return { result: 'stalled', code: 'STALLED', message: escapeText(summary), summary, lacking: [] }

@@ -8,6 +8,9 @@ import { isClearlyBeyond } from './sequential-test.ts'
 import { minBadRequests, type Signal } from './signal.ts'
 import { overall, signalsOf } from './split.ts'
 
+/** Within so many windows after the usual warm-up, the analysis has checked the old version again. */
+const recheckWindows = 3.5
+
 /** The first signal that is clearly beyond its limit in this attempt so far, warm-up included. */
 export function suspectedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
   if (analysis.state !== 'measuring') return null
@@ -24,6 +27,24 @@ export function isPastUsualWarmUp(
   { minWarmUpMs, windowMs }: AnalysisSettings
 ): boolean {
   return elapsedMs > minWarmUpMs + 1.5 * windowMs
+}
+
+/**
+ * Whether the old version has been as slow as the release since the rollback. The analysis waits for
+ * minutes before it concludes that, since the old version may be warming up.
+ */
+export function looksWorseAfterRollback(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { state, elapsedMs, control, signal: name, route } = analysis
+  if (
+    state !== 'verifying' ||
+    elapsedMs <= settings.minWarmUpMs + recheckWindows * settings.windowMs
+  )
+    return false
+  const signal = signalsOf(analysis, settings).find(
+    (one) => one.name === name && one.route === route
+  )
+  const observed = signal?.observe(control)
+  return observed !== undefined && observed.bad >= minBadRequests && isClearlyBeyond(observed)
 }
 
 /** The route behind the attempt's finding or doubt. Without `settings`, nothing is doubted. */

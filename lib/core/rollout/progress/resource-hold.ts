@@ -45,8 +45,13 @@ export function resourceReasons(context: RolloutContext): readonly string[] {
   const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
   const { list } = facts.rollout.stagePlan
   const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
-  const inspect = 'for details, run: ota-publish nodes'
-  const abort = `${inspect}; to roll back, run: ota-publish abort ${toShortZ32(facts.id)}`
-  const command = `ota-publish widen ${toShortZ32(facts.id)}${facts.rollout.rules.hasStages ? ` --to ${next}` : ''}`
-  return [`${figure} on ${nodeNames(input, holders)}; ${abort}; to accept that, run: ${command}`]
+  const name = toShortZ32(facts.id)
+  const target = facts.rollout.rules.hasStages ? ` --to ${next}` : ''
+  const hints = [
+    'for details, run: ota-publish nodes',
+    `to roll back, run: ota-publish abort ${name}`,
+    ...(facts.paused ? [] : [`to accept that, run: ota-publish widen ${name}${target}`])
+  ]
+  const hold = `${figure} on ${nodeNames(input, holders)}`
+  return [facts.aborted || facts.superseded ? hold : [hold, ...hints].join('; ')]
 }

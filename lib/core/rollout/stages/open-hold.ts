@@ -48,7 +48,9 @@ export function holdRemedy(context: RolloutContext, stage: number): string {
   const name = toShortZ32(id)
   return [
     `to stop it, run: ota-publish abort ${name}`,
-    `to go on, run: ota-publish widen ${name}${rollout.rules.hasStages ? target : ''}`,
+    context.facts.paused
+      ? `to end the pause, run: ota-publish resume ${name}`
+      : `to go on, run: ota-publish widen ${name}${rollout.rules.hasStages ? target : ''}`,
     ...(rulesOf(context).knowsMembers
       ? []
       : [`if a report is false, run: ota-publish resume ${name} ${excludeFlags(context)}`])

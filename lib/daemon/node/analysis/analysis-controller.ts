@@ -62,10 +62,10 @@ import type { Measured } from '../views/diagnosis.ts'
 import { analysisContext, isWidened } from './analysis-context.ts'
 import {
   analysisFacts,
-  comparisonOf,
   milestoneOf,
   rollbackFault,
-  rollbackTargets
+  rollbackTargets,
+  withComparison
 } from './analysis-facts.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { findBegunRelease, missedStartMs } from './begun-release.ts'
@@ -155,10 +155,12 @@ export class AnalysisController {
   }
 
   get measured(): Measured {
-    const { attempt } = this.#store.canary
-    const { trustState } = this.#deps.services.authority
-    const compared = attempt && comparisonOf(attempt, this.#settings(attempt.release), trustState)
-    return { ...describeRise(this.#sampler.riseDetails, this.errorRise !== null), compared }
+    const rise = describeRise(this.#sampler.riseDetails, this.errorRise !== null)
+    return withComparison(
+      rise,
+      this.#store.canary.attempt,
+      this.#deps.services.authority.trustState
+    )
   }
 
   get view(): AnalysisView | null {

@@ -1,19 +1,20 @@
 /** What an analysis means for the node's reports and for its status. */
 import { planRules } from '../../../core/evidence/modes.ts'
+import type { RiseView } from '../../../core/problems/rise-details.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { holdOf } from '../../../core/rollout/analysis/analysis.ts'
 import { delaysHotfix } from '../../../core/rollout/analysis/declared/checks.ts'
 import { declaredProblem, standstillHold } from '../../../core/rollout/analysis/declared/text.ts'
-import { describeComparison } from '../../../core/rollout/analysis/doubt.ts'
+import {
+  describeComparison,
+  looksWorseAfterRollback
+} from '../../../core/rollout/analysis/doubt.ts'
 import type { Attempt } from '../../../core/rollout/analysis/driver.ts'
 import { isCheckingWorkers, isRising } from '../../../core/rollout/analysis/early-result.ts'
 import { awaitsVerification } from '../../../core/rollout/analysis/verification.ts'
 import { analysisView } from '../../../core/rollout/analysis/view.ts'
-import {
-  analysisSettings,
-  type AnalysisSettings
-} from '../../../core/rollout/plan/analysis-settings.ts'
+import { analysisSettings } from '../../../core/rollout/plan/analysis-settings.ts'
 import { earlierCopies, isRollbackRelease } from '../../../core/rollout/plan/rollback-release.ts'
 import type { NodeFacts } from '../../../core/rollout/state/input.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -72,13 +73,23 @@ export function rollbackFault(
   return { finding: { state: 'regressed', text } }
 }
 
-/** A rollback may be slower and may lack routes, so only its findings count, and no doubt. */
-export function comparisonOf(
-  attempt: Attempt,
-  settings: AnalysisSettings | null,
+/** What the attempt adds to the view of a rise in errors. */
+export function withComparison(
+  rise: RiseView,
+  attempt: Attempt | null,
   trustState: TrustState
-): Diagnosis['compared'] {
-  return describeComparison(attempt, findRollback(trustState, attempt.release) ? null : settings)
+): RiseView & Pick<Diagnosis, 'compared'> {
+  if (attempt === null) return { ...rise, compared: null }
+  const { release, analysis } = attempt
+  const policy = findHeldRelease(trustState, fromZ32(release))?.body.policy
+  // A rollback may be slower and may lack routes, so only its findings count, and no doubt.
+  const settings = policy && !findRollback(trustState, release) ? analysisSettings(policy) : null
+  const isShared = settings !== null && looksWorseAfterRollback(analysis, settings)
+  return {
+    ...rise,
+    ...(isShared && { earlierFailingRelease: release }),
+    compared: describeComparison(attempt, settings)
+  }
 }
 
 /** Differs whenever a change must be saved, logged and acted on. */

@@ -47,9 +47,10 @@ function hasSymptom(
   const isCrashing = faults.processes?.some(({ state }) =>
     ['crashing', 'unhealthy'].includes(state)
   )
-  if (isCrashing === true || faults.app !== undefined || compared?.isInDoubt === true) return true
+  if (isCrashing === true || faults.app !== undefined) return true
   const isKept = analysis?.state === 'failed' && analysis.release === running?.release
-  const hasFinding = isKept || affectedStates.has(analysis?.state ?? '')
+  const hasFinding =
+    isKept || compared?.isInDoubt === true || affectedStates.has(analysis?.state ?? '')
   const hasRecovered = lastRise === 'ended'
   if (!hasFinding) return lastRise === 'failing' || (faults.errors !== undefined && !hasRecovered)
   // Only the analysis sees the end of slowness or of failing jobs.
@@ -73,5 +74,5 @@ export function awaitsVerdict(state: CutoverState, status: StatusView, release: 
   if (pointer?.release !== release || op?.state === 'stuck' || op?.state === 'back') return true
   if (own?.state === 'failed') return false
   if (own !== null && (own.state === 'measuring' || isRegressionOpen(own))) return true
-  return op?.release === release && (op.state === 'cutover' || own?.state !== 'passed')
+  return op?.release === release
 }

@@ -6,6 +6,11 @@ import { isBackOnRelease } from '../../../core/cutover/edges/failed-rollback.ts'
 import { firstInstallFailure } from '../../../core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { alternatingRow } from '../../../core/rollout/analysis/attribution.ts'
+import {
+  bothFailing,
+  emptyFailureTrail,
+  followFailures
+} from '../../../core/problems/failure-trail.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
@@ -37,6 +42,7 @@ export class FaultMonitor {
   #unservedMs: number | null = null
   /** The release that has failed here like its predecessor, until it has a verdict. */
   #sharedRelease: string | null = null
+  #failures = emptyFailureTrail
   /** When this process learned that each release had completed. */
   readonly #completedMs = new Map<string, number>()
 
@@ -55,12 +61,17 @@ export class FaultMonitor {
         ? authority.trustState.releases.some(({ body }) => body.channel === channel)
         : !versionHealth(state, routed ?? live).isServing
     this.#unservedMs = isUnserved ? (this.#unservedMs ?? clock.steadyMs()) : null
-    this.#sharedRelease = releaseFailingLikeOld(state) ?? this.#sharedRelease
+    this.#failures = followFailures(this.#failures, state, clock.steadyMs())
+    this.#sharedRelease =
+      releaseFailingLikeOld(state) ??
+      this.#newerOf(bothFailing(this.#failures, state)) ??
+      this.#sharedRelease
   }
 
   onEvent(event: string, { release, state }: Readonly<Record<string, unknown>>): void {
     if (typeof release !== 'string') return
     if (event === 'analysis' && state === 'outage') this.#sharedRelease = release
+    if (event === 'analysis' && state === 'passed') this.#sharedRelease = null
     if (event === 'halted') this.#completedMs.delete(release)
     if (event !== 'completed') return
     for (const name of this.#completedMs.keys())
@@ -114,7 +125,12 @@ export class FaultMonitor {
   ): Pick<NodeFaults, 'diagnosis'> {
     const state = this.#deps.state()
     const earlier = isOldFailureExpected(state) ? null : measured.earlierFailingRelease
-    const ongoing = this.#newerOf(status.running?.release, earlier)
+    const running = status.running?.release
+    const ongoing = this.#newerOf(
+      running !== undefined && earlier !== null
+        ? [earlier, running]
+        : bothFailing(this.#failures, state)
+    )
     const known = ongoing ?? this.#sharedRelease
     this.#sharedRelease = known !== null && awaitsVerdict(state, status, known) ? known : null
     const release = ongoing ?? this.#sharedRelease
@@ -122,10 +138,10 @@ export class FaultMonitor {
     return diagnose(state, { ...status, faults }, { ...measured, shared })
   }
 
-  #newerOf(running: string | undefined, other: string | null): string | null {
-    if (running === undefined || other === null) return null
-    const [own, left] = [this.#bodyOf(running), this.#bodyOf(other)]
-    return own && left && compareToInstalled(left, own) > 0 ? other : running
+  #newerOf(releases: readonly [string, string] | null): string | null {
+    if (releases === null) return null
+    const [first, second] = releases.map((release) => this.#bodyOf(release))
+    return releases[first && second && compareToInstalled(first, second) > 0 ? 0 : 1]
   }
 
   #behindSinceMs(release: string): number | null {

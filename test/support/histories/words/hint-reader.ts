@@ -13,6 +13,10 @@ import {
   whyWidenMovesNothing
 } from '../../../../lib/publisher/release/idle-controls.ts'
 import { fleetHistory, selectRollback } from '../../../../lib/publisher/release/select.ts'
+import {
+  hasOpenQuestion,
+  isStoppedByOutput
+} from '../../../../lib/publisher/release/stopped-by-output.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import type { Published } from '../published.ts'
 import type { Server } from '../server.ts'
@@ -148,23 +152,33 @@ export class HintReader {
     const release = findHeldRelease(trustState, fromZ32(this.#releaseOf(hint)!.name))!
     if (verb === 'abort') return whyAbortMovesNothing(fleet, release)
     if (verb === 'resume') return whyResumeMovesNothing(fleet, release)
+    if (isStoppedByOutput(trustState, release.id, fleet))
+      return whyResumeMovesNothing(fleet, release)
+    if (hasOpenQuestion(release.id, fleet)) return null
     return whyWidenMovesNothing(fleet, release, stageOf(hint))
   }
 
-  async #control(hint: Hint, action: 'abort' | 'widen' | 'resume'): Promise<void> {
-    const { team, nodes, network } = this.#world
+  async #control(hint: Hint, wanted: 'abort' | 'widen' | 'resume'): Promise<void> {
+    const { team, nodes, network, screens } = this.#world
     const release = this.#releaseOf(hint)!
-    const { trustState } = team.laptop.process!.authority
+    const { authority, pool } = team.laptop.process!
+    const { trustState } = authority
     const known = findHeldRelease(trustState, fromZ32(release.name))!
+    const fleet = { pool, statuses: screens.statuses }
+    const acceptsOutput = wanted === 'widen' && isStoppedByOutput(trustState, known.id, fleet)
+    const action = acceptsOutput ? 'resume' : wanted
+    const excluded = nodes.filter(({ key }) => hint.command.includes(shortKey(key!)))
     const inForce = activeBlockers(trustState, known.id, { brakes: [], disputes: [] })
     const { body } = draftControl(trustState, known, {
       action,
+      acceptsOutput,
+      acceptsGuesses: action === 'widen' && hasOpenQuestion(known.id, fleet),
       reason: '',
       floor: { tag: 'none' },
       stage: stageOf(hint),
       inForce,
-      lifts: action === 'resume' ? inForce.map(({ id }) => id) : [],
-      exclude: nodes.flatMap(({ key }) => (hint.command.includes(shortKey(key!)) ? [key!] : [])),
+      lifts: wanted === 'resume' ? inForce.map(({ id }) => id) : [],
+      exclude: excluded.map(({ key }) => key!),
       nowMs: network.nowMs
     })
     if (body.tag !== 'control') throw new Error('a control is drafted')
@@ -174,7 +188,9 @@ export class HintReader {
     release.isAborted ||= action === 'abort'
     if (action === 'resume') release.isPaused = release.isHalted = false
     const fromMs = network.nowMs
-    const others = this.#willing.filter(({ runs }) => runs !== release.name)
+    const others = this.#willing.filter(
+      (one) => one.runs !== release.name && !excluded.includes(one)
+    )
     if (action === 'abort')
       for (const node of nodes.filter(({ app }) => app.pointer?.release === release.name))
         this.#expect(hint, beginMs, () => hasLeft(node, release.name, fromMs))
@@ -189,9 +205,10 @@ export class HintReader {
     const [release, fromMs] = [checker.releases.at(-1)!, network.nowMs]
     const isRight = target ? release.build === target.build : release.build !== current.build
     if (!isRight) this.#world.fail('hint', hint.screen, `other files are published: ${hint.line}`)
-    const willing = this.#willing
-    if (willing.length > 0)
-      this.#expect(hint, beginMs, () => willing.some((node) => hasBegun(node, release, fromMs)))
+    if (this.#willing.length > 0)
+      this.#expect(hint, beginMs, () =>
+        this.#world.online.some((node) => hasBegun(node, release, fromMs))
+      )
   }
 
   async #runOnNode(hint: Hint, verb: string): Promise<void> {
@@ -203,12 +220,11 @@ export class HintReader {
     if (verb === 'apply') refusal = await this.#apply(hint, server)
     else if (verb === 'unhold') await server.setHold(false)
     else {
+      world.rejecting.add(server)
       const answer = await world.answerOf(server.node.rollback())
       if (typeof answer === 'string') refusal = answer
       else if (answer.from !== release) refusal = 'it rejects another release than the running one'
       else this.#expect(hint, beginMs, () => hasLeft(server, release, fromMs))
-      world.words.forgetVerdict(server)
-      world.rejecting.add(server)
     }
     if (refusal !== null) world.fail('hint', hint.screen, `refused, ${refusal}: ${hint.line}`)
   }

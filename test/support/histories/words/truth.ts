@@ -6,10 +6,10 @@ import type { WordsWorld } from './types.ts'
 
 /**
  * How long after its end a node may take a trouble for present. It counts requests every ten seconds.
- * A process that has crashed or failed its probe proves nothing in its first minute. Jobs show only
- * in the output, which is compared by the minute, and `verify` runs at intervals.
+ * A process that has crashed or failed its probe proves nothing in its first minute. Speed and the
+ * output of jobs are compared by the minute, and `verify` runs at intervals.
  */
-const noticedMs = { requests: 30 * SECOND, process: 90 * SECOND, jobs: 150 * SECOND }
+const noticedMs = { requests: 30 * SECOND, process: 90 * SECOND, compared: 150 * SECOND }
 type Trouble = keyof typeof noticedMs
 
 /** A version counts as hit by an outage once it has failed for this long. */
@@ -24,7 +24,7 @@ export class NodeTruth {
   doubtsRelease = false
   readonly #server: Server
   readonly #world: WordsWorld
-  readonly #lastMs: Record<Trouble, number> = { requests: 0, process: 0, jobs: 0 }
+  readonly #lastMs: Record<Trouble, number> = { requests: 0, process: 0, compared: 0 }
   readonly #hit = new Set<number>()
   #release: string | null = null
   #daemon: unknown = null
@@ -56,23 +56,33 @@ export class NodeTruth {
     const fails = installed !== null && app.fails(installed)
     const isServing = node !== null && runs !== null && app.slots[app.routed!]?.status === 'healthy'
     const has = (pattern: RegExp): boolean => pattern.test(`${changes.web} ${changes.worker}`)
+    const isRecent = (atMs: number): boolean => nowMs - atMs < 2 * SECOND
     const troubles: Record<Trouble, boolean> = {
-      requests: [...app.troubledMs.values()].some((atMs) => nowMs - atMs < 2 * SECOND),
+      requests: isRecent(app.failedMs),
       process: !isServing || app.isWorkerDown || (fails && has(/exit|probe/)),
-      jobs: fails && has(/error-lines|verify/)
+      compared: isRecent(app.slowMs) || (fails && has(/error-lines|verify/))
     }
     for (const trouble of Object.keys(troubles) as Trouble[])
       if (troubles[trouble]) this.#lastMs[trouble] = nowMs
     const isTroubled = Object.values(troubles).includes(true)
     const isSame = installed === this.#release && node === this.#daemon
     this.troubledSinceMs = isTroubled ? ((isSame ? this.troubledSinceMs : null) ?? nowMs) : null
-    // A rollback may be slower than the version that it replaces.
-    const isWatched = !changes.hasSlowQuery || this.#world.seqOf(installed) < 3
     if (!isDown || node !== this.#daemon) this.#hit.clear()
-    else if (installed !== null && this.troubledForMs >= hitMs && isWatched)
+    else if (installed !== null && this.troubledForMs >= hitMs && this.#isWatched(installed))
       this.#hit.add(this.#world.buildOf(installed).number)
     this.bothHitMs = this.#hit.size < 2 ? null : (this.bothHitMs ?? nowMs)
     this.#release = installed
     this.#daemon = node
+  }
+
+  /**
+   * Only an analysis looks at speed, output and `verify`. It takes the first release only after the
+   * node's own rollback, and lets a rollback of the signers be slower.
+   */
+  #isWatched(release: string): boolean {
+    const { hasSlowQuery, web, worker } = this.#world.changes
+    const seq = this.#world.seqOf(release)
+    if (/exit|probe|requests/.test(`${web} ${worker}`)) return true
+    return seq === 1 ? this.doubtsRelease : seq === 2 || !hasSlowQuery
   }
 }

@@ -35,7 +35,6 @@ export interface WordsWorld extends IncidentWorld {
   /** The nodes whose operators have rolled a release back. */
   readonly rejecting: Set<Server>
   readonly screens: { readonly statuses: readonly KnownStatus[] }
-  readonly words: { forgetVerdict(node: Server): void }
   fail(rule: string, screen: Screen, text: string): void
   /** The result of a node's command, or its refusal. */
   answerOf<T extends object>(command: Promise<T>): Promise<T | string>

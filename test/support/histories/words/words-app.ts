@@ -15,8 +15,10 @@ const usualMs = 40
 const slowFactor = 9
 
 export class WordsApp extends IncidentApp {
-  /** When each route last failed a request, or was slow. */
-  readonly troubledMs = new Map<string, number>()
+  /** The routes that have ever failed a request or been slow, and when any last did. */
+  readonly troubledRoutes = new Set<string>()
+  failedMs = -Infinity
+  slowMs = -Infinity
   readonly #world: WordsWorld
   readonly #served = new WeakMap<object, { sinceMs: number; routes: Map<string, RouteCounts> }>()
   #countedMs = 0
@@ -61,7 +63,8 @@ export class WordsApp extends IncidentApp {
     const { changes, network, isDatabaseDown, isDown } = this.#world
     const isSecond = this.#world.buildOf(release).number === 2
     const note = (counts: RouteCounts): RouteCounts => {
-      this.troubledMs.set(name, network.nowMs)
+      this.troubledRoutes.add(name)
+      this[counts.failures > 0 ? 'failedMs' : 'slowMs'] = network.nowMs
       return counts
     }
     if (name === 'GET /wishlist') {

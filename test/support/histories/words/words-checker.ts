@@ -28,8 +28,15 @@ const saysOutage = /\boutage\b/
 /** Advice for the case of an outage does not say that there is one. */
 const conditionalOutage = /if an outage|an outage (?:would|can|has yet)/
 
-/** A node also reports a failure that it only suspects, or that its machine has caused. */
-const blamingReasons = new Set(['exit', 'crash-loop', 'start-timeout', 'health', 'regression'])
+/** A node also reports a failure that it only suspects, or that its machine has caused. An operator can blame too. */
+const blamingReasons = new Set([
+  'exit',
+  'crash-loop',
+  'start-timeout',
+  'health',
+  'regression',
+  'operator'
+])
 /** Enough for a start timeout, or for the minute in which a node measures the old version. */
 const recognisedMs = 150 * SECOND
 /** A node has counted several windows by then. */
@@ -71,7 +78,7 @@ export class WordsChecker {
     if (event === 'analysis' && state === 'regressed') this.truthOf(node).doubtsRelease = true
   }
 
-  /** A person has decided about the release, or the daemon has lost its memory. */
+  /** The daemon has restarted, and knows only what its journal says. */
   forgetVerdict(node: Server): void {
     this.#owesVerdict.delete(node)
   }
@@ -121,7 +128,8 @@ export class WordsChecker {
     )
     for (const node of nodes) {
       const { bothHitMs } = this.truthOf(node)
-      const isOpen = checker.releases.length === 2 && !checker.releases[1]!.isAborted
+      const isWanted = checker.releases.length === 2 && !checker.releases[1]!.isAborted
+      const isOpen = isWanted && !this.#world.rejecting.has(node)
       if (!isOpen) this.#owesVerdict.delete(node)
       const hasLeft = this.#world.seqOf(node.app.pointer?.release) === 1
       if (isNamed && isDown && isOpen && hasLeft && bothHitMs !== null && screen.node !== null)
@@ -162,7 +170,7 @@ export class WordsChecker {
       const line = screen.lines.find((one) => one.includes(name))
       if (
         line !== undefined &&
-        !(mayName && nodes.some((node) => (node.app as WordsApp).troubledMs.has(name)))
+        !(mayName && nodes.some((node) => (node.app as WordsApp).troubledRoutes.has(name)))
       )
         world.fail('route', screen, `${name} may not be named: ${line}`)
     }

@@ -160,9 +160,8 @@ class ReadWorld extends IncidentWorld implements WordsWorld {
       if (action === 'hold') await server.setHold(true)
       if (action === 'full-disk') server.app.isDiskFull = true
       if (action !== 'node-rollback') return
-      await this.answerOf(server.node!.rollback())
       this.rejecting.add(server)
-      this.words.forgetVerdict(server)
+      await this.answerOf(server.node!.rollback())
     })
   }
 

@@ -1,0 +1,53 @@
+/** Notes whether the processes of two versions have failed one after the other, with no recovery between. */
+import { MINUTE } from '../base/units.ts'
+import { isOldFailureExpected } from '../cutover/edges/failed-conversion.ts'
+import { isProcessFailure } from '../cutover/failure-blame.ts'
+import { isFailing } from '../cutover/guard/member-failure.ts'
+import { isQuarantined } from '../cutover/quarantine.ts'
+import type { CutoverState } from '../cutover/state.ts'
+import { versionHealth } from '../cutover/version-health.ts'
+
+export interface FailureTrail {
+  /** Up to two releases, the one that failed last at the end. */
+  readonly releases: readonly string[]
+  /** On a steady clock; null while the app does not work. */
+  readonly workingSinceMs: number | null
+}
+
+export const emptyFailureTrail: FailureTrail = { releases: [], workingSinceMs: null }
+
+/** A process can pass its probe, and exit only when it gives up on a service. */
+const recoveredAfterMs = MINUTE
+
+/** Call it after each change of the state. */
+export function followFailures(
+  trail: FailureTrail,
+  state: CutoverState,
+  nowMs: number
+): FailureTrail {
+  const { op, slots, live } = state
+  const { status } = versionHealth(state)
+  // A version whose exit begins the rollback is never seen in a failing state.
+  const isLeft =
+    op?.state === 'back' &&
+    op.reason !== null &&
+    (op.reason === 'baseline-bad' || isProcessFailure(op.reason))
+  const failing = isLeft ? op.release : isFailing(status) ? slots[live]?.release : undefined
+  const hasRecovered = nowMs - (trail.workingSinceMs ?? Infinity) >= recoveredAfterMs
+  const earlier = hasRecovered ? [] : trail.releases.filter((one) => one !== failing)
+  return {
+    releases: failing === undefined ? earlier : [...earlier.slice(-1), failing],
+    workingSinceMs: status === 'working' && !isLeft ? (trail.workingSinceMs ?? nowMs) : null
+  }
+}
+
+/** Both releases, while the app does not work and nothing else explains that. */
+export function bothFailing(
+  { releases: [first, second], workingSinceMs }: FailureTrail,
+  state: CutoverState
+): readonly [string, string] | null {
+  if (first === undefined || second === undefined || workingSinceMs !== null) return null
+  const isBlamed = [first, second].some((release) => isQuarantined(state, release, 'own'))
+  // The members of a cluster fail with each other, which has its own words.
+  return isBlamed || state.group !== null || isOldFailureExpected(state) ? null : [first, second]
+}
