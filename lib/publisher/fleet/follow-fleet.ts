@@ -1,20 +1,16 @@
 /** Keeps an observer's own evaluation of a rollout in step with the nodes'. */
-import { noRelease } from '../../core/evidence/census/census-set.ts'
 import { networkRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
-import { awaitsMostMembers, followersOf } from '../../core/rollout/state/liveness.ts'
+import { awaitsMostMembers, isFollowedWithApp } from '../../core/rollout/state/liveness.ts'
 import { newRun } from '../../core/rollout/progress/context.ts'
 import type { RolloutMemory, Run } from '../../core/rollout/state/memory.ts'
 import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 
 /** A channel's first release has no rollout, unless it replaces another, as after a raised epoch. */
 export function isFirstInstall(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  const { pool } = fleet
-  const hasApp = ({ hex }: { readonly hex: string }): boolean =>
-    (pool.presence.get(hex)?.running ?? noRelease) !== noRelease
-  return facts.first && pool.aggregate(facts.hex).n === 0 && !followersOf(fleet, facts).some(hasApp)
+  return facts.first && fleet.pool.aggregate(facts.hex).n === 0 && !isFollowedWithApp(fleet, facts)
 }
 
 /** Whether the observer has found a staged rollout complete that most members have yet to take. */

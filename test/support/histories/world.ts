@@ -146,7 +146,11 @@ export class World implements ServerWorld, Playable<Server> {
 
   onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
     const release = this.checker.find(facts['release'])
-    if (release !== undefined && event === 'completed')
+    // A node that knows no earlier release has not seen a rollout, but made a first install.
+    const isFirstHere = ({ seq }: Published): boolean =>
+      seq > 1 &&
+      server.process?.authority.trustState.releases.every(({ body }) => body.seq >= seq) === true
+    if (release !== undefined && event === 'completed' && !isFirstHere(release))
       this.checker.knowledge.learn(server, `${server.name} saw ${release.name} complete`)
     if (release === undefined || !['rollout', 'halted', 'report'].includes(event)) return
     const detail = [facts['phase'], facts['stage'], facts['result'], facts['reason']]

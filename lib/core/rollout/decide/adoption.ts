@@ -17,7 +17,7 @@ import {
   newRun,
   type RolloutContext
 } from '../progress/context.ts'
-import { presenceIntervalMs } from '../state/liveness.ts'
+import { isFollowedWithApp, presenceIntervalMs } from '../state/liveness.ts'
 import { followersOf, isCensusOver, isGone, isOffline, livenessOf } from '../state/liveness.ts'
 import { isAtMirror } from '../progress/mirror-only.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
@@ -96,7 +96,9 @@ export function followFleet(
     } else if (run === null) {
       // Nodes that install the first release have no rollout in which to confirm it.
       const isOnly = facts.first && releases.length === 1
-      if (isOnly && !isNewer(builder.input, facts) && node.busy === null)
+      // Its verdict must not end the rollout of members that replace a release with this one.
+      const isJudged = networkRules(pool).hasVerdicts && isFollowedWithApp(builder.input, facts)
+      if (isOnly && !isNewer(builder.input, facts) && node.busy === null && !isJudged)
         builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
       // A pending halt is confirmed first, because only that rolls the canaries back.

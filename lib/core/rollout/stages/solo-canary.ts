@@ -152,9 +152,9 @@ export function isSoloTurn(context: RolloutContext, run: Run, position: RolloutP
   if (input.pool.memberOf(input.self.nodeKey) === null && mayHaveMembers(context, run)) return false
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
-  // A node that has withdrawn cannot enrol again, so the others would not see it begin.
-  if (hasWithdrawn(run) && hasCandidate(context, run) && !isTurnOverdue(context, nextMs))
-    return false
+  // A node that has withdrawn, or whose stage has passed, cannot enrol. The others would not see it begin.
+  const isUnseen = hasWithdrawn(run) || (position.stage ?? run.stage) < run.stage
+  if (isUnseen && hasCandidate(context, run) && !isTurnOverdue(context, nextMs)) return false
   const exclusive = runsReleaseCommand(facts.rollout.policy) ? isOwnTimeSlot(context, run) : null
   if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate

@@ -158,7 +158,7 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   // A hold keeps a stage from filling, and so from ever ending its bake.
   const mayWiden =
     baked ||
-    isHeldForSigners(context) ||
+    (isHeldForSigners(context) && !awaitsSigners(context)) ||
     facts.rollout.rules.skipsBakes ||
     mayEndBakeEarly(context, run)
   return mayWiden ? startStage(run, facts.widenTo, input.nowMs) : null

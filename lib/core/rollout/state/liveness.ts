@@ -1,7 +1,7 @@
 /** Tells whether a node still takes part in a rollout, from its presence records and the census. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { SECOND, HOUR } from '../../base/units.ts'
-import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
@@ -182,4 +182,11 @@ export function awaitsMostMembers(input: MembersInput, facts: Context['facts']):
   const finished = [...presence.values()].filter(({ state }) => state === 'idle')
   const users = [...following, ...finished].filter(runsIt)
   return following.filter((node) => !runsIt(node)).length > users.length
+}
+
+/** Whether a node with an app follows the rollout. A channel's first release then replaces another. */
+export function isFollowedWithApp(input: MembersInput, facts: Context['facts']): boolean {
+  return followersOf(input, facts).some(
+    ({ hex }) => (input.pool.presence.get(hex)?.running ?? noRelease) !== noRelease
+  )
 }
