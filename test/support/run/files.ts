@@ -46,6 +46,7 @@ export const fleetHarnesses: readonly string[] = [
   'test/e2e/compat/fleet.ts',
   'test/e2e/compat/mixed.test.ts',
   'test/e2e/compat/private.test.ts',
+  'test/e2e/compat/problems-fleet.test.ts',
   'test/e2e/compat/variables.test.ts',
   'test/support/package/guide-shell.ts'
 ]

@@ -43,6 +43,8 @@ test('worse metrics hold the rollout, and a widen accepts them', (t) => {
   t.is(fleet.phases, 'hold')
   t.ok(fleet.upgraded.length <= 2)
   t.ok(fleet.nodes[0]?.decision?.view.reasons[0]?.includes('--to 2'))
+  const { reasons, remedy = 'none' } = fleet.nodes[0]!.decision!.view
+  t.ok(reasons[0]?.endsWith(`; ${remedy}`), remedy)
   fleet.analyse = () => ({ state: 'passed' })
   fleet.control(fleet.id, { action: 'widen', stage: 2 })
   fleet.run(DAY)

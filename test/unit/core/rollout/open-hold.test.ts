@@ -30,7 +30,8 @@ function crashingFleet(
 }
 
 function remedyOf({ nodes }: MeasuringFleet): string {
-  return nodes[0]?.decision?.view.reasons.at(-1) ?? ''
+  const { reasons = [], remedy = '' } = nodes[0]?.decision?.view ?? {}
+  return reasons.at(-1) === remedy ? remedy : ''
 }
 
 function widenAsAdvised(fleet: MeasuringFleet): void {

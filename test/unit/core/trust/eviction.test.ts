@@ -108,6 +108,7 @@ test('evicts the oldest releases without changing the digest', (t) => {
   t.alike(authorityDigest(trustState), authorityDigest(withoutEviction(start, all)))
   const again = admit(trustState, all[0]!, testNowMs)
   t.is(again.tag === 'refused' && again.code, 'OVER_LIMIT', 'an evicted release is refused')
+  t.ok(again.tag === 'refused' && again.isObsolete, 'as one that is no longer of use')
   t.is(admitAll(start, all.slice(0, 255)).held.size, 256, 'nothing is evicted below the limit')
 })
 

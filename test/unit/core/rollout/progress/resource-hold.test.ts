@@ -25,6 +25,7 @@ for (const [nodes, stage] of [
     const exposed = fleet.upgraded.length
     t.ok(/resource use rose sharply on .*ota-publish widen \w+/.test(reasons(fleet)))
     t.is(reasons(fleet).includes('--to 2'), stage === 2)
+    t.ok(fleet.nodes[0]?.decision?.view.hasResourceHold)
     t.ok(fleet.until('stalled') < 75)
     t.is(fleet.upgraded.length, exposed)
     t.is(fleet.running(fleet.id), exposed, 'a hold rolls nothing back')
