@@ -39,13 +39,13 @@ const untrueActions = {
   'restart-completed': 'test-beside'
 }
 
-test('a planted row that says something else than the node does is found', (t) => {
+test('a planted row that says something else than the node does is found', async (t) => {
   const rows = [...processRows, ...lateRetryRows, ...oldVersionBackRows]
   for (const [name, untrue] of Object.entries(untrueActions)) {
     const row = rows.find((one) => one.name === name)!
     const { action } = row
     Object.assign(row, { action: untrue })
-    t.exception(
+    await t.exception(
       () => seeds(1, 300).forEach((seed) => playRandomEvents(seed)),
       new RegExp(`${name} is logged`)
     )
@@ -71,17 +71,20 @@ test('a stuck op has a failure state, also for a new daemon', (t) => {
   }
 })
 
-test('a transition that is not permitted throws', (t) => {
+test('a transition that is not permitted throws', async (t) => {
   const late = upgraded(12)
   late.dispatch({ tag: 'unhealthy', slot: late.state.live })
-  t.exception(() => enterPhase(builderOf(late), 'confirmed'), /observing cannot become confirmed/)
+  await t.exception(
+    () => enterPhase(builderOf(late), 'confirmed'),
+    /observing cannot become confirmed/
+  )
   const held = { kind: 'held', reason: 'health' } as const
-  t.exception(() => builderOf(late).failure(held), /observing cannot become held/)
+  await t.exception(() => builderOf(late).failure(held), /observing cannot become held/)
 
   const committed = builderOf(upgraded(12))
   committed.failure(held)
-  t.exception(() => committed.result(false), /held does not fit the op/)
+  await t.exception(() => committed.result(false), /held does not fit the op/)
   const stuck = builderOf(crash(upgraded(2, oneWay), releaseB))
   stuck.failure(null)
-  t.exception(() => stuck.result(false), /a stuck op has a failure state/)
+  await t.exception(() => stuck.result(false), /a stuck op has a failure state/)
 })
