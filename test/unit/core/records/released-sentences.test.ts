@@ -88,7 +88,7 @@ test('the condition after a rollback has the released sentence and its kind', (t
   const node = { running: oldId, analysis: { release: newId, state: 'verifying' } }
   const { id: _, ...condition } = situations['a rollback after a regression'].unmet
   const block = analysisBlock({ input: { node }, facts: { id: newId } } as never)
-  t.alike(block as unknown, { ...condition, ok: false })
+  t.alike(block, { ...condition, ok: false })
 })
 
 test('a status without room for the kinds is read alike', (t) => {
@@ -150,7 +150,7 @@ test('the logs of a seeder and of a dashboard are read', (t) => {
   const addressLine = 'seeding at 192.0.2.1:49737'
   t.alike(released.readSeederLog(['starting', addressLine]), { lacksPort: false, addressLine })
   const lines: string[] = []
-  journalLog({ write: (line: string) => lines.push(line) } as never)('port-unavailable', {
+  journalLog({ write: (line: string) => lines.push(line) })('port-unavailable', {
     text: 'EADDRINUSE'
   })
   t.ok(released.readSeederLog(lines).lacksPort, lines.join())

@@ -18,6 +18,7 @@ import { draftMergedRevokes } from '../../../../lib/publisher/drafts/merge-revok
 import * as build from '../../../support/core/statements.ts'
 import { retirementExtension } from '../../../../lib/core/records/authority/control.ts'
 import { restoreTrustState } from '../../../../lib/core/trust/intake/restore.ts'
+import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 
 const network = build.foundNetwork({ roles: { enrol: { members: [4, 5] } } })
 const seed = Number(process.env['TEST_SEED'] ?? 1)
@@ -137,6 +138,8 @@ test('a retired channel makes room, and its releases end in any order of arrival
   const ext = [retirementExtension({ channel: 'pr-0', epoch: 1, seq: 5, nextDraw: 0 })]
   const pause = build.makeControl(network.id, build.idOfStatement(eight[0]!), { ext })
   const retirement = build.signControl(network.id, pause)
+  const refusal = admit(stateOf([retirement]), release('pr-0'), build.testNowMs)
+  t.ok(refusal.tag === 'refused' && refusal.isObsolete, 'its releases are no longer of use')
   const late = stateOf([...eight, retirement, release('search')])
   t.alike(channels(late), [...channels(stateOf(eight)).slice(1), 'search'])
   t.is(digestOf(stateOf([retirement, release('search'), ...eight])), digestOf(late))
