@@ -1,5 +1,6 @@
 /** Finds the one cause behind several problems of a channel: a fault that does not depend on the version. */
 import { listFirst } from '../base/format-text.ts'
+import type { RouteChange } from '../records/diagnosis.ts'
 import { isBlamedOn, worksAgain, type ChannelFacts, type NodeFacts } from './facts.ts'
 import { abort, labelOf, replaceVersion, showOutput, type Subject } from './remedies.ts'
 import { comparedRoute, describeRoute, isSlowRoute, withDetails } from './route-text.ts'
@@ -155,7 +156,6 @@ function describe(outage: Outage, first: Subject): Problem {
       release === null ? null : comparedRoute(node, release)
     ])
     .filter((route) => route !== null)
-  const route = routes.find(({ name }) => name !== undefined) ?? routes[0] ?? null
   const isOpen = channel.rollout?.release === release && channel.rollout.outcome === null
   const stop = isOpen && {
     ...abort(first, release),
@@ -169,10 +169,9 @@ function describe(outage: Outage, first: Subject): Problem {
     node: null,
     release,
     text: withDetails(
-      describeSymptom(outage, witness, routes.length > 0 && routes.every(isSlowRoute)),
+      describeSymptom(outage, witness, routes),
       affected.every(({ node }) => worksAgain(node)) ? 'the app works again' : '',
-      release === null ? '' : describeVerdict(outage, channel, release),
-      describeRoute(route)
+      release === null ? '' : describeVerdict(outage, channel, release)
     ),
     figure: null,
     remedies: [showOutput(witness, 'to see the errors'), ...(isPresent ? others : [])]
@@ -182,21 +181,24 @@ function describe(outage: Outage, first: Subject): Problem {
 function describeSymptom(
   { affected, release, error, isPresent }: Outage,
   { node, channel, isLocal }: Subject,
-  isSlow: boolean
+  routes: readonly RouteChange[]
 ): string {
+  const route = describeRoute(routes.find(({ name }) => name !== undefined) ?? routes[0] ?? null)
+  const figures = route && `: ${route}`
+  const isSlow = routes.length > 0 && routes.every(isSlowRoute)
   const printed = node.faults?.outage?.line ?? error
   const names = affected.map((one) => one.node.name)
   const where = isLocal ? '' : ` on ${listFirst(names, namedMax)}`
   const cause = printed === '' ? '' : `, with "${printed}"`
   if (release === null)
     return isPresent
-      ? `the app fails${where}${cause}; a service that it needs may be down`
-      : `the app had errors${where}${cause}, as in an outage`
+      ? `the app fails${where}${cause}${figures}; a service that it needs may be down`
+      : `the app had errors${where}${cause}, as in an outage${figures}`
   // The version before a rollback is the newer one.
   const { rollsBack } = channel.releases.find((one) => one.release === release) ?? {}
   const other = rollsBack === undefined ? 'the previous version' : labelOf(channel, rollsBack)
   const symptom = !isPresent ? 'were affected' : isSlow ? 'are slow' : 'fail'
-  return `both ${labelOf(channel, release)} and ${other} ${symptom}${where}${cause}, as in an outage`
+  return `both ${labelOf(channel, release)} and ${other} ${symptom}${where}${cause}, as in an outage${figures}`
 }
 
 function describeVerdict(
@@ -208,7 +210,8 @@ function describeVerdict(
   const { rollsBack, isAborted } = releases.find((one) => one.release === release) ?? {}
   if (isAborted === true) return ''
   const isOpen = rollout?.release === release && rollout.outcome === null
-  const awaitsVerdict = isOpen || (!isPresent && affected.some((one) => sharedBy(one) === release))
+  const awaitsVerdict =
+    isOpen || affected.some(({ node }) => node.faults?.diagnosis?.shared?.awaitsVerdict)
   if (rollsBack !== undefined || !awaitsVerdict) return 'neither is blamed'
   const isRunning = !isPresent && affected.every(({ node }) => node.release === release)
   const next = isRunning ? 'is being judged again' : 'will be tried again'

@@ -23,11 +23,13 @@ export type Diagnosis = {
   readonly worksAgain: boolean
   /** A rollback has failed, and the node does not blame the release for it. */
   readonly isUnblamed: boolean
-  /** This release and its predecessor have both failed here, and the release has no verdict since. */
+  /** This release and its predecessor have both failed here. */
   readonly shared: {
     readonly release: string
-    /** The requests that failed on one version now fail on the other. */
+    /** What failed on one version now fails on the other. */
     readonly isOngoing: boolean
+    /** The node has yet to judge the release again. */
+    readonly awaitsVerdict: boolean
   } | null
   /** The route behind the rise in errors. */
   readonly risenRoute: RouteChange | null

@@ -194,7 +194,7 @@ const routeNames = firstOf(2, struct({ alias: u32, name: clipped(128) }))
 const diagnosis = struct({
   worksAgain: bool,
   isUnblamed: bool,
-  shared: opt(struct({ release: clipped(52), isOngoing: bool })),
+  shared: opt(struct({ release: clipped(52), isOngoing: bool, awaitsVerdict: bool })),
   risenRoute: opt(routeChange),
   compared: opt(struct({ release: clipped(8), isInDoubt: bool, route: opt(routeChange) }))
 })

@@ -131,6 +131,8 @@ function whyPlanStays(
     return null
   const canaries = fleet.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
   if (target === 'all' && canaries.some(isRetrying)) return null
+  // The first node of a hotfix can hold the others back.
+  if (facts.widenTo === 0 && canaries.some(({ live }) => markOf(live) === 'held')) return null
   if (rules.admitsEveryNode) return 'every node may already upgrade'
   if (target === 'all') return null
   const finish = `to finish it now, run: ota-publish widen ${toShortZ32(facts.id)} --all`

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../core/base/ports.ts'
-import { SECOND } from '../../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
 import { isOldFailureExpected } from '../../../core/cutover/edges/failed-conversion.ts'
 import { isBackOnRelease } from '../../../core/cutover/edges/failed-rollback.ts'
@@ -12,6 +12,7 @@ import {
   followFailures
 } from '../../../core/problems/failure-trail.ts'
 import { graceMs } from '../../../core/problems/facts.ts'
+import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
@@ -35,13 +36,21 @@ interface FaultMonitorDeps {
 /** Durations are rounded down to this, so that a status does not change with every reading. */
 const stepMs = 5 * SECOND
 
-/** Times how long the node has been without a healthy app, and behind a completed release. */
+/** After a person's rollback, it takes a while to see whether the next version fails too. */
+const sharedAfterMs = MINUTE
+
+/**
+ * Times how long the node has been without a healthy app, and behind a completed release. It also remembers
+ * what has failed before the present version or attempt.
+ */
 export class FaultMonitor {
   readonly #deps: FaultMonitorDeps
   readonly #startedMs: number
   #unservedMs: number | null = null
   /** The release that has failed here like its predecessor, until it has a verdict. */
   #sharedRelease: string | null = null
+  #sharedMs = -Infinity
+  #compared: Diagnosis['compared'] = null
   #failures = emptyFailureTrail
   /** When this process learned that each release had completed. */
   readonly #completedMs = new Map<string, number>()
@@ -131,11 +140,24 @@ export class FaultMonitor {
         ? [earlier, running]
         : bothFailing(this.#failures, state)
     )
-    const known = ongoing ?? this.#sharedRelease
-    this.#sharedRelease = known !== null && awaitsVerdict(state, status, known) ? known : null
-    const release = ongoing ?? this.#sharedRelease
-    const shared = release === null ? null : { release, isOngoing: ongoing !== null }
-    return diagnose(state, { ...status, faults }, { ...measured, shared })
+    const shared = this.#followShared(ongoing, status)
+    // A further attempt begins without figures, and its cause is still the route of the last one.
+    const isRetry = this.#compared?.release === status.analysis?.release.slice(0, 8)
+    const last = faults.regression && isRetry && this.#compared
+    this.#compared = measured.compared ?? (last ? { ...last, isInDoubt: false } : null)
+    return diagnose(state, { ...status, faults }, { ...measured, compared: this.#compared, shared })
+  }
+
+  #followShared(ongoing: string | null, status: StatusView): Diagnosis['shared'] {
+    const release = (this.#sharedRelease = ongoing ?? this.#sharedRelease)
+    if (release === null) return null
+    const nowMs = this.#deps.clock.steadyMs()
+    const isAwaited = awaitsVerdict(this.#deps.state(), status, release)
+    if (ongoing !== null || isAwaited) this.#sharedMs = nowMs
+    if (nowMs - this.#sharedMs < sharedAfterMs)
+      return { release, isOngoing: ongoing !== null, awaitsVerdict: isAwaited }
+    this.#sharedRelease = null
+    return null
   }
 
   #newerOf(releases: readonly [string, string] | null): string | null {

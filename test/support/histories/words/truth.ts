@@ -1,15 +1,21 @@
 /** What really happens on each node. It is taken from the simulated app and from what nodes do. */
-import { SECOND } from '../../../../lib/core/base/units.ts'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Server } from '../server.ts'
 import type { WordsApp } from './words-app.ts'
 import type { WordsWorld } from './types.ts'
 
 /**
- * How long after its end a node may take a trouble for present. It counts requests every ten seconds.
+ * How long after its end a node may take a trouble for present. While requests fail, it counts them
+ * every ten seconds. A burst of under a minute is found later, and its small share takes longer to rule out.
  * A process that has crashed or failed its probe proves nothing in its first minute. Speed and the
  * output of jobs are compared by the minute, and `verify` runs at intervals.
  */
-const noticedMs = { requests: 30 * SECOND, process: 90 * SECOND, compared: 150 * SECOND }
+const noticedMs = {
+  requests: 30 * SECOND,
+  burst: 90 * SECOND,
+  process: 90 * SECOND,
+  compared: 150 * SECOND
+}
 type Trouble = keyof typeof noticedMs
 
 /** A version counts as hit by an outage once it has failed for this long. */
@@ -24,7 +30,7 @@ export class NodeTruth {
   doubtsRelease = false
   readonly #server: Server
   readonly #world: WordsWorld
-  readonly #lastMs: Record<Trouble, number> = { requests: 0, process: 0, compared: 0 }
+  readonly #lastMs: Record<Trouble, number> = { requests: 0, burst: 0, process: 0, compared: 0 }
   readonly #hit = new Set<number>()
   #release: string | null = null
   #daemon: unknown = null
@@ -59,11 +65,14 @@ export class NodeTruth {
     const isRecent = (atMs: number): boolean => nowMs - atMs < 2 * SECOND
     const troubles: Record<Trouble, boolean> = {
       requests: isRecent(app.failedMs),
+      burst:
+        isRecent(app.failedMs) && !(installed === this.#release && this.troubledForMs > MINUTE),
       process: !isServing || app.isWorkerDown || (fails && has(/exit|probe/)),
       compared: isRecent(app.slowMs) || (fails && has(/error-lines|verify/))
     }
     for (const trouble of Object.keys(troubles) as Trouble[])
       if (troubles[trouble]) this.#lastMs[trouble] = nowMs
+    if (troubles.requests && !troubles.burst) this.#lastMs.burst = 0
     const isTroubled = Object.values(troubles).includes(true)
     const isSame = installed === this.#release && node === this.#daemon
     this.troubledSinceMs = isTroubled ? ((isSame ? this.troubledSinceMs : null) ?? nowMs) : null

@@ -21,10 +21,10 @@ import type { Screen, WordsWorld } from './types.ts'
 const saysFailed = /\bfailed\b|\b[1-9]\d* failures?\b/
 /** These are about something else, such as the state of a node, or leave the question open. */
 const otherFailures =
-  /^nodes .*|whether it has failed|\b0 failed|the rollback failed|failed jobs|requests failed|verify\.run failed/g
+  /^nodes .*|whether it has failed|the old version failed most|\b0 failed|the rollback failed|failed jobs|requests failed|verify\.run failed/g
 const saysAffected = /^PROBLEM|\bfailing\b|\bfails?\b(?! jobs)|keeps crashing|\b(?:is|are) slow\b/
 const saysFine = /no regression so far|which works|works so far/
-const saysOutage = /\boutage\b/
+const saysOutage = /\boutage\b|the app fails.*a service that it needs may be down/
 /** Advice for the case of an outage does not say that there is one. */
 const conditionalOutage = /if an outage|an outage (?:would|can|has yet)/
 

@@ -34,7 +34,7 @@ const errors = { outcome: 'failed', count: 20, requests: 100, spanMs: MINUTE, us
 const pay = { measure: 'failed', old: 0, new: 1e6, others: 0, alias: 1, name: 'POST /pay' }
 const slow = { ...pay, measure: 'p95', old: 5_000, new: 400_000, name: 'GET /products' }
 const retry = { regression: { state: 'measuring', attempt: 2, finding: '' } }
-const over = { worksAgain: true, shared: { release: 'two', isOngoing: false } }
+const over = { worksAgain: true, shared: { release: 'two', isOngoing: false, awaitsVerdict: true } }
 
 test('after an outage, a second attempt is no alarm, and still names the outage', (t) => {
   t.is(
@@ -75,10 +75,10 @@ test('a route that fails before and after a rollback is an outage, without advic
   } as const
   const lines = (diagnosis: Partial<Diagnosis>) =>
     linesOf(nodeWith({ risenRoute: pay, ...diagnosis }, { errors }, { release: 'three' }), facts)
-  const shared = lines({ shared: { release: 'three', isOngoing: true } })
+  const shared = lines({ shared: { release: 'three', isOngoing: true, awaitsVerdict: false } })
   t.is(
     shared[0],
-    'PROBLEM both 1.0.0 and 2.0.0 fail on a, as in an outage; neither is blamed; errors on POST /pay (0 → 100 %)'
+    'PROBLEM both 1.0.0 and 2.0.0 fail on a, as in an outage: errors on POST /pay (0 → 100 %); neither is blamed'
   )
   t.absent(shared.some((line) => line.includes('go forward')))
   t.ok(
