@@ -65,7 +65,7 @@ const modules = {
   publisher: [
     ['context.js'],
     ['open-context.js', 'trust-store.js'],
-    ['home', 'keys', 'signer', 'sim'],
+    ['estimate', 'home', 'keys', 'signer', 'sim'],
     ['pack'],
     ['drafts', 'suggest'],
     ['evidence', 'image', 'members', 'private'],

@@ -2,6 +2,7 @@
 import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'
+import { describeRisePace } from '../estimate/fleet-pace.ts'
 import type { NodeRow } from './types.ts'
 
 const namedMax = 3
@@ -121,12 +122,6 @@ function runningMs({ pace, ageMs }: NodeRow): number | null {
 function awaitedRises({ pace }: NodeRow): RisePace | null {
   const rises = pace?.timing?.rises
   return rises && rises.awaited > 0 ? rises : null
-}
-
-/** Completes "rises" or "as it does". */
-export function describeRisePace({ gapMs }: RisePace): string {
-  const unitMs = gapMs < 2 * MINUTE ? SECOND : MINUTE
-  return `about every ${formatDuration(Math.max(1, Math.round(gapMs / unitMs)) * unitMs)}`
 }
 
 /** The analysis knows only its present attempt, and only some kinds of faults. Null if there are none. */

@@ -34,7 +34,7 @@ import { readKnownNodes } from '../members/known-nodes.ts'
 import { ampleTraffic, noTraffic } from '../../core/rollout/plan/duration.ts'
 import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
 import { findAwaited, findStepFacts } from './awaited-evidence.ts'
-import { rolloutPace } from './fleet-pace.ts'
+import { rolloutPace } from '../estimate/fleet-pace.ts'
 import { NodePoller } from './node-poller.ts'
 import { combineChecks, combineRates } from './node-rows.ts'
 import {

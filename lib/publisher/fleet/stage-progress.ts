@@ -18,8 +18,8 @@ import {
   withGap,
   type KnownFleet,
   type Step
-} from './estimate.ts'
-import type { FleetPace } from './fleet-pace.ts'
+} from '../estimate/steps.ts'
+import type { FleetPace } from '../estimate/fleet-pace.ts'
 import type { RolloutState } from './rollout-state.ts'
 import type { RolloutSummary, Stage } from './types.ts'
 

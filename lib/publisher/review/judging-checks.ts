@@ -16,8 +16,7 @@ import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import { declarationOf, declaredReadings } from '../../core/rollout/analysis/declared/checks.ts'
 import { analysisSettings } from '../../core/rollout/plan/analysis-settings.ts'
 import { expectedDuration } from '../../core/rollout/plan/duration.ts'
-import { describeRisePace } from '../fleet/awaited-evidence.ts'
-import { fleetPace, type FleetPace } from '../fleet/fleet-pace.ts'
+import { describeRisePace, fleetPace, type FleetPace } from '../estimate/fleet-pace.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 interface Subject {

@@ -29,7 +29,7 @@ import {
   type FileChanges
 } from '../../core/artifact/diff.ts'
 import type { PublisherContext } from '../context.ts'
-import type { FleetPace } from '../fleet/fleet-pace.ts'
+import type { FleetPace } from '../estimate/fleet-pace.ts'
 import type { NodeRow } from '../fleet/types.ts'
 import type { ImageReview } from './image-review.ts'
 import { saveExcludePatterns } from '../pack/exclusions.ts'

@@ -1,7 +1,7 @@
 /** Faults in the times that the review and the status name. */
 import type { Mutant } from './mutant.ts'
 
-const estimate = 'publisher/fleet/estimate.js'
+const estimate = 'publisher/estimate/steps.js'
 
 export const estimateMutants: Readonly<Record<string, Mutant>> = {
   'estimate-blocks': {

@@ -14,7 +14,6 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { name } from '../../../core/records/codec/primitives.ts'
 import { releaseTexts } from '../../../core/records/authority/release.ts'
 import { checkText, wroteMessage, readUserFile, writeRequest } from '../io.ts'
-import { firstReleaseSentence, planSentence, planSummary } from '../output/plan.ts'
 import {
   draftRelease,
   withOtaJson,
@@ -58,6 +57,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   )
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
   await writeRequest(context, publisher, path, draft)
+  const { firstReleaseSentence, planSentence, planSummary } = await import('../output/plan.ts')
   const preceding = precedingRollout(trustState, release)
   const { channel, epoch, seq, label, kind, head } = release
   const network = trustRules(trustState.trust?.body)

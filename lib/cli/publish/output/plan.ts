@@ -6,8 +6,8 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
 import type { Policy } from '../../../core/records/authority/policy.ts'
 import { ampleTraffic, noTraffic, type Traffic } from '../../../core/rollout/plan/duration.ts'
-import { estimateRollout, isNarrow } from '../../../publisher/fleet/estimate.ts'
-import { unknownPace, type FleetPace } from '../../../publisher/fleet/fleet-pace.ts'
+import { estimateRollout, isNarrow } from '../../../publisher/estimate/steps.ts'
+import { unknownPace, type FleetPace } from '../../../publisher/estimate/fleet-pace.ts'
 import { isImmediate, isIntermittent } from '../../../core/records/authority/pace-extension.ts'
 
 /** Takes the place of `planSentence` for a channel's first release, which has no rollout to time. */

@@ -43,7 +43,6 @@ import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'
 import { warnOfSecrets, downloadData } from '../output/pack.ts'
-import { releaseLines } from './release.ts'
 import { draftAge, extLines, issuedLines, trustChanges, trustEffects, trustLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
 import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
@@ -219,6 +218,7 @@ async function showRelease(
     isFirst,
     builds: review.artifacts
   })
+  const { releaseLines } = await import('./release.ts')
   const withFleet = {
     ...review,
     areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes),

@@ -8,6 +8,9 @@ const defaultCheckpointsMs: readonly number[] = [5 * MINUTE, 15 * MINUTE, HOUR, 
 /** Bounds the evidence a node stores per rollout, regardless of the signed policy. */
 export const reportersPerRolloutMax = 14_400
 
+/** A hold becomes a stall after this many bake periods. */
+export const stallBakes = 3
+
 /** A preset replaces the plan, and a policy file overrides individual values. */
 export const defaultPolicy: Policy = {
   mode: {

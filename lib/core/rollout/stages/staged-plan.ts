@@ -13,6 +13,7 @@ import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../progress/own-analysis.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
+import { stallBakes } from '../plan/defaults.ts'
 import { canaryQuota } from '../plan/presets.ts'
 import { withStaged, type Run } from '../state/memory.ts'
 import {
@@ -61,8 +62,6 @@ import { hasImmediateSucceeded } from './immediate.ts'
 import { isHeldForSigners, awaitsSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 
-/** A hold becomes a stall after this many bake periods. */
-export const stallBakes = 3
 /** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
 

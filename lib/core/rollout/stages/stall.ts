@@ -28,7 +28,7 @@ import {
   smallPlanProgress,
   type SmallPlanProgress
 } from '../progress/small-plan-progress.ts'
-import { stallBakes } from './staged-plan.ts'
+import { stallBakes } from '../plan/defaults.ts'
 import { isCensusOver } from '../state/liveness.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { intermittentStall } from './intermittent-plan.ts'

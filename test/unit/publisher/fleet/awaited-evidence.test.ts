@@ -8,7 +8,7 @@ import {
 import { durationMs } from '../../../../lib/core/rollout/plan/duration.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { findAwaited } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
-import { fleetPace, unknownPace } from '../../../../lib/publisher/fleet/fleet-pace.ts'
+import { fleetPace, unknownPace } from '../../../../lib/publisher/estimate/fleet-pace.ts'
 import { makeReport, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 const awaits = { kind: 'requests', requests: 640, needed: 1_000, leftMs: 45 * SECOND }

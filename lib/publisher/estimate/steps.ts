@@ -13,6 +13,7 @@ import type { RisePace } from '../../core/records/node-pace.ts'
 import { riseWaitMs } from '../../core/rollout/analysis/declared/rise-pace.ts'
 import { isSafe, riskPpb } from '../../core/rollout/gate/evaluate.ts'
 import { analysisSettings, isMeasuredAt } from '../../core/rollout/plan/analysis-settings.ts'
+import { stallBakes } from '../../core/rollout/plan/defaults.ts'
 import {
   ampleTraffic,
   noTraffic,
@@ -21,7 +22,6 @@ import {
   stepWidths,
   type Traffic
 } from '../../core/rollout/plan/duration.ts'
-import { stallBakes } from '../../core/rollout/stages/staged-plan.ts'
 import type { FleetPace } from './fleet-pace.ts'
 
 export interface KnownFleet extends FleetPace {

@@ -1,10 +1,11 @@
 /** Sums up what the nodes have reported about the things that set the pace of a rollout. */
-import { HOUR, SECOND } from '../../core/base/units.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import { workChecksOf } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { RisePace } from '../../core/records/node-pace.ts'
 import type { Traffic } from '../../core/rollout/plan/duration.ts'
-import type { NodeRow } from './types.ts'
+import type { NodeRow } from '../fleet/types.ts'
 
 export interface FleetPace {
   /** Null unless all nodes that are online have reported theirs. */
@@ -48,6 +49,12 @@ export function fleetPace(nodes: readonly PacedNode[], { mayRise = false } = {})
 export function rolloutPace(nodes: readonly PacedNode[], policy: Policy): FleetPace {
   const canTell = nodes.some(({ pace }) => pace?.timing ?? pace?.awaits?.kind === 'metrics')
   return fleetPace(nodes, { mayRise: canTell && workChecksOf(policy) === 'active' })
+}
+
+/** Completes "rises" or "as it does". */
+export function describeRisePace({ gapMs }: RisePace): string {
+  const unitMs = gapMs < 2 * MINUTE ? SECOND : MINUTE
+  return `about every ${formatDuration(Math.max(1, Math.round(gapMs / unitMs)) * unitMs)}`
 }
 
 function median<T>(items: readonly T[], valueOf: (item: T) => number): T | undefined {
