@@ -510,6 +510,8 @@ function findInService(
   )
   const [commonest] = used.map(describe).toSorted((a, b) => b.running - a.running)
   // A first release may never have worked. It has if nodes upgrade from it, since only those enrol.
-  const isProven = decided !== null && (!decided.first || observed.view.canaries > 0)
-  return commonest ?? (isProven ? describe(decided) : null)
+  // It has no verdict if its upgrade was released while nodes still watched it.
+  const last = decided ?? others.find(({ first, aborted }) => first && !aborted)
+  const isProven = last !== undefined && (!last.first || observed.view.canaries > 0)
+  return commonest ?? (isProven ? describe(last) : null)
 }

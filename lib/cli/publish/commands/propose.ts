@@ -55,11 +55,11 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     trustState,
     request
   )
-  const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
+  const { channel, epoch, seq, label, kind, head, policy } = release
+  const path = flags.text('output') ?? `${channel}-${seq}.req`
   await writeRequest(context, publisher, path, draft)
   const { firstReleaseSentence, planSentence, planSummary } = await import('../output/plan.ts')
   const preceding = precedingRollout(trustState, release)
-  const { channel, epoch, seq, label, kind, head } = release
   const network = trustRules(trustState.trust?.body)
   const data = {
     request: path,
@@ -69,8 +69,8 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     seq,
     label,
     census: nodes,
-    plan: planSummary(release.policy),
-    leastMs: minPlanDurationMs(release.policy, network),
+    plan: planSummary(policy),
+    leastMs: minPlanDurationMs(policy, network),
     waitsFor: preceding?.id ?? null
   }
   const isFirst = seq === 1 && trustState.releases.every(({ body }) => body.channel !== channel)
@@ -79,16 +79,13 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const known = { publisher, trustState, trust: trustState.trust?.body ?? null }
   const followers = await reviewKnownFollowers(known, release, { isFirst, builds: request.packs })
   const { expectedPace } = await import('../../../publisher/review/judging-checks.ts')
-  const pace = expectedPace({
-    policy: release.policy,
-    otaJson: request.packs[0]?.otaJson,
-    nodes: rows.filter((node) => node.channel === channel)
-  })
+  const own = rows.filter((node) => node.channel === channel)
+  const pace = expectedPace({ policy, otaJson: request.packs[0]?.otaJson, nodes: own })
   const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     `release ${out.id(draft.id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`,
-    `plan for ${isFirst ? firstReleaseSentence(release.policy) : planSentence(release.policy, pace, network)}`,
+    `plan for ${isFirst ? firstReleaseSentence(policy) : planSentence(policy, pace, network)}`,
     ...overrides,
     ...(followers.text === null ? [] : [`followers: ${followers.text}`]),
     preceding === null
