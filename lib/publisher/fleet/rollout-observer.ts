@@ -182,7 +182,9 @@ export class RolloutObserver {
     if (outcome !== null) return outcome
     const decision = this.#decisions.get(body.channel)
     if (decision?.halted.some((other) => equal(other, id))) return 'halted'
-    if (decision?.completed.some((other) => equal(other, id)))
+    // Without an app, `decide` does not list a first release that may have had predecessors.
+    const hasReplaced = facts?.first === true && decision?.memory.runs[hex]?.phase === 'completed'
+    if (hasReplaced || decision?.completed.some((other) => equal(other, id)))
       return facts !== undefined && isAheadOfFleet(fleet, facts) ? null : 'completed'
     // The votes on older releases may have been dropped.
     const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)

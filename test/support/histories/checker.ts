@@ -455,8 +455,12 @@ export class Checker {
     const judged = online.filter(({ isRestrained, app }) => !isRestrained && app.pointer !== null)
     const common = this.find(judged[0]?.runs)
     const isDivided =
-      // A release that has failed on a server is not complete, whatever has made it fail there.
-      online.some((server) => common?.failedOn.has(server) && server.runs !== common.name) ||
+      // It does wait for a closed window, and for a server on which the release has failed.
+      online.some(
+        (server) =>
+          server.runs !== common?.name &&
+          (server.wishes.settings.window !== undefined || common?.failedOn.has(server))
+      ) ||
       // A server that has returned after a failed rollback has not accepted the release.
       judged.some(({ runs, app }) => runs !== common?.name || app.state.op?.state === 'stuck') ||
       members.some(
