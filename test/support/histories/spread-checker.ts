@@ -52,9 +52,10 @@ export class SpreadChecker {
     const isFollower = host.role === 'follower' && !this.#checker.isOpen
     if (isFollower) return this.#checkFollower(host, release, from)
     if (!this.countsMembers) return
-    // The signers' commands begin the count again.
-    const sinceMs = Math.max(release.publishedMs, release.widenedMs)
-    const trials = (this.#trials.get(release) ?? []).filter(({ atMs }) => atMs >= sinceMs)
+    // A resume begins the count again.
+    const trials = (this.#trials.get(release) ?? []).filter(
+      ({ atMs }) => atMs >= release.publishedMs
+    )
     if (trials.some(({ member }) => member === host)) return this.#count('a second attempt')
     const trial = {
       member: host,
@@ -63,7 +64,12 @@ export class SpreadChecker {
       wasBroken: from.isStopped || from.failedOn.size > 0 || !from.isProven
     }
     this.#trials.set(release, [...trials, trial])
-    this.#checkMember(trial, release, trials)
+    // A widen accepts the trials before it. Their members keep their second attempts.
+    this.#checkMember(
+      trial,
+      release,
+      trials.filter(({ atMs }) => atMs >= release.widenedMs)
+    )
   }
 
   #checkFollower(host: AppHost, release: Published, from: Published): void {
