@@ -3,7 +3,7 @@ import { MINUTE } from '../base/units.ts'
 import { isOldFailureExpected } from '../cutover/edges/failed-conversion.ts'
 import { isProcessFailure } from '../cutover/failure-blame.ts'
 import { isFailing } from '../cutover/guard/member-failure.ts'
-import { isQuarantined } from '../cutover/quarantine.ts'
+import { isQuarantined, isRejected } from '../cutover/quarantine.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import { versionHealth } from '../cutover/version-health.ts'
 
@@ -47,7 +47,9 @@ export function bothFailing(
   state: CutoverState
 ): readonly [string, string] | null {
   if (first === undefined || second === undefined || workingSinceMs !== null) return null
-  const isBlamed = [first, second].some((release) => isQuarantined(state, release, 'own'))
+  const isBlamed = [first, second].some(
+    (release) => isQuarantined(state, release, 'own') && !isRejected(state, release)
+  )
   // The members of a cluster fail with each other, which has its own words.
   return isBlamed || state.group !== null || isOldFailureExpected(state) ? null : [first, second]
 }

@@ -210,10 +210,11 @@ function describeVerdict(
   const { rollsBack, isAborted } = releases.find((one) => one.release === release) ?? {}
   if (isAborted === true) return ''
   const isOpen = rollout?.release === release && rollout.outcome === null
-  const awaitsVerdict =
-    isOpen || affected.some(({ node }) => node.faults?.diagnosis?.shared?.awaitsVerdict)
+  const awaitsVerdict = affected.some(
+    ({ node }) => node.faults?.diagnosis?.shared?.awaitsVerdict ?? isOpen
+  )
   if (rollsBack !== undefined || !awaitsVerdict) return 'neither is blamed'
-  const isRunning = !isPresent && affected.every(({ node }) => node.release === release)
+  const isRunning = !isPresent && affected.some(({ node }) => node.release === release)
   const next = isRunning ? 'is being judged again' : 'will be tried again'
   return `${labelOf(channel, release)} is not blamed, and ${next}`
 }

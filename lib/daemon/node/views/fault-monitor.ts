@@ -14,6 +14,7 @@ import {
 import { graceMs } from '../../../core/problems/facts.ts'
 import type { Diagnosis } from '../../../core/records/diagnosis.ts'
 import type { NodeFaults } from '../../../core/records/node-faults.ts'
+import type { FindingKind } from '../../../core/records/status-reason.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { compareToInstalled } from '../../../core/trust/state/release-order.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
@@ -50,6 +51,7 @@ export class FaultMonitor {
   /** The release that has failed here like its predecessor, until it has a verdict. */
   #sharedRelease: string | null = null
   #sharedMs = -Infinity
+  #finding: { readonly release: string; readonly kind: FindingKind } | null = null
   #compared: Diagnosis['compared'] = null
   #failures = emptyFailureTrail
   /** When this process learned that each release had completed. */
@@ -138,7 +140,7 @@ export class FaultMonitor {
     const ongoing = this.#newerOf(
       running !== undefined && earlier !== null
         ? [earlier, running]
-        : bothFailing(this.#failures, state)
+        : (bothFailing(this.#failures, state) ?? this.#followFindings(status, faults))
     )
     const shared = this.#followShared(ongoing, status)
     // A further attempt begins without figures, and its cause is still the route of the last one.
@@ -146,6 +148,19 @@ export class FaultMonitor {
     const last = faults.regression && isRetry && this.#compared
     this.#compared = measured.compared ?? (last ? { ...last, isInDoubt: false } : null)
     return diagnose(state, { ...status, faults }, { ...measured, compared: this.#compared, shared })
+  }
+
+  /** Both releases, if a rollback fails the same test or prints errors as the release that it has replaced. */
+  #followFindings({ analysis }: StatusView, { finding }: NodeFaults): [string, string] | null {
+    if (analysis === undefined) return null
+    const { release, findingKind, hold, state } = analysis
+    const kind = findingKind === 'ambiguous-test' ? 'test' : findingKind
+    const last = this.#finding
+    if (last !== null && last.release !== release && finding?.state === 'regressed')
+      return (kind ?? (hold ? 'output' : null)) === last.kind ? [last.release, release] : null
+    const isOpen = state !== 'failed' && (kind === 'test' || kind === 'output')
+    if (isOpen || last?.release === release) this.#finding = isOpen ? { release, kind } : null
+    return null
   }
 
   #followShared(ongoing: string | null, status: StatusView): Diagnosis['shared'] {

@@ -24,6 +24,8 @@ const hitMs = 20 * SECOND
 export class NodeTruth {
   /** Since when the serving release has had a trouble without a break; null if it has none. */
   troubledSinceMs: number | null = null
+  /** The same for failed requests alone. */
+  failingSinceMs: number | null = null
   /** When this daemon had seen the present outage hit a second build. */
   bothHitMs: number | null = null
   /** The node has left the second release by its own judgement, and has not passed it since. */
@@ -76,22 +78,28 @@ export class NodeTruth {
     const isTroubled = Object.values(troubles).includes(true)
     const isSame = installed === this.#release && node === this.#daemon
     this.troubledSinceMs = isTroubled ? ((isSame ? this.troubledSinceMs : null) ?? nowMs) : null
-    if (!isDown || node !== this.#daemon) this.#hit.clear()
-    else if (installed !== null && this.troubledForMs >= hitMs && this.#isWatched(installed))
-      this.#hit.add(this.#world.buildOf(installed).number)
+    this.failingSinceMs = troubles.requests
+      ? ((isSame ? this.failingSinceMs : null) ?? nowMs)
+      : null
+    const isWatched = installed !== null && this.#isWatched(installed)
+    if (!isDown || !isWatched || node !== this.#daemon) this.#hit.clear()
+    else if (this.troubledForMs >= hitMs) this.#hit.add(this.#world.buildOf(installed).number)
     this.bothHitMs = this.#hit.size < 2 ? null : (this.bothHitMs ?? nowMs)
     this.#release = installed
     this.#daemon = node
   }
 
   /**
-   * Only an analysis looks at speed, output and `verify`. It takes the first release only after the
-   * node's own rollback, and lets a rollback of the signers be slower.
+   * Only an analysis looks at speed, output and `verify`. It takes the first release only while the node
+   * tests it for the second. A rollback of the signers may be slower, and its output is compared with
+   * that of the outage, so only `verify` shows the outage there.
    */
   #isWatched(release: string): boolean {
-    const { hasSlowQuery, web, worker } = this.#world.changes
+    const { changes, checker } = this.#world
     const seq = this.#world.seqOf(release)
-    if (/exit|probe|requests/.test(`${web} ${worker}`)) return true
-    return seq === 1 ? this.doubtsRelease : seq === 2 || !hasSlowQuery
+    if (seq === 2 || /exit|probe|requests/.test(`${changes.web} ${changes.worker}`)) return true
+    const isWanted = checker.releases.length === 2 && !checker.releases[1]!.isAborted
+    const isTested = isWanted && !this.#world.rejecting.has(this.#server)
+    return this.doubtsRelease && (seq === 1 ? isTested : seq === 3 && changes.web === 'verify')
   }
 }

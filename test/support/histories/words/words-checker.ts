@@ -23,7 +23,6 @@ const saysFailed = /\bfailed\b|\b[1-9]\d* failures?\b/
 const otherFailures =
   /^nodes .*|whether it has failed|the old version failed most|\b0 failed|the rollback failed|failed jobs|requests failed|verify\.run failed/g
 const saysAffected = /^PROBLEM|\bfailing\b|\bfails?\b(?! jobs)|keeps crashing|\b(?:is|are) slow\b/
-const saysFine = /no regression so far|which works|works so far/
 const saysOutage = /\boutage\b|the app fails.*a service that it needs may be down/
 /** Advice for the case of an outage does not say that there is one. */
 const conditionalOutage = /if an outage|an outage (?:would|can|has yet)/
@@ -144,20 +143,23 @@ export class WordsChecker {
 
   #checkDoubt(screen: Screen, nodes: readonly Server[]): void {
     const world = this.#world
-    const canaries = nodes.filter(({ runs }) => world.seqOf(runs) === 2)
-    const isMeasured = world.changes.web === 'requests' || world.changes.hasSlowQuery
-    for (const node of canaries) {
-      const { troubledForMs, doubtsRelease } = this.truthOf(node)
-      const parts = screen.lines.flatMap((line) => line.split('; '))
-      const claims = parts.filter(
-        (part) =>
-          saysFine.test(part) && (part.includes(`${node.name}:`) || /which works/.test(part))
-      )
-      const claim = claims.find(
-        (part) =>
-          (isMeasured && troubledForMs > measuredMs) ||
-          (doubtsRelease && !/works so far/.test(part))
-      )
+    const { web, hasSlowQuery } = world.changes
+    const parts = screen.lines.flatMap((line) => line.split('; '))
+    for (const node of nodes.filter(({ runs }) => world.seqOf(runs) === 2)) {
+      const { troubledForMs, failingSinceMs, doubtsRelease } = this.truthOf(node)
+      // On later nodes, the old version may have been as slow.
+      const isSlower = hasSlowQuery && !world.isOldBroken && world.rules.tried[0] === node
+      const isWorse = (web === 'requests' || isSlower) && troubledForMs > measuredMs
+      const failsNow = world.network.nowMs - (failingSinceMs ?? Infinity) > measuredMs
+      const isUntrue = (part: string): boolean => {
+        // A version that is slow in its warm-up still works.
+        if (part.includes('which works'))
+          return doubtsRelease || failsNow || (isWorse && troubledForMs > warmedUpMs)
+        if (!part.includes(`${node.name}:`)) return false
+        if (part.includes('works so far')) return isWorse
+        return part.includes('no regression so far') && (isWorse || doubtsRelease)
+      }
+      const claim = parts.find(isUntrue)
       if (claim !== undefined) world.fail('doubt', screen, claim)
     }
   }
@@ -179,7 +181,8 @@ export class WordsChecker {
     const isDue = (node: Server): boolean => {
       const { troubledForMs } = this.truthOf(node)
       // Nothing compares the speed of a version that is not on trial.
-      const isOnTrial = world.seqOf(node.runs) === 2 && world.changes.defectMs === 0
+      const isOnTrial =
+        world.seqOf(node.runs) === 2 && world.changes.defectMs === 0 && !world.rejecting.has(node)
       const isJudged = changes.web === 'requests' || (isOnTrial && !world.isDown)
       return isJudged && troubledForMs > warmedUpMs + gossipMs && !hasBecomeUsual
     }

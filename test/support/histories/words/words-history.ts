@@ -2,7 +2,7 @@
  * An incident in which people read `status`, `why` and `--wait` at every step, and follow the hints.
  * `words-checker.ts` and `hint-reader.ts` have the rules.
  */
-import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import type { IncidentAction } from '../incident-checker.ts'
 import { drawIncidentHistory, IncidentWorld } from '../incident-history.ts'
@@ -56,7 +56,8 @@ const observeMs = 2 * SECOND
 const readMs = 10 * SECOND
 /** Everything is read for this long after the last event. */
 const aftermathMs = 5 * MINUTE
-const limitMs = HOUR
+/** Longer than any outage. A bad release beside a broken old version would go on for hours. */
+const limitMs = 30 * MINUTE
 
 class ReadWorld extends IncidentWorld implements WordsWorld {
   declare readonly changes: WordsHistory
