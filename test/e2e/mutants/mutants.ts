@@ -10,6 +10,7 @@ import type { Mutant, Selector } from './mutant.ts'
 import { outageMutants } from './outage-mutants.ts'
 import { updaterMutants } from './updater-mutants.ts'
 import { variableMutants } from './variable-mutants.ts'
+import { wordMutants } from './word-mutants.ts'
 import { paceMutants } from './pace-mutants.ts'
 import { networkMutants } from './network-mutants.ts'
 
@@ -186,6 +187,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   ...outageMutants,
   ...incidentMutants,
+  ...wordMutants,
   ...formatMutants,
   'lost-unlisted': {
     description: 'the list of problems omits a server that has vanished',

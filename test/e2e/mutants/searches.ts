@@ -14,6 +14,7 @@ import { drawLyingHistory, playLying } from '../../support/histories/lying-membe
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 import { playVariables } from '../../support/histories/variables-world.ts'
 import { playVerify } from '../../support/histories/verify-history.ts'
+import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
 import { play } from '../../support/histories/world.ts'
 
 export const searches = {
@@ -34,5 +35,6 @@ export const searches = {
   updaters: async (seed: number) => (await playUpdaters(seed)).violation,
   variables: async (seed: number) => (await playVariables(seed)).violation,
   verify: async (seed: number) => playVerify(seed),
+  words: async (seed: number) => (await playWords(drawWordsHistory(seed))).violation,
   workers: async (seed: number) => playWorker(seed)
 }
