@@ -3,6 +3,7 @@ import { formatDuration } from '../../core/base/quantities.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { AwaitedEvidence, AwaitedKind, RisePace } from '../../core/records/node-pace.ts'
 import { describeRisePace } from '../estimate/fleet-pace.ts'
+import { lacksApp } from './rollout-state.ts'
 import type { NodeRow } from './types.ts'
 
 const namedMax = 3
@@ -76,8 +77,9 @@ export interface StepFacts {
   /** Whether no node has begun without a result, and whether one that has begun is yet to serve the release. */
   readonly isIdle: boolean
   readonly hasUnstarted: boolean
-  /** Whether a node finds that the release looks worse, and whether one cannot time what it awaits. */
+  /** Whether a node finds that the release looks worse, or has no working app. */
   readonly isInDoubt: boolean
+  /** Whether a node cannot time what it awaits. */
   readonly isUntimed: boolean
   /** The nodes that wait for a reading to rise, each with the age of its version. */
   readonly rises: readonly { readonly rises: RisePace; readonly ageMs: number }[]
@@ -105,7 +107,9 @@ export function findStepFacts(
     runningMs: ages.length === 0 ? null : stage === null ? Math.min(...ages) : Math.max(...ages),
     isIdle: pending.size === 0,
     hasUnstarted: measured.length < pending.size || (stage !== null && ages.length === 0),
-    isInDoubt: kinds.some(({ kind }) => kind === 'doubt'),
+    isInDoubt:
+      kinds.some(({ kind }) => kind === 'doubt') ||
+      nodes.some((node) => pending.has(node.key) && lacksApp(node)),
     isUntimed: kinds.some(({ kind, leftMs }) => leftMs === null && kind !== 'idle'),
     rises: measured.flatMap((node) => {
       const rises = awaitedRises(node)

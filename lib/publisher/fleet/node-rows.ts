@@ -83,7 +83,7 @@ function statusRow(
   const detailsWith = (invite: string): readonly string[] => [
     departure === 'stopped' ? 'shut down' : '',
     isCurrent ? '' : `last reported: ${report.state}`,
-    faults?.errors ? describeErrors(faults.errors) : '',
+    faults?.errors ? describeErrors(faults.errors, faults.diagnosis?.worksAgain) : '',
     faults?.disk ? describeDisk(faults.disk) : '',
     ...(faults?.processes ?? []).map((one) => `process "${one.name}" ${describeProcessFault(one)}`),
     reason === null ? '' : subject + describeReason(reason),

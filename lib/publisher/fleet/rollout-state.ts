@@ -127,7 +127,7 @@ export function countNotServing({ nodes, release, scale }: ObservedRollout): Not
 }
 
 /** An app may be away for a moment, as in a handover. */
-function lacksApp({ state, faults: { app } = {} }: NodeRow): boolean {
+export function lacksApp({ state, faults: { app } = {} }: NodeRow): boolean {
   return state === 'down' || app?.health === 'failing' || (app?.forMs ?? 0) >= graceMs
 }
 

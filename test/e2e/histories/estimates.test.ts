@@ -49,3 +49,20 @@ test('the first release is in service until its upgrade has completed', { timeou
     new Set(['1.0.0 on 1', '1.0.0 on 0'])
   )
 })
+
+test('a first release that nodes still watched stays in service', { timeout }, async (t) => {
+  const world = new TimedWorld({ ...chain, app: 'server', nodes: 1, traffic: 10 })
+  await world.team.found()
+  await world.join()
+  await world.pass(30 * SECOND)
+  await world.release()
+  const follower = world.observe(world.team.laptop)
+  const shown = new Set<string>()
+  for (let i = 0; i < 30; i++) {
+    await world.pass(5 * SECOND)
+    await follower.ask()
+    const { inService } = follower.poll().progress
+    shown.add(`${inService?.label} on ${inService?.running}`)
+  }
+  t.alike([...shown], ['1.0.0 on 1', '1.0.0 on 0', '2.0.0 on 1'])
+})

@@ -8,7 +8,7 @@ import {
   type AnalysisSettings
 } from '../plan/analysis-settings.ts'
 import type { Analysis } from './analysis.ts'
-import { blockMs, type History } from './baseline.ts'
+import type { History } from './baseline.ts'
 import { awaitsPeers, awaitsReadings } from './declared/checks.ts'
 import { isPastUsualWarmUp, suspectedSignal } from './doubt.ts'
 import { isCheckingWorkers, earlyResultsOf, isRising, mayEndUnmeasured } from './early-result.ts'
@@ -16,12 +16,14 @@ import { userOutcomes } from './routes.ts'
 import { awaitsVerification, isVerified } from './verification.ts'
 
 const recentMs = 10 * MINUTE
+/** Half the time between two readings. A block is dated at its first, which counts earlier requests. */
+const lagMs = 15 * SECOND
 
 /** The successful requests of users a second, on any version, during the last few minutes. */
 export function recentRequestRate(history: History, nowMs: number): number {
   const blocks = history.filter(({ fromMs }) => fromMs > nowMs - recentMs)
   const good = blocks.reduce((sum, { sample }) => sum + userOutcomes(sample).good, 0)
-  const sinceMs = Math.min(nowMs - blockMs / 4, ...blocks.map(({ fromMs }) => fromMs))
+  const sinceMs = Math.min(nowMs - lagMs, ...blocks.map(({ fromMs }) => fromMs)) - lagMs
   // A few requests, such as someone's check of a new server, do not show that more will follow.
   return (SECOND * good) / (good < minRequests ? recentMs : nowMs - sinceMs)
 }

@@ -84,7 +84,10 @@ function decisionView(
   { state, analysis }: NodeSnapshot,
   release: string
 ): Pick<WhyView, 'decision'> {
-  const own = state.lastDecision?.release === release ? state.lastDecision.row : undefined
+  // Its rows say what the node is doing, which is over once the release works again.
+  const isOver = state.failure === null && state.pointer?.release === release
+  const { lastDecision: last } = state
+  const own = last?.release === release && !isOver ? last.row : undefined
   const name = analysis?.release === release ? analysis.decidedBy : undefined
   const measured = analysisRows.find((row) => row.name === name)
   const row = state.failure === null ? (measured ?? own) : (own ?? measured)
@@ -147,8 +150,11 @@ function withEarlierFailure(
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
   const hasFailed = quarantine.some((entry) => entry.release === release && entry.why !== 'fleet')
-  if (op !== null || !hasFailed) return conditions
-  const text = 'not prepared again since its last attempt here'
+  const isGoingBack = op?.release === release && (op.state === 'back' || op.state === 'stuck')
+  if (!isGoingBack && (op !== null || !hasFailed)) return conditions
+  const text = isGoingBack
+    ? 'the previous version does not work yet'
+    : 'not prepared again since its last attempt here'
   return conditions.map((one) =>
     one.id === 'ready' && one.ok === false ? { id: one.id, ok: false, text } : one
   )

@@ -188,3 +188,13 @@ test('a command in a chat message can be copied, while a name mentions nobody', 
   const { text } = JSON.parse(webhookBody('slack', event)) as { text: string }
   t.ok(text.endsWith(command) && text.includes('@\u200bhere'), text)
 })
+
+test('the row of a node whose app works again tells its errors in the past', (t) => {
+  const errors = { outcome: 'failed', count: 50, requests: 100, spanMs: MINUTE, usualPpm: 0 }
+  const others = { isUnblamed: false, shared: null, risenRoute: null, compared: null }
+  const detail = (worksAgain: boolean): string => {
+    const faults = { errors, diagnosis: { worksAgain, ...others } }
+    return rowOf({ ageMs: SECOND, faults }).detail
+  }
+  t.alike([false, true].map(detail), ['50.0 % of requests fail', '50.0 % of requests failed'])
+})

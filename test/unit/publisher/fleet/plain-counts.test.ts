@@ -5,6 +5,7 @@ import { countLine } from '../../../../lib/cli/publish/output/nodes.ts'
 import { progressText } from '../../../../lib/cli/publish/variables/follow-change.ts'
 import { figure } from '../../../../lib/core/rollout/analysis/resources.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { findStepFacts } from '../../../../lib/publisher/fleet/awaited-evidence.ts'
 import {
   countNotServing,
   type ObservedRollout
@@ -64,4 +65,15 @@ test('a release is not in service on a node whose app is down', (t) => {
     rollouts: [{ ...fleet.rollouts[0]!, nodes: 4, inService }]
   })
   t.is(line, 'in service  2.0.0  two  on 2 of 4 nodes (and installed on 2 without a working app)')
+})
+
+test('no time is named while the node whose turn it is has no working app', (t) => {
+  const nodes = [makeRow('restarting', app(SECOND)), makeRow('hung', app(5 * MINUTE))]
+  const steps = nodes.map(({ key }) =>
+    findStepFacts(nodes, 'three', { pending: new Set([key]), stage: null })
+  )
+  t.alike(
+    steps.map(({ isInDoubt }) => isInDoubt),
+    [false, true]
+  )
 })

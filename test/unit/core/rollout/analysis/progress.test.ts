@@ -100,7 +100,7 @@ test('the request rate is that of the last minutes, without health checks', (t) 
     return recentRequestRate(history, (i + 0.5) * 30 * SECOND)
   })
   t.ok(
-    rates.slice(2).every((rate) => rate > 8 && rate <= 12),
+    rates.every((rate) => rate > 9.5 && rate < 10.5),
     rates.join()
   )
   t.is(recentRequestRate(history, HOUR), 0)
