@@ -33,7 +33,8 @@ const heightOf = async (person: Participant): Promise<number> =>
 
 /** Mines until `signal` aborts. Resolves once the chain has its first blocks. */
 async function startMiner(miner: Participant, meanGapMs: number, signal: AbortSignal) {
-  miner.write('chain/litecoin.conf', settings)
+  // It would otherwise learn the members' addresses, dial them, and so repair the bad release.
+  miner.write('chain/litecoin.conf', `${settings}connect=0\n`)
   miner.start('litecoind -datadir=chain')
   const mine = (count: number) =>
     cli(miner, '-rpcwait', 'generatetodescriptor', `${count}`, 'raw(51)')
