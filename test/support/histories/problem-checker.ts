@@ -11,6 +11,7 @@ import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import { problemsOf } from '../../../lib/publisher/fleet/snapshot.ts'
 import { MemoryDisk } from '../core/memory-disk.ts'
 import type { Checker } from './checker.ts'
+import { OperatedApp } from './inputs/operated-app.ts'
 import { MemberApp } from './member-app.ts'
 import type { Host, Network } from './network.ts'
 import { observerOf } from './publisher.ts'
@@ -112,6 +113,9 @@ export class ProblemChecker {
     if (isDiskFull) return { what: 'has a full disk', identity: [] }
     if (process?.status !== 'healthy') {
       const knowsRelease = server.process!.authority.trustState.releases.length > 0
+      // A first install has 15 minutes for its release command.
+      if (pointer === null && server.app instanceof OperatedApp && server.app.isMigrating)
+        return null
       return knowsRelease ? { what: 'has no app', identity: [server.app.healthyStarts] } : null
     }
     const hasErrors = isDatabaseDown || checker.find(process.release)!.build.quality === 'errors'

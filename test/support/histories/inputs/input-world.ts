@@ -161,6 +161,7 @@ class InputWorld extends InputFleet {
     const target = this.#targetOf(host)
     this.#explained.delete(host)
     if (host.runs === target.name) return
+    await this.#approveLive(host, target)
     if (!target.isDeliverable && !this.#awaitsApproval(host, target)) return
     const unmet = await followHints(new Operator(this, host), target).catch((error: unknown) => {
       if (isOtaError(error)) return [] as readonly string[]
@@ -170,6 +171,13 @@ class InputWorld extends InputFleet {
     if (!target.isDeliverable || refusal === undefined || !unmet.includes(refusal)) return
     this.#explained.add(host)
     this.count('a node says why it must not upgrade')
+  }
+
+  /** The node shows its operator the live rollout, behind which the last release may be queued. */
+  async #approveLive(host: NodeHost, target: Published): Promise<void> {
+    const live = this.checker.find((await host.node!.status()).rollout?.release)
+    if (live === undefined || live === target || !this.#awaitsApproval(host, live)) return
+    if (host.runs !== live.name) await followHints(new Operator(this, host), live)
   }
 
   /**

@@ -26,6 +26,7 @@ export class OperatedApp extends App {
   readonly #world: AppWorld<NodeHost>
   #clock!: Clock
   #migratedOp = -1
+  #hungOp = -1
 
   constructor(host: NodeHost, world: AppWorld<NodeHost>) {
     super(host, world)
@@ -78,6 +79,11 @@ export class OperatedApp extends App {
     }
   }
 
+  /** Whether a release command hangs now, which it does for less than a first install may take. */
+  get isMigrating(): boolean {
+    return this.#hungOp === this.state.op?.op
+  }
+
   needsReleaseCommand(op: number): boolean {
     return op !== this.#migratedOp
   }
@@ -95,6 +101,7 @@ export class OperatedApp extends App {
   #runReleaseCommand(op: number, release: string): void {
     const hangs = this.commandHangs
     this.commandHangs = false
+    if (hangs) this.#hungOp = op
     this.#clock.after(hangs ? 3 * MINUTE : 5 * SECOND, () => {
       if (this.state.op?.op !== op) return
       if (hangs) this.#world.onFailure(this.#host, release)
