@@ -108,11 +108,12 @@ function groundView(
 }
 
 function hintFor(
-  { gossip, decision }: NodeSnapshot,
+  { gossip, decision, shortfalls }: NodeSnapshot,
   first: ConditionView | null,
   { release, isRefused }: { readonly release: string; readonly isRefused: boolean }
 ): Pick<WhyView, 'hint'> {
-  if (first?.id === 'quarantine' && !isRefused)
+  // On a full disk another attempt fails at once, and the node makes it by itself when there is space.
+  if (first?.id === 'quarantine' && !isRefused && !shortfalls.has(release))
     return { hint: `to try the release again, run: ota-node apply ${release.slice(0, 8)}` }
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
   // A node without peers may wait for its turn forever.

@@ -14,9 +14,9 @@ export interface WordsHistory extends IncidentHistory {
   /** How long that route is slow after each start of the second build, even if it is good. */
   readonly coldMs: number
   readonly followsHints: boolean
-  /** In place of `steps`. With `outage`, the first one is timed from the outage's begin. */
+  /** In place of `steps`. The first one is timed as they are, or from the outage or the release. */
   readonly actions: readonly { readonly action: WordsAction; readonly afterMs: number }[]
-  readonly actionsFrom: 'steps' | 'outage'
+  readonly actionsFrom: 'steps' | 'outage' | 'release'
 }
 
 export interface Screen {

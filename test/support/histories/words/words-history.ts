@@ -39,6 +39,8 @@ export function drawWordsHistory(seed: number): WordsHistory {
     [rollback]
   )
   const isRollback = actions[0] === rollback
+  // A disk that fills later would find the release downloaded.
+  const isFullEarly = actions[0] === obstacle && obstacle.action === 'full-disk'
   return {
     ...incident,
     ...(hasSlowQuery && { web: 'none', worker: 'none' }),
@@ -46,8 +48,8 @@ export function drawWordsHistory(seed: number): WordsHistory {
     hasSlowQuery,
     coldMs: pick(0, 0, 0, 30, 110) * SECOND,
     followsHints: pick(true, false),
-    actions,
-    actionsFrom: isRollback ? 'outage' : 'steps'
+    actions: isFullEarly ? [{ ...obstacle, afterMs: 0 }, apply] : actions,
+    actionsFrom: isFullEarly ? 'release' : isRollback ? 'outage' : 'steps'
   }
 }
 
@@ -200,7 +202,8 @@ export async function playWords(history: WordsHistory, { logsScreens = false } =
   world.team.migrates = history.migration !== 'none'
   await world.beginRollout()
   world.lastEventMs = network.nowMs
-  const hasBegun = (): boolean => (history.actionsFrom === 'outage' ? world.isDown : world.hasBegun)
+  const hasBegun = (): boolean =>
+    ({ steps: world.hasBegun, outage: world.isDown, release: true })[history.actionsFrom]
   await world.passUntil(() => hasBegun() || world.isOver, limitMs)
   for (const { action, afterMs } of history.actions) {
     await world.pass(afterMs)
