@@ -5,6 +5,7 @@ import { drawHistory, drawHistoryIn } from '../../support/histories/hardships.ts
 import { drawBasicHistory } from '../../support/histories/history.ts'
 import { drawInputHistory } from '../../support/histories/inputs/input-history.ts'
 import { playInputs } from '../../support/histories/inputs/input-world.ts'
+import { drawLyingHistory, playLying } from '../../support/histories/lying-member.ts'
 import { play } from '../../support/histories/world.ts'
 
 const timeout = 10 * MINUTE
@@ -61,6 +62,17 @@ test('seeds with inputs that once failed pass', { timeout }, async (t) => {
     ["--wait never saw a new epoch's first release complete in an open network", 651]
   ] as const) {
     const { violation } = await playInputs(drawInputHistory(seed))
+    t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)
+  }
+})
+
+test('seeds with a lying member that once failed pass', { timeout }, async (t) => {
+  for (const [fault, seed] of [
+    ['one halt was the majority of four nodes, under a plan for one', 4],
+    ['an expired halt counted again once the only member was replaced', 5],
+    ['an expired halt counted again once all other members were replaced', 12]
+  ] as const) {
+    const { violation } = await playLying(drawLyingHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)
   }
 })

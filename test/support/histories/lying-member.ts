@@ -57,7 +57,7 @@ export function drawLyingHistory(seed: number): LyingHistory {
   // A false completion during the rollout of a bad release is the one that must not work.
   const bad = {
     tag: 'release',
-    quality: oneOf(['crash', 'errors'] as const),
+    quality: oneOf(['crash', basic.traffic > 0 ? 'errors' : 'crash'] as const),
     via: 'laptop'
   } as const
   const praise: LyingStep[] = [

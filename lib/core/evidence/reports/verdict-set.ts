@@ -148,7 +148,8 @@ export class VerdictSet {
       )
       .toSorted(byRank)
       .slice(0, verdictsMax)
-    const electorate = nodes < votersMin ? nodes : voters.length
+    // The fleet may have grown beyond its plan.
+    const electorate = Math.max(nodes < votersMin ? nodes : 0, voters.length)
     const enough = nodes < votersMin || voters.length >= votersMin
     const n = voters.length
     if (!enough) return { tag: 'none', voters: n }

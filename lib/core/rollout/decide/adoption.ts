@@ -166,6 +166,8 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   if (isBehindNode || (facts.first && run === null)) return null
   const verdict = outcomeOf('verdict', input, facts)
   if (run?.phase === 'completed') {
+    // A first release that has had no rollout has none to halt.
+    if (facts.first && run.isCatchingUp && input.pool.aggregate(facts.hex).n === 0) return null
     const mayHalt = facts.rollout.rules.oneVerdictHaltsLate && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }

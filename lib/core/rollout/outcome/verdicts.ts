@@ -16,6 +16,7 @@ import type {
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
+import { expectedDuration } from '../plan/duration.ts'
 import type { MembersInput } from '../state/channel-members.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 
@@ -92,9 +93,13 @@ function completedMs(
   const records = own < nodes ? [trustState.releases, trustState.revokes] : []
   const recordedMs = Math.min(...records.map((list) => namedMs(list, facts, 'completed')))
   if (members < Math.min(2, nodes) && recordedMs === Infinity) return Infinity
-  // The dates of revoked members count too, or their replacement would renew the period.
-  const firstMs = Math.min(recordedMs, ...completed.map(({ signedMs }) => signedMs))
-  return Math.max(facts.known.body.head.issuedMs, firstMs)
+  // Replacing the members must not renew the period. Their dates count after their revocation too,
+  // and a new node, which never receives those, goes by the plan.
+  const { head, policy } = facts.known.body
+  const signedMs = Math.min(...completed.map((verdict) => verdict.signedMs))
+  if (signedMs <= recordedMs) return Math.max(head.issuedMs, signedMs)
+  const plannedMs = head.issuedMs + expectedDuration(policy).withoutTrafficMs
+  return Math.max(head.issuedMs, Math.min(recordedMs, plannedMs))
 }
 
 /** When a statement first named this outcome, or Infinity. It may mean the run before a resume. */
