@@ -1,7 +1,7 @@
 /** Keeps an observer's own evaluation of a rollout in step with the nodes'. */
 import { networkRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import type { FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
+import { hasNoRollout, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
 import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
 import { awaitsMostMembers, isFollowedWithApp } from '../../core/rollout/state/liveness.ts'
 import { newRun } from '../../core/rollout/progress/context.ts'
@@ -10,7 +10,7 @@ import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 
 /** A channel's first release has no rollout, unless it replaces another, as after a raised epoch. */
 export function isFirstInstall(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  return facts.first && fleet.pool.aggregate(facts.hex).n === 0 && !isFollowedWithApp(fleet, facts)
+  return hasNoRollout(fleet, facts) && !isFollowedWithApp(fleet, facts)
 }
 
 /** Whether the observer has found a staged rollout complete that most members have yet to take. */

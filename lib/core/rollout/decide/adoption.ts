@@ -24,7 +24,13 @@ import type { DecisionBuilder } from './decision-builder.ts'
 import { releaseInService } from '../outcome/in-service.ts'
 import type { DecideInput } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
-import { outcomeOf, rolloutStatus, wasHaltedByFleet, type Outcome } from '../outcome/outcome.ts'
+import {
+  hasNoRollout,
+  outcomeOf,
+  rolloutStatus,
+  wasHaltedByFleet,
+  type Outcome
+} from '../outcome/outcome.ts'
 import { finalVerdictsOf, majorityVerdictOf, mayHaveExpired } from '../outcome/verdicts.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
@@ -166,8 +172,7 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   if (isBehindNode || (facts.first && run === null)) return null
   const verdict = outcomeOf('verdict', input, facts)
   if (run?.phase === 'completed') {
-    // A first release that has had no rollout has none to halt.
-    if (facts.first && run.isCatchingUp && input.pool.aggregate(facts.hex).n === 0) return null
+    if (run.isCatchingUp && hasNoRollout(input, facts)) return null
     const mayHalt = facts.rollout.rules.oneVerdictHaltsLate && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }

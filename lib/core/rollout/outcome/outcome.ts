@@ -146,9 +146,14 @@ function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | n
 
 /** One member of a small paced plan can halt it anyway, even in the hours after its completion. */
 function haltByOneMember(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!facts.rollout.rules.oneVerdictHaltsLate) return null
+  if (!facts.rollout.rules.oneVerdictHaltsLate || hasNoRollout(input, facts)) return null
   const { halted } = finalVerdictsOf(input, facts)
   return halted.some((voter) => isMember(input.pool, voter)) ? 'halted' : null
+}
+
+/** A channel's first release has a rollout only where it replaces another, and nodes then report on it. */
+export function hasNoRollout({ pool }: FleetKnowledge, { first, hex }: ReleaseFacts): boolean {
+  return first && pool.aggregate(hex).n === 0
 }
 
 /** Most of at least 16 voters, or most of a smaller fleet. */
