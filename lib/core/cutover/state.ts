@@ -40,7 +40,12 @@ export interface Slot {
 
 /** The worst that is known about a version's workers, and about crashes over time. */
 export type ProcessFinding =
-  | { readonly status: 'starting'; readonly process: string }
+  | {
+      readonly status: 'starting'
+      readonly process: string
+      /** Every process works, and is only watched for a further crash. No decision depends on it. */
+      readonly isQuiet?: true
+    }
   | {
       readonly status: 'unready' | 'crashing'
       readonly process: string

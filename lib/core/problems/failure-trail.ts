@@ -1,5 +1,5 @@
 /** Notes whether the processes of two versions have failed one after the other, with no recovery between. */
-import { MINUTE } from '../base/units.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
 import { isOldFailureExpected } from '../cutover/edges/failed-conversion.ts'
 import { isProcessFailure } from '../cutover/failure-blame.ts'
 import { isFailing } from '../cutover/guard/member-failure.ts'
@@ -18,6 +18,8 @@ export const emptyFailureTrail: FailureTrail = { releases: [], workingSinceMs: n
 
 /** A process can pass its probe, and exit only when it gives up on a service. */
 const recoveredAfterMs = MINUTE
+/** After a rollback, a worker that never passes its probe counts as working until its start timeout. */
+const probedAfterMs = 90 * SECOND
 
 /** Call it after each change of the state. */
 export function followFailures(
@@ -33,11 +35,13 @@ export function followFailures(
     op.reason !== null &&
     (op.reason === 'baseline-bad' || isProcessFailure(op.reason))
   const failing = isLeft ? op.release : isFailing(status) ? slots[live]?.release : undefined
-  const hasRecovered = nowMs - (trail.workingSinceMs ?? Infinity) >= recoveredAfterMs
+  const isWorking = status === 'working' && !isLeft
+  const limitMs = isWorking || status === 'unready' ? probedAfterMs : recoveredAfterMs
+  const hasRecovered = nowMs - (trail.workingSinceMs ?? Infinity) >= limitMs
   const earlier = hasRecovered ? [] : trail.releases.filter((one) => one !== failing)
   return {
     releases: failing === undefined ? earlier : [...earlier.slice(-1), failing],
-    workingSinceMs: status === 'working' && !isLeft ? (trail.workingSinceMs ?? nowMs) : null
+    workingSinceMs: isWorking ? (trail.workingSinceMs ?? nowMs) : null
   }
 }
 

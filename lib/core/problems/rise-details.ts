@@ -11,7 +11,7 @@ type Outcome = 'failed' | 'unanswered'
 export interface RiseDetails {
   readonly release: string
   /** The windows that may be part of a rise, oldest first. */
-  readonly recent: readonly { readonly toMs: number; readonly routes: Routes }[]
+  readonly recent: readonly (Pick<Span, 'release' | 'toMs'> & { readonly routes: Routes })[]
   /** The earlier windows outside any rise, in which a request counts less as it gets older. */
   readonly usual: Routes
   /** The routes of the present rise, worst first. */
@@ -51,11 +51,16 @@ export function followRise(
   sample: Sample,
   { release, fromMs, toMs }: Span
 ): RiseDetails {
-  const all = [...details.recent, { toMs, routes: routeCountsOf(sample) }]
-  const recent = all.filter((one) => one.toMs > after.recentFromMs && one.routes.size > 0)
+  // At a switch, the last window of one version and the first of the next have the same times.
+  const all = [...details.recent, { release, toMs, routes: routeCountsOf(sample) }]
+  const recent = all.filter(
+    (one) => one.release === release && one.toMs > after.recentFromMs && one.routes.size > 0
+  )
   const isUsual = (one: (typeof all)[number]): boolean =>
     !recent.includes(one) &&
-    after.windows.find((other) => other.toMs === one.toMs)?.isRisen !== true
+    !after.windows.some(
+      (other) => other.isRisen && other.release === one.release && other.toMs === one.toMs
+    )
   const kept = Math.max(0, 1 - (toMs - fromMs) / HOUR)
   const usual = addRoutes(details.usual, kept, all.filter(isUsual))
   const { rise } = after

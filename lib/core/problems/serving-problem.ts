@@ -103,18 +103,29 @@ function variablesQuestion(
 /** The running release stays clearly worse than the old version, and the node has no proof yet. */
 export function doubtProblem(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
   const { node, channel } = subject
-  const { release, faults: { diagnosis } = {} } = node
-  const { compared } = diagnosis ?? {}
+  const { compared } = node.faults?.diagnosis ?? {}
+  // During a rollback, the node's release is already the previous one, while its target still serves.
+  const isLeaving = node.state === 'rolling-back'
+  const release = isLeaving ? node.target : node.release
   if (release === null || compared?.release !== release.slice(0, 8) || !compared.isInDoubt)
     return null
   const label = labelOf(channel, release)
   const route = describeRoute(compared.route)
+  const isAborted = channel.releases.some((one) => one.release === release && one.isAborted)
+  const next = isAborted
+    ? 'its signers have aborted it'
+    : isLeaving
+      ? 'the node is rolling back'
+      : 'it may still be warming up, and is measured for longer'
   return {
     kind: 'doubt',
     severity: 'warning',
     release,
-    text: `${label} measures worse so far${route && `: ${route}`}; it may still be warming up, and is measured for longer`,
+    text: `${label} measures worse so far${route && `: ${route}`}; ${next}`,
     figure: null,
-    remedies: [showOutput(subject, 'to see its output'), ...replaceVersion(subject)]
+    remedies: [
+      showOutput(subject, 'to see its output'),
+      ...(isLeaving ? [] : replaceVersion(subject))
+    ]
   }
 }

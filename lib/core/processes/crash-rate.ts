@@ -107,6 +107,15 @@ export function mayCrashAsBefore({ crashes, quietMs }: CrashHistory): boolean {
   return last !== undefined && quietMs <= Math.min(suspectMs, last.afterMs) + loadMs
 }
 
+/**
+ * Whether the process has now run much longer than between its last crashes. `compareCrashes` waits
+ * longer still, since its means include the run before a loop.
+ */
+export function hasOutlastedLoop({ crashes, quietMs }: CrashHistory): boolean {
+  const runsMs = crashes.slice(1 - loopCrashes).map(({ afterMs }) => afterMs)
+  return quietMs >= Math.max(MINUTE, 2 * Math.max(...runsMs))
+}
+
 /** Whether the last crash followed another one closely enough to be part of a loop. */
 export function hasCrashedAgain({ crashes }: CrashHistory): boolean {
   return crashes.length > 1 && runTime(crashes.slice(-1)) <= longRunMs

@@ -1,4 +1,4 @@
-import { HOUR, SECOND } from '../base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { Event } from '../cutover/events.ts'
 import type { CutoverState, ProcessFinding } from '../cutover/state.ts'
 import { versionHealth } from '../cutover/version-health.ts'
@@ -9,6 +9,7 @@ import {
   compareCrashes,
   crashesAtOnce,
   hasCrashedAgain,
+  hasOutlastedLoop,
   mayCrashAsBefore,
   noCrashes,
   recycleExit,
@@ -148,12 +149,16 @@ export class ProcessJudge {
     const hasMain = this.#isMainRecycling || lastRunMs >= slowLoopMs
     const findings: ProcessFinding[] = []
     const troubles: ProcessTrouble[] = []
-    for (const subject of [...this.#instances, ...(hasMain ? [main] : [])]) {
+    const subjects = [...this.#instances, ...(hasMain ? [main] : [])]
+    for (const subject of subjects) {
       const { name } = subject
       const verdict = this.#compare(subject)
       const finding = this.#findingOf(subject, verdict, isJudged)
       if (finding !== null) findings.push(finding)
-      if (finding?.status === 'crashing') troubles.unshift({ name, state: 'crashing' })
+      const isCrashing = finding?.status === 'crashing'
+      const runsAgain = subject.probe === 'passed' && hasOutlastedLoop(this.#recordOf(subject))
+      if (isCrashing && runsAgain) troubles.push({ name, state: 'unstable' })
+      else if (isCrashing) troubles.unshift({ name, state: 'crashing' })
       else if (finding?.status === 'unready') troubles.unshift({ name, state: 'unhealthy' })
       else if (verdict !== 'usual' && hasCrashedAgain(this.#recordOf(subject)))
         troubles.push({ name, state: 'unstable' })
@@ -165,7 +170,15 @@ export class ProcessJudge {
       isRecent: isNew && !isRestart,
       loggedConnectionError: this.#loggedConnectionError(finding?.process)
     }
-    return { finding, facts, troubles }
+    const isQuiet = finding?.status === 'starting' && subjects.every((one) => this.#isQuiet(one))
+    return { finding: isQuiet ? { ...finding, isQuiet } : finding, facts, troubles }
+  }
+
+  /** Whether it passes its probe, and has not crashed in the last minute. */
+  #isQuiet(subject: Subject): boolean {
+    const { crashes, quietMs } = this.#recordOf(subject)
+    const isReady = subject.probe === 'passed' && !this.#makeUpMs.has(subject.id)
+    return isReady && (crashes.length === 0 || quietMs >= MINUTE)
   }
 
   #loggedConnectionError(process: string | undefined): boolean {

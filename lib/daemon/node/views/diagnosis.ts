@@ -34,23 +34,34 @@ export function diagnose(
     state.op?.state === 'stuck' ||
     isUnblamed
   if (!hasFault) return {}
-  // While a rollback fails, the version that it was to replace can keep the traffic.
-  const isWorking = versionHealth(state, state.routed ?? state.live).status === 'working'
-  const worksAgain = isWorking && !hasSymptom(status, { ...measured, compared })
+  const isInDoubt = compared?.isInDoubt === true
+  const worksAgain = runsWell(state, faults) && !hasSymptom(status, measured, isInDoubt)
   return { diagnosis: { worksAgain, isUnblamed, shared, risenRoute, compared } }
 }
 
+function runsWell(state: CutoverState, { processes = [] }: NodeFaults): boolean {
+  // While a rollback fails, the version that it was to replace can keep the traffic.
+  const slot = state.routed ?? state.live
+  const { status, isServing } = versionHealth(state, slot)
+  const { finding } = state.slots[slot] ?? {}
+  if (!isServing || finding === undefined) return status === 'working'
+  // The cutover holds crashes against a process for minutes after the last one.
+  if (finding.status === 'starting') return finding.isQuiet === true
+  return processes.some((one) => one.name === finding.process && one.state === 'unstable')
+}
+
+/** `compared` belongs to the analysis, which goes on even if another release has replaced its own. */
 function hasSymptom(
   { faults, analysis, running }: StatusView & { readonly faults: NodeFaults },
-  { lastRise, compared }: Measured
+  { lastRise, compared }: Measured,
+  isInDoubt: boolean
 ): boolean {
   const isCrashing = faults.processes?.some(({ state }) =>
     ['crashing', 'unhealthy'].includes(state)
   )
   if (isCrashing === true || faults.app !== undefined) return true
   const isKept = analysis?.state === 'failed' && analysis.release === running?.release
-  const hasFinding =
-    isKept || compared?.isInDoubt === true || affectedStates.has(analysis?.state ?? '')
+  const hasFinding = isKept || isInDoubt || affectedStates.has(analysis?.state ?? '')
   const hasRecovered = lastRise === 'ended'
   if (!hasFinding) return lastRise === 'failing' || (faults.errors !== undefined && !hasRecovered)
   // Only the analysis sees the end of slowness or of failing jobs.
@@ -71,6 +82,7 @@ export function awaitsVerdict(state: CutoverState, status: StatusView, release: 
   if (isQuarantined(state, release, 'own') || isQuarantined(state, release, 'fleet')) return false
   if (rollout?.release !== release || rollout.aborted === true) return false
   const own = analysis?.release === release ? analysis : null
+  if (op?.release === release && op.reason === 'operator') return false
   if (pointer?.release !== release || op?.state === 'stuck' || op?.state === 'back') return true
   if (own?.state === 'failed') return false
   if (own !== null && (own.state === 'measuring' || isRegressionOpen(own))) return true

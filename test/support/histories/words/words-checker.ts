@@ -168,11 +168,13 @@ export class WordsChecker {
     const world = this.#world
     const { changes, isPrivate } = world
     const mayName = screen.node !== null || isPrivate
+    // The publisher keeps the last report of a node that has just gone off.
+    const sources = screen.node === null ? world.machines : nodes
     for (const name of routeNames) {
       const line = screen.lines.find((one) => one.includes(name))
       if (
         line !== undefined &&
-        !(mayName && nodes.some((node) => (node.app as WordsApp).troubledRoutes.has(name)))
+        !(mayName && sources.some((node) => (node.app as WordsApp).troubledRoutes.has(name)))
       )
         world.fail('route', screen, `${name} may not be named: ${line}`)
     }

@@ -100,6 +100,15 @@ test('a doubt names the slow route, on one version or on both', (t) => {
   )
 })
 
+test('a doubt lasts while the node leaves the release, and promises no further measurement', (t) => {
+  const compared = { release: 'two', isInDoubt: true, route: slow }
+  const leaving = nodeWith({ compared }, {}, { release: 'one', state: 'rolling-back' })
+  const doubt = 'problem a: 2.0.0 measures worse so far: slower on GET /products (p95 5 → 400 ms)'
+  t.is(linesOf(leaving)[0], `${doubt}; the node is rolling back`)
+  const aborted = { releases: [{ ...releases[0]!, isAborted: true }, releases[1]!] }
+  t.is(linesOf(nodeWith({ compared }), aborted)[0], `${doubt}; its signers have aborted it`)
+})
+
 const routeLines = (risenRoute: Diagnosis['risenRoute']) =>
   linesOf(nodeWith({ risenRoute }, { errors }))
 

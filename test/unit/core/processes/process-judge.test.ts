@@ -162,6 +162,26 @@ test('the main process is a problem at its second slow crash, and fails at the t
   t.is(server.run(1, good).result, 'crash-loop')
 })
 
+test('a worker that has left its loop is only unstable, while the finding still stands', (t) => {
+  const server = serving(good, 5).upgrade().run(400, good)
+  const seen = () => {
+    const { finding, troubles } = server.judge.judge(server.sim.state)
+    return [finding?.status, troubles[0]?.state]
+  }
+  let nowMs = 1_000 * SECOND
+  const run = (seconds: number, newCrashes: number) => {
+    const worker = { id: 1, name: 'worker', instance: 1, isUp: true, hasPredecessor: false }
+    const facts = { ...worker, ...exitWith('1'), isFailing: false, probe: 'passed' } as const
+    server.judge.observe([{ ...facts, newCrashes }], (nowMs += seconds * SECOND))
+  }
+  run(0, 0)
+  for (let count = 0; count < 3; count++) run(40, 1)
+  run(70, 0)
+  t.alike(seen(), ['crashing', 'crashing'])
+  run(15, 0)
+  t.alike(seen(), ['crashing', 'unstable'])
+})
+
 test('a worker as the main process may recycle itself as its previous version did', (t) => {
   const server = serving(good)
   const exit = (code: string, isWorker = true) =>
