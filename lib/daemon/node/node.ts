@@ -507,7 +507,10 @@ export class Node extends Resource {
       slotClashes: pool.doubledSlots(),
       reporters: (hex) => pool.reporters(hex),
       alarms: [
-        ...this.#events.alarms,
+        // That alarm is cleared only with the next decision.
+        ...this.#events.alarms.filter(
+          (code) => code !== 'TAKE_BACK_FAILED' || this.#executor.state.op?.state === 'stuck'
+        ),
         ...this.#alarms.codes,
         ...this.#time.codes,
         ...(this.#services.alarms?.() ?? []),
