@@ -509,7 +509,7 @@ export class Node extends Resource {
       alarms: [
         // That alarm is cleared only with the next decision.
         ...this.#events.alarms.filter(
-          (code) => code !== 'TAKE_BACK_FAILED' || this.#executor.state.op?.state === 'stuck'
+          (code) => code !== 'TAKE_BACK_FAILED' || state.op?.state === 'stuck'
         ),
         ...this.#alarms.codes,
         ...this.#time.codes,
