@@ -1,7 +1,8 @@
 /** Finds what is wrong with one node. Older nodes report no faults, so their state is read too. */
 import { formatShare } from '../base/quantities.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import { describeReason, isFailedTest } from '../records/status-reason.ts'
+import { describeReason } from '../records/describe-reason.ts'
+import { isFailedTest } from '../records/status-reason.ts'
 import { checkProblem } from './check-problem.ts'
 import { commandProblem } from './command-problem.ts'
 import { leftConverted } from './conversion-problem.ts'

@@ -18,6 +18,7 @@ export const sentences = {
   /** The beginnings of a reason. */
   operatorRollback: "the previous version does not start after its operator's rollback",
   hostFault: 'host fault: ',
+  oldVersionUnhealthy: 'host fault: the previous version was already unhealthy',
   rolledBack: 'rolled back after',
   followerTurn: 'followers upgrade at different times',
   /** The beginnings of a finding. The name of a signal follows `regression`. */
@@ -53,6 +54,11 @@ function reasonKindOf(text: string): ReasonKind {
   if (text.startsWith(sentences.hostFault)) return 'host-fault'
   if (text.startsWith(sentences.rolledBack)) return 'rolled-back'
   return text.startsWith(sentences.followerTurn) ? 'follower-turn' : 'general'
+}
+
+/** Whether a host fault only says that the previous version was failing too. Nodes send no kind for it. */
+export function readIsOldVersionUnhealthy(reason: Pick<StatusReason, 'text'> | null): boolean {
+  return reason?.text.startsWith(sentences.oldVersionUnhealthy) === true
 }
 
 /** The kind of a finding, or of the finding that a reason quotes. */
@@ -123,6 +129,7 @@ const signersAdvice =
   /ota-publish|--supersedes|\b(?:list|set|remove)\b.*ota\.json|ota\.json must change/
 /** Advice that follows its diagnosis without a semicolon. */
 const adviceAfterColon = /: (?=(?:list|if) [^;]*ota\.json)/
+const onlyAdvice = /^(\s*)(?:to|if) [^:]*, run: ota-publish/
 const appOutput = /^\s*(?:\| |says: |probe: )/
 
 /**
@@ -133,6 +140,8 @@ export function replaceSignersAdvice(line: string, referral: string): string {
   if (appOutput.test(line) || !signersAdvice.test(line)) return line
   const [first = '', ...rest] = line.replace(adviceAfterColon, '; ').split('; ')
   const kept = rest.filter((clause) => !signersAdvice.test(clause))
+  const indent = onlyAdvice.exec(first)?.[1]
+  if (indent !== undefined) return indent + [...kept, referral].join('; ')
   const head = first.replace(signersCommand, 'the signers')
   return [head, ...kept, ...(kept.length < rest.length ? [referral] : [])].join('; ')
 }

@@ -112,18 +112,10 @@ function audienceOf(kind: ReasonKind, code: string): ReasonAudience {
 }
 
 /** Condition ids are lower case. */
-function isErrorCode(code: string): boolean {
+export function isErrorCode(code: string): boolean {
   return code === code.toUpperCase()
 }
 
 export function isFailedTest(findingKind: FindingKind | undefined): boolean {
   return findingKind === 'test' || findingKind === 'ambiguous-test'
-}
-
-export function describeReason({ code, text, exitCode, signal }: StatusReason): string {
-  // A condition id adds nothing to its text. `QUARANTINED` says only that no attempt follows.
-  const facts = isErrorCode(code) && code !== 'QUARANTINED' ? [code] : []
-  if (exitCode !== null) facts.push(`exit status ${exitCode}`)
-  if (signal !== null) facts.push(signal)
-  return facts.length === 0 ? text : `${text} (${facts.join(', ')})`
 }

@@ -2,7 +2,7 @@
 import { pluralize } from '../../core/base/format-text.ts'
 import { formatDuration } from '../../core/base/quantities.ts'
 import { followerSpreadOf } from '../../core/records/authority/follower-extension.ts'
-import { describeReason } from '../../core/records/status-reason.ts'
+import { describeReason } from '../../core/records/describe-reason.ts'
 import { countSpreadMs, followersDurationMs } from '../../core/rollout/plan/follower-spread.ts'
 import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import type { FollowerSummary, NodeList, NodeRow } from './types.ts'

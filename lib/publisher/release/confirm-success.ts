@@ -4,6 +4,7 @@ import { escapeText } from '../../core/base/format-text.ts'
 import { formatAge } from '../../core/base/quantities.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
+import { readIsOldVersionUnhealthy } from '../../core/records/released-sentences.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
@@ -56,8 +57,11 @@ export async function confirmSuccess(
   const monitored = new Set(monitoredNodes(list.nodes))
   const followers = new Set(list.nodes.flatMap((node) => (monitored.has(node) ? [] : node.key)))
   const members = lacking.filter(({ key }) => !followers.has(key))
-  for (const { name, detail } of members.slice(0, describedMax))
-    out.warn(`${subject} ${escapeText(name)} (${escapeText(detail)})`)
+  for (const { key, name, detail } of members.slice(0, describedMax)) {
+    const reason = list.nodes.find((node) => node.key === key)?.reason ?? null
+    const yet = readIsOldVersionUnhealthy(reason) ? ' yet' : ''
+    out.warn(`${subject} ${escapeText(name)}${yet} (${escapeText(detail)})`)
+  }
   const others = members.slice(describedMax).map(({ name }) => escapeText(name))
   if (others.length > 0) out.warn(`${subject} ${others.join(', ')}; see: ota-publish nodes`)
   const orders = (status?.releases ?? []).map(({ body }) => compareOrder(body, release.body))

@@ -1,5 +1,6 @@
 /** Finds the nodes that do not serve a release. */
-import { describeReason } from '../../core/records/status-reason.ts'
+import { describeReason } from '../../core/records/describe-reason.ts'
+import { readIsOldVersionUnhealthy } from '../../core/records/released-sentences.ts'
 import type { NodeRow } from '../fleet/types.ts'
 
 export type LackingNode = {
@@ -39,5 +40,7 @@ export function lackingNodes(
 function describeNode({ state, version, reason }: NodeRow): string {
   const has = version === null ? 'no release' : `on ${version}`
   const cause = reason === null ? '' : `: ${describeReason(reason)}`
+  if (state === 'failed' && readIsOldVersionUnhealthy(reason))
+    return `still ${has}${cause}; the node will try again by itself`
   return `${state === 'unknown' ? 'no status' : state}, ${has}${cause}`
 }

@@ -67,6 +67,8 @@ export const slowFiles: readonly string[] = [
   'test/e2e/histories/wrong-clock.test.ts',
   // histories/estimates and histories/pace.
   'test/e2e/histories/estimates-seeded.test.ts',
+  // histories/words.
+  'test/e2e/histories/words-seeds.test.ts',
   // feed/download-routes, fleet/peer-seeding and security/feeds.
   'test/integration/net/feed/store-histories.test.ts',
   'test/integration/net/feed/tree-cores.test.ts',

@@ -87,13 +87,15 @@ function stateText(view: NodeStatus): string {
 }
 
 function rolloutText(rollout: RolloutStatus, isPaused: boolean): string {
-  const { label, phase, aborted, treated, good, failed, retrying = 0 } = rollout
+  const { label, phase, aborted, treated, good, rejected = 0, retrying = 0 } = rollout
+  const failed = rollout.failed - rejected
   const isActive = phase === 'filling' || phase === 'baking'
   const isFailing = failed > 0 && good === 0
   const state = isActive && isFailing ? 'failing' : isActive && isPaused ? 'hold' : phase
   const tried =
     phase === 'completed' || treated === 0 ? '' : `: tried on ${pluralize(treated, 'node')}`
-  const failures = failed === 0 ? '' : `, ${failed} failed`
+  const failures =
+    (failed === 0 ? '' : `, ${failed} failed`) + (rejected === 0 ? '' : `, ${rejected} rejected it`)
   const retries = retrying === 0 || aborted === true ? '' : `, ${retrying} to try again`
   return `${escapeText(label)} ${aborted ? 'aborted' : stateName(state)}${tried}${failures}${retries}`
 }

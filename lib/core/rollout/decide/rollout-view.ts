@@ -6,6 +6,7 @@ import type { RolloutContext } from '../progress/context.ts'
 import { NextWakeup } from '../state/wakeup.ts'
 import { awaitedText, findAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../state/channel-members.ts'
+import { isRejection } from '../state/failure-text.ts'
 import { smallReasons } from '../stages/small-plan.ts'
 import { hasSucceeded, smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
@@ -45,6 +46,8 @@ export function buildRolloutView(
     : progress === 'by-reports'
       ? intermittentProgress(input, live).passed
       : aggregate.done - aggregate.failed
+  const rejections =
+    small && aggregate.failed > 0 ? input.pool.reporters(live.hex).filter(isRejection).length : 0
   return {
     release: live.id,
     resume: run.resume,
@@ -58,6 +61,7 @@ export function buildRolloutView(
     canaries: aggregate.n,
     controls: aggregate.baselineEnrolled,
     failures: aggregate.failed,
+    ...(rejections > 0 && { rejections: Math.min(rejections, aggregate.failed) }),
     controlsFailed: aggregate.blocks.reduce((sum, { y }) => sum + y, 0),
     good,
     unmeasured: Math.max(0, good - aggregate.measured - aggregate.held),
@@ -79,7 +83,9 @@ function explanation(context: RolloutContext, run: Run, stall: string | null): E
   const isBlocked = needsSigners(context, run)
   const causes = blockingReasons(context, run)
   const isByReports = rulesOf(context).progress === 'by-reports'
-  const added = isBlocked && !isByReports ? [holdRemedy(context, run.stage)] : []
+  const hasQueue = isBlocked && rulesOf(context).progress === 'by-node'
+  const queue = hasQueue ? smallPlanProgress(context, run) : null
+  const added = isBlocked && !isByReports ? [holdRemedy(context, run.stage, queue)] : []
   // A plan that advances by reports has the remedy within its reason.
   const [remedy = null] = isByReports && causes.length > 0 ? [intermittentRemedy(context)] : added
   const own = [...causes, ...added]

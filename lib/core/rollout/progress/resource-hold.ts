@@ -41,17 +41,26 @@ export function resourceReasons(context: RolloutContext): readonly string[] {
   const { input, facts } = context
   const holders = resourceHolders(context)
   if (holders.length === 0) return []
-  const figures = holders.map(({ key }) => input.network.holdOf?.(key) ?? null)
-  const figure = figures.find((text) => text !== null) ?? 'resource use rose sharply'
+  const findings = holders.map(({ key }) => input.network.holdOf?.(key) ?? null)
+  const finding = findings.find((text) => text !== null)
   const { list } = facts.rollout.stagePlan
   const next = Math.min(list.length, Math.max(...holders.map(({ stage }) => stage)) + 1)
   const name = toShortZ32(facts.id)
   const target = facts.rollout.rules.hasStages ? ` --to ${next}` : ''
+  // A `widen` accepts a finding. It does not end a node's wait after a failure, and so starts no node.
+  const mayAccept = finding !== undefined && !facts.paused
   const hints = [
     'for details, run: ota-publish nodes',
     `to roll back, run: ota-publish abort ${name}`,
-    ...(facts.paused ? [] : [`to accept that, run: ota-publish widen ${name}${target}`])
+    ...(mayAccept ? [`to accept that, run: ota-publish widen ${name}${target}`] : [])
   ]
-  const hold = `${figure} on ${nodeNames(input, holders)}`
+  const hold = `${finding ?? describeUnknownHold(context, holders)} on ${nodeNames(input, holders)}`
   return [facts.aborted || facts.superseded ? hold : [hold, ...hints].join('; ')]
+}
+
+/** A report does not say why its node holds the rollout. Only the node's status does. */
+function describeUnknownHold({ input }: RolloutContext, holders: readonly Reporter[]): string {
+  return holders.every(({ key }) => (input.network.versionOf?.(key) ?? null) !== null)
+    ? 'a check has yet to pass, or an outage to be ruled out,'
+    : 'resource use, a check or a possible outage is in question'
 }

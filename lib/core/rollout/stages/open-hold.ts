@@ -4,7 +4,9 @@ import type { RolloutContext } from '../progress/context.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { fromHex } from '../../base/bytes.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
+import type { SmallPlanProgress } from '../progress/small-plan-progress.ts'
 import { acceptanceMs, failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
+import type { ReleaseFacts } from '../state/release-facts.ts'
 
 /**
  * Whether failures hold the rollout until the signers act, or did so until they acted. In a plan that
@@ -40,28 +42,52 @@ export function hasOpenHoldEnded(context: RolloutContext, sinceMs: number): bool
   return context.wakeup.reached(sinceMs + context.facts.rollout.policy.gate.openHoldMs)
 }
 
-/** The commands with which the signers end a hold of `stage`. */
-export function holdRemedy(context: RolloutContext, stage: number): string {
-  const { id, rollout } = context.facts
-  const last = rollout.stagePlan.list.length
-  const target = last < 2 ? ' --all' : ` --to ${Math.min(last, Math.max(2, stage + 1))}`
-  const name = toShortZ32(id)
+/** The commands with which the signers end a hold of `stage`. Only a small plan has a `queue`. */
+export function holdRemedy(
+  context: RolloutContext,
+  stage: number,
+  queue: SmallPlanProgress | null = null
+): string {
+  const { input, facts } = context
+  const failed = unacceptedFailures(input, facts).map(({ key }) => toShortZ32(key))
+  const exclude = resumeCommand(facts, failed.length === 1 ? failed : ['KEY'])
   return [
-    `to stop it, run: ota-publish abort ${name}`,
-    context.facts.paused
-      ? `to end the pause, run: ota-publish resume ${name}`
-      : `to go on, run: ota-publish widen ${name}${rollout.rules.hasStages ? target : ''}`,
-    ...(rulesOf(context).knowsMembers
-      ? []
-      : [`if a report is false, run: ota-publish resume ${name} ${excludeFlags(context)}`])
+    `to stop it, run: ota-publish abort ${toShortZ32(facts.id)}`,
+    ...continuation(context, stage, queue),
+    ...(rulesOf(context).knowsMembers ? [] : [`if a report is false, run: ${exclude}`])
   ].join('; ')
 }
 
+/** A `widen` starts no node that has failed or withdrawn, and none that its operator holds back. */
+function continuation(
+  { input, facts }: RolloutContext,
+  stage: number,
+  queue: SmallPlanProgress | null
+): readonly string[] {
+  const name = toShortZ32(facts.id)
+  if (facts.paused) return [`to end the pause, run: ota-publish resume ${name}`]
+  if (queue === null || canAdvance(queue)) {
+    const { stagePlan, rules } = facts.rollout
+    const last = stagePlan.list.length
+    const target = last < 2 ? ' --all' : ` --to ${Math.min(last, Math.max(2, stage + 1))}`
+    return [`to go on, run: ota-publish widen ${name}${rules.hasStages ? target : ''}`]
+  }
+  const members = input.pool.members(input.nowMs)
+  const isHeldBack = ({ hex }: Reporter): boolean =>
+    members.some((member) => member.hex === hex && member.heldBack)
+  return [...queue.failed, ...queue.retrying, ...queue.gone].every(isHeldBack)
+    ? []
+    : [`to try it again, run: ${resumeCommand(facts)}`]
+}
+
+/** Whether another node could start, or the rollout could complete without the nodes that failed. */
+function canAdvance({ required, good, inFlight }: SmallPlanProgress): boolean {
+  return required.length + good.length + inFlight.length > 0
+}
+
 /** A resume replaces the exclusions of the previous one, so they are repeated. */
-function excludeFlags({ input, facts }: RolloutContext): string {
-  const failed = unacceptedFailures(input, facts).map(({ key }) => toShortZ32(key))
+function resumeCommand(facts: ReleaseFacts, excluded: readonly string[] = []): string {
   const earlier = [...facts.rollout.excluded].map((hex) => toShortZ32(fromHex(hex)))
-  return [...earlier, ...(failed.length === 1 ? failed : ['KEY'])]
-    .map((key) => `--exclude ${key}`)
-    .join(' ')
+  const flags = [...earlier, ...excluded].map((key) => ` --exclude ${key}`).join('')
+  return `ota-publish resume ${toShortZ32(facts.id)}${flags}`
 }

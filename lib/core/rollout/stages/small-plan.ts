@@ -36,6 +36,7 @@ import { haveAllJoined } from '../state/liveness.ts'
 import { awaitsSigners, isHeldForSigners } from './open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { acceptanceMs } from '../state/accepted-failures.ts'
+import { failureText } from '../state/failure-text.ts'
 import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
@@ -82,7 +83,7 @@ export function smallReasons(context: RolloutContext, run: Run): readonly string
     reasons.push(`${lost.length} nodes vanished after they switched: ${names(lost)}`)
   if (retrying.length > 0)
     reasons.push(`a failed node has yet to pass its retry: ${names(retrying)}`)
-  if (failed.length > 0) reasons.push(`it failed on ${names(failed)}`)
+  if (failed.length > 0) reasons.push(failureText(context.input, failed))
   return [...reasons, ...resourceReasons(context)]
 }
 

@@ -18,6 +18,7 @@ import {
   suspensionCause,
   type RolloutContext
 } from '../progress/context.ts'
+import { failureText } from '../state/failure-text.ts'
 import { nodeNames } from '../state/node-names.ts'
 import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from '../progress/presence.ts'
 import { resourceReasons } from '../progress/resource-hold.ts'
@@ -140,7 +141,7 @@ function noCanaryReason(
   if (!isCounted && !isCensusOver(context, run)) return null
   if (waiting.some(({ hex }) => !withdrawn.some((node) => node.hex === hex))) return null
   if (silent.length > 0) return overdueReason(context, silent)
-  if (failed.length > 0) return `it failed on ${nodeNames(context.input, failed)}`
+  if (failed.length > 0) return failureText(context.input, failed)
   return withdrawalReason(context, withdrawn)
 }
 

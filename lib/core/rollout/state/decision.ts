@@ -104,6 +104,8 @@ export interface RolloutView {
   readonly controls: number
   /** Number of failed canaries. */
   readonly failures: number
+  /** Of `failures` in a small plan, those that name no symptom, as after an operator's rollback. */
+  readonly rejections?: number
   readonly controlsFailed: number
   readonly good: number
   /** Of `good`, the nodes that only stayed up, without measuring traffic. */

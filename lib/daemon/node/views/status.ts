@@ -189,6 +189,7 @@ function rolloutView(
     good: view.good,
     unmeasured: view.unmeasured ?? 0,
     failed: view.failures,
+    ...(view.rejections !== undefined && { rejected: view.rejections }),
     retrying: reporters?.(toHex(view.release)).filter(isRetrying).length ?? 0,
     controls: view.controls,
     e: view.e,

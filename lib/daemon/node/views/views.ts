@@ -207,6 +207,8 @@ export interface RolloutStatus extends Partial<ApprovalsView> {
   /** Of `good`, the nodes that only stayed up, without measuring traffic. */
   readonly unmeasured?: number
   readonly failed: number
+  /** Of `failed`, the nodes that name no symptom, as after an operator's rollback. */
+  readonly rejected?: number
   /** Nodes that failed once and have no final result. Omitted by older daemons. */
   readonly retrying?: number
   readonly controls: number

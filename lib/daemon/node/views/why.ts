@@ -144,7 +144,7 @@ function progressText({ state: { op } }: NodeSnapshot, release: string): string 
   return op?.release === release ? (PROGRESS_TEXT[op.state] ?? null) : null
 }
 
-/** A release that has been tried here is no longer staged, but was downloaded. */
+/** A release that has been tried here or stopped is no longer staged, but may have been downloaded. */
 function withEarlierFailure(
   { state: { op, quarantine } }: NodeSnapshot,
   release: string,
@@ -152,10 +152,12 @@ function withEarlierFailure(
 ): readonly ConditionView[] {
   const hasFailed = quarantine.some((entry) => entry.release === release && entry.why !== 'fleet')
   const isGoingBack = op?.release === release && (op.state === 'back' || op.state === 'stuck')
-  if (!isGoingBack && (op !== null || !hasFailed)) return conditions
-  const text = isGoingBack
-    ? 'the previous version does not work yet'
+  const isStopped = conditions.some(({ id, ok }) => id === 'abort' && ok === false)
+  if (!isGoingBack && (op !== null || !(hasFailed || isStopped))) return conditions
+  const unprepared = isStopped
+    ? 'not prepared, since the release is halted or aborted'
     : 'not prepared again since its last attempt here'
+  const text = isGoingBack ? 'the previous version does not work yet' : unprepared
   return conditions.map((one) =>
     one.id === 'ready' && one.ok === false ? { id: one.id, ok: false, text } : one
   )

@@ -162,13 +162,12 @@ export class StatusTable {
     return report === null ? null : (report.version ?? '')
   }
 
-  /** Why a node blocks its rollout, or null. Escape it for display. */
+  /** The finding with which a node blocks its rollout, or null. Escape it for display. */
   holdOf(key: Bytes): string | null {
     const { reason, faults } = this.reportOf(key) ?? {}
     if (reason?.code === analysisCodes.hold) return reason.text
     if (faults?.finding?.state === 'standstill') return faults.finding.text
-    if (faults?.canary === undefined)
-      return this.reportOf(key) ? 'a check has yet to pass, or an outage to be ruled out,' : null
+    if (faults?.canary === undefined) return null
     return faults.canary.members.length > 0
       ? 'other members became unavailable after the upgrade'
       : 'other members were unavailable for a while, and the trial continues'

@@ -105,6 +105,8 @@ export class SimulatedFleet {
   trustState: TrustState
   nowMs = testNowMs + HOUR
   coverage: number
+  /** The finding that the status of a node names when it blocks the rollout. */
+  reportedHold: string | null = null
   published: { readonly atMs: number; readonly node: number; readonly draft: EvidenceDraft }[] = []
   readonly #members = new Map<string, PoolMember>()
   #memberList: readonly { readonly key: Bytes; readonly member: PoolMember }[] = []
@@ -320,6 +322,7 @@ export class SimulatedFleet {
         peers: this.nodes.length - 1,
         settledSince: (sinceMs) => this.nowMs >= sinceMs + (this.options.latencyMs ?? 50),
         coverage: () => this.coverage,
+        holdOf: () => this.reportedHold,
         clockSkewMs: null,
         trustSettled: true
       },

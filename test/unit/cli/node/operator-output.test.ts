@@ -18,6 +18,7 @@ test('advice for signers is left out, and the diagnosis stays', (t) => {
       '1 failed; to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc',
       /^1 failed; only/
     ],
+    ['  to stop it, run: ota-publish abort abc; to go on, run: ota-publish widen abc', /^ {2}only/],
     ['it waits for a recovery or for ota-publish widen --all', /or for the signers$/],
     [
       '2.0.0 is queued; publishers skip the queue with --supersedes abc',

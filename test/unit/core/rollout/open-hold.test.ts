@@ -101,3 +101,27 @@ test('a plan that was signed without the extension keeps its time limit', (t) =>
   fleet.run(DAY)
   t.is(fleet.upgraded.length, 4)
 })
+
+test('once every node has failed, the advice is a resume, since a widen would start none', (t) => {
+  const fleet = crashingFleet('small', true)
+  const name = toShortZ32(fleet.id)
+  for (const _ of fleet.nodes.slice(1)) {
+    fleet.run(HOUR)
+    t.ok(remedyOf(fleet).includes(`to go on, run: ota-publish widen ${name};`))
+    widenAsAdvised(fleet)
+  }
+  fleet.run(HOUR)
+  t.is(fleet.upgraded.length, fleet.nodes.length)
+  t.absent(remedyOf(fleet).includes('widen'))
+  t.ok(remedyOf(fleet).includes(`to try it again, run: ota-publish resume ${name};`))
+})
+
+test("an operator's rollback that is reported is not called a failure of the release", (t) => {
+  const fleet = crashingFleet('small', true, () => 'good')
+  fleet.run(HOUR, () => fleet.running(fleet.id) > 0)
+  const node = fleet.upgraded[0]!
+  node.ownUpgrade = { ...node.ownUpgrade!, state: 'failed', cause: 'taken-back', tries: 2 }
+  fleet.run(10 * MINUTE)
+  const { reasons, failures, rejections } = node.decision!.view
+  t.alike([reasons[0], failures, rejections], ['it was rejected on this node', 1, 1])
+})

@@ -6,7 +6,9 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   foundNetwork,
   idOfStatement,
+  makeControl,
   makeRelease,
+  signControl,
   signRelease
 } from '../../../support/core/statements.ts'
 import { openNode } from '../../../support/daemon/node-harness.ts'
@@ -39,4 +41,18 @@ test('why says what a failed rollback awaits, until the release works again', as
   await harness.run(HOUR)
   const { state, decision } = await harness.node.why(second)
   t.alike([state, decision], ['running', undefined], 'the decision is not shown after its end')
+})
+
+test('why does not say that an aborted release has yet to be downloaded', async (t) => {
+  const harness = await openNode(t, network)
+  await harness.deliver(network.first, releases[0]!)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  const id = idOfStatement(releases[1]!)
+  const abort = signControl(network.id, makeControl(network.id, id, { action: 'abort' }))
+  await harness.deliver(releases[1]!, abort)
+  await harness.run(MINUTE)
+  const { conditions } = await harness.node.why(toZ32(id))
+  const ready = conditions.find((one) => one.id === 'ready')
+  t.is(ready?.text, 'not prepared, since the release is halted or aborted')
 })

@@ -13,7 +13,8 @@ import {
   makeRow
 } from '../../../support/publisher/dashboard/samples.ts'
 import { remedy } from '../../../../lib/core/problems/remedy.ts'
-import { describeReason, statusReason } from '../../../../lib/core/records/status-reason.ts'
+import { describeReason } from '../../../../lib/core/records/describe-reason.ts'
+import { statusReason } from '../../../../lib/core/records/status-reason.ts'
 import { buildNodeRows } from '../../../../lib/publisher/fleet/node-rows.ts'
 
 const fleetOf = (...names: readonly string[]) =>

@@ -21,9 +21,12 @@ for (const [nodes, stage] of [
     const fleet = new MeasuringFleet({ nodes })
     fleet.analyse = leaks
     fleet.until('hold')
-    fleet.advance(10 * MINUTE)
+    fleet.advance(5 * MINUTE)
+    t.absent(/rose|widen/.test(reasons(fleet)), 'without a status, the cause is unknown')
+    fleet.reportedHold = hold
+    fleet.advance(5 * MINUTE)
     const exposed = fleet.upgraded.length
-    t.ok(/resource use rose sharply on .*ota-publish widen \w+/.test(reasons(fleet)))
+    t.ok(/400 MB on .*ota-publish widen \w+/.test(reasons(fleet)))
     t.is(reasons(fleet).includes('--to 2'), stage === 2)
     t.ok(fleet.nodes[0]?.decision?.view.hasResourceHold)
     t.ok(fleet.until('stalled') < 75)

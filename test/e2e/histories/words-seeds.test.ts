@@ -1,0 +1,28 @@
+/** The seeds of `npm run test:outages -- --words` that have found untrue words. */
+import test from 'brittle'
+import { drawWordsHistory, playWords } from '../../support/histories/words/words-history.ts'
+
+const slow = { timeout: 600_000 }
+
+const seeds = [
+  [476, 'a node that has rolled back in an outage holds the rollout'],
+  [620, 'every node of an open network waits for its retry'],
+  [663, 'the only node has failed, and its operator holds it back'],
+  [812, 'a node whose rollback has failed holds the rollout'],
+  [856, 'one node has failed, and the other has a full disk'],
+  [943, 'the only node is held back after its processes have failed']
+] as const
+
+for (const [seed, situation] of seeds) {
+  test(`the words are true when ${situation}`, slow, async (t) => {
+    t.is((await playWords(drawWordsHistory(seed))).violation, null)
+  })
+}
+
+test("an operator's rollback that gets stuck is no failure of the release", slow, async (t) => {
+  const { violation, trace } = await playWords(drawWordsHistory(37), { logsScreens: true })
+  const text = trace.join('\n')
+  t.is(violation, null)
+  t.ok(text.includes('completed, 1 rejected it') && text.includes('0 failures  1 rejection'))
+  t.absent(text.includes('it failed on this node'))
+})
