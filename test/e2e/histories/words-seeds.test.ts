@@ -5,6 +5,16 @@ import { drawWordsHistory, playWords } from '../../support/histories/words/words
 const slow = { timeout: 600_000 }
 
 const seeds = [
+  [437, "a route fails from the first request after the signers' rollback"],
+  [440, 'an outage ends after another release has replaced the analysed one'],
+  [458, 'a worker has left its crash loop'],
+  [475, 'a node is rolling back from a slow release that was aborted'],
+  [708, 'the web process is still watched for a further crash'],
+  [722, 'a worker has left a slow crash loop'],
+  [818, "a worker never passes its probe after an operator's rollback"],
+  [867, 'a failed rollback has just recovered'],
+  [941, "the publisher is told of errors on the signers' rollback"],
+  [976, 'a worker has crashed on a release and on its rollback, and runs again'],
   [476, 'a node that has rolled back in an outage holds the rollout'],
   [620, 'every node of an open network waits for its retry'],
   [663, 'the only node has failed, and its operator holds it back'],
