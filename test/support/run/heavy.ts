@@ -28,6 +28,7 @@ export const heavyFiles: readonly string[] = [
   'test/unit/core/artifact/tune-alignment.test.ts',
   'test/unit/core/authority/late-joiner.test.ts',
   'test/unit/core/authority/statement-exchange.test.ts',
+  'test/unit/core/cutover/decisions.test.ts',
   'test/unit/core/cutover/failed-rollback.test.ts',
   'test/unit/core/cutover/journal.test.ts',
   'test/unit/core/evidence/draws.test.ts',
