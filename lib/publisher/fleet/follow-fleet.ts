@@ -10,7 +10,9 @@ import type { ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 
 /** A channel's first release has no rollout, unless it replaces another, as after a raised epoch. */
 export function isFirstInstall(fleet: FleetKnowledge, facts: ReleaseFacts): boolean {
-  return hasNoRollout(fleet, facts) && !isFollowedWithApp(fleet, facts)
+  if (!hasNoRollout(fleet, facts)) return false
+  // A few nodes that come from another channel do not make it a rollout.
+  return !(isFollowedWithApp(fleet, facts) && awaitsMostMembers(fleet, facts))
 }
 
 /** Whether the observer has found a staged rollout complete that most members have yet to take. */

@@ -176,6 +176,7 @@ export class ProblemChecker {
         runs === undefined ||
         runs.lacksEra ||
         checker.releases.some(({ failedOn }) => failedOn.has(server)),
+      doubt: hasFailed && subject === runs,
       regression: hasFailed && (!subject.isAborted || subject === runs),
       failed:
         // Its operator has rolled the release back, or the settings have refused it.
