@@ -25,7 +25,7 @@ const otherFailures =
 const saysAffected = /^PROBLEM|\bfailing\b|\bfails?\b(?! jobs)|keeps crashing|\b(?:is|are) slow\b/
 const saysOutage = /\boutage\b|the app fails.*a service that it needs may be down/
 /** Advice for the case of an outage does not say that there is one. */
-const conditionalOutage = /if an outage|an outage (?:would|can|has yet)/
+const conditionalOutage = /if an outage|an outage (?:would|can|has yet|to be ruled out)/
 
 /** A node also reports a failure that it only suspects, or that its machine has caused. An operator can blame too. */
 const blamingReasons = new Set([
