@@ -327,10 +327,11 @@ export class AccessHistory {
 
   async #rekey(): Promise<void> {
     const rekey = (label: string) => this.#run('rekey', '--key', label, '--alone')
-    // A key that has the invites only from a removed enroller must not believe them, and says so.
+    // A key that has an invite only from a removed enroller must not believe it, and says so.
     await rekey(this.#pick(this.#enrollers)!).catch(async (error: unknown) => {
       if (!String(error).includes('an earlier enroller runs')) throw error
-      await rekey(this.#enrollers[0]!)
+      const earliest = this.#signers.find(({ name }) => this.#enrollers.includes(name))!
+      await rekey(earliest.name)
     })
     for (const label of this.#rotated.splice(0)) this.#deleteKey(label)
     this.#isStale = false
