@@ -3,6 +3,7 @@ import { isOtherChannel, serviceName } from '../../core/problems/name-nodes.ts'
 import {
   distinctProblems,
   withNodeName,
+  withoutQuarantineCode,
   type KnownNodes
 } from '../../publisher/dashboard/page/wording.ts'
 import type { Remedy } from '../../core/problems/remedy.ts'
@@ -50,7 +51,10 @@ export function problemRows(
     const isNew = (id: string, at: number): boolean =>
       (!later.has(id) || (at === 0 && lastOwn > 0)) && known?.has(id) !== true
     return [
-      [severity === 'critical' ? 'PROBLEM' : 'problem', escapeText(subject + text)],
+      [
+        severity === 'critical' ? 'PROBLEM' : 'problem',
+        escapeText(subject + withoutQuarantineCode(text))
+      ],
       ...remedies
         .filter((remedy, at) => isNew(remedyId(problem, remedy), at))
         .map((remedy): Row => [

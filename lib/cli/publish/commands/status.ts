@@ -1,5 +1,9 @@
 import { clauseLines, escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
-import { endingAdvice, shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
+import {
+  endingAdvice,
+  shownProcessName,
+  withoutQuarantineCode
+} from '../../../publisher/dashboard/page/wording.ts'
 import { describeShare, countedNodes } from '../../../publisher/fleet/rollout-state.ts'
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'
@@ -81,7 +85,7 @@ function channelRows(
   ])
   const isSettled = state === 'completed' && inService?.release === rollout.release
   const clauses = rollout.clauses.filter(({ kind }) => !isSettled || kind !== 'verdict')
-  for (const line of clauses.flatMap(({ text }) => clauseLines(text)))
+  for (const line of clauses.flatMap(({ text }) => clauseLines(withoutQuarantineCode(text))))
     rows.push(['', escapeText(line)])
   if (rollout.awaited !== undefined) rows.push(['', escapeText(rollout.awaited)])
   const isListed = problems.some(

@@ -8,6 +8,7 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publisher/fleet/rollout-observer.ts'
+import { withoutQuarantineCode } from '../../../publisher/dashboard/page/wording.ts'
 import { haltEvidence } from '../../../publisher/fleet/rollout-state.ts'
 import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
@@ -96,7 +97,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   const { channel, release, view, nodes, running, state } = row
   const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
   const details = [
-    `  ${out.completeHints(escapeText(row.summary))}`,
+    `  ${out.completeHints(escapeText(withoutQuarantineCode(row.summary)))}`,
     ...approvalLines(row.approvals),
     ...blockerLines(context, row)
   ]

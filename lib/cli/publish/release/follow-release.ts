@@ -2,7 +2,10 @@
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND, MINUTE } from '../../../core/base/units.ts'
-import { shownProcessName } from '../../../publisher/dashboard/page/wording.ts'
+import {
+  shownProcessName,
+  withoutQuarantineCode
+} from '../../../publisher/dashboard/page/wording.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { PeerSession } from '../../../publisher/network/peer-session.ts'
@@ -472,7 +475,7 @@ class ReleaseProgress {
       const text =
         size > FAILURES_SHOWN || status.progress.delay === 'outage'
           ? null
-          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
+          : `  ${failureLead(row)} ${escapeText(name)}: ${escapeText(withoutQuarantineCode(reason === null ? detail : describeReason(reason)))}`
       out.result('node-failed', { key, name, detail, code }, text)
       if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
     }

@@ -9,7 +9,7 @@ import type {
 } from '../../fleet/types.ts'
 import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
 import { formatSpan, formatCount, formatDate } from './format.ts'
-import { endingAdvice, shownProcessName } from './wording.ts'
+import { endingAdvice, shownProcessName, withoutQuarantineCode } from './wording.ts'
 
 /** A release that is in trouble does not look as if it were rolling out normally. */
 export function shownState({ state, troubled = 0, delay }: RolloutSummary): string {
@@ -35,7 +35,7 @@ export function rolloutCard(rollout: RolloutSummary, nodes: readonly NodeRow[]):
     'section',
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
-    h('p', { class: 'verdict', role: 'status' }, summary),
+    h('p', { class: 'verdict', role: 'status' }, withoutQuarantineCode(summary)),
     // oxlint-disable-next-line messages/no-matching -- It only begins the sentence with a capital.
     advice !== null && el('p', 'muted', `${advice[0]?.toUpperCase()}${advice.slice(1)} `, abort),
     rollout.awaited !== undefined && el('p', 'muted', rollout.awaited),

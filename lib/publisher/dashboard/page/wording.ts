@@ -33,6 +33,12 @@ export function endingAdvice(state: string, { isBlamed }: RolloutSummary): strin
   return isBlamed === true ? 'publish a fix, or run' : 'to end this rollout, run'
 }
 
+/** That code says only that the node will not try the release again. Scripts look for it in JSON. */
+export function withoutQuarantineCode(text: string): string {
+  // oxlint-disable-next-line messages/no-matching -- It only hides a code from people.
+  return text.replaceAll(' (QUARANTINED)', '').replaceAll('(QUARANTINED, ', '(')
+}
+
 /** A node reports `upgrading` during its shadow run too, which can be long before its turn. */
 export function shownNodeState({ state, pace }: NodeRow): string {
   return state === 'upgrading' && pace?.awaits?.kind === 'shadow' ? 'testing' : state
@@ -45,7 +51,7 @@ export function inviteNote(nodes: readonly NodeRow[]): string | null {
 }
 
 export function shownDetail(node: NodeRow, hasInviteNote: boolean): string {
-  return (hasInviteNote ? node.detailWithoutInvite : null) ?? node.detail
+  return withoutQuarantineCode((hasInviteNote ? node.detailWithoutInvite : null) ?? node.detail)
 }
 
 /** The process of `start` has the name `web`, even in a program that serves no requests. */

@@ -66,6 +66,7 @@ test('one failure on two nodes takes four lines, and JSON still has every change
     'to stop 2.0.0: ota-publish abort two',
     'PROBLEM  web-2: 2.0.0 failed: it exited (exit status 3)'
   ])
+  t.ok(print(true)[0]?.includes('it exited (QUARANTINED, exit status 3)'), 'JSON has the code')
   t.alike(
     print(true),
     steps.map((problems) => JSON.stringify({ tag: 'problems', data: { problems } }))
