@@ -4,6 +4,7 @@ import { pluralize } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { hasKey } from '../../core/trust/state/quorum.ts'
 import { atRisk, countOf } from '../../publisher/drafts/kept-revocations.ts'
+import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { listKeys, type SigningKey } from '../../publisher/keys/key-store.ts'
 import { syncUntil } from '../../publisher/network/peer-session.ts'
 import {
@@ -31,37 +32,38 @@ interface OpenKeys {
 export async function repeatRevocations(
   context: CommandContext,
   { publisher, trustState, draft }: LoadedDraft,
-  keys: OpenKeys
+  { opened, passphrases }: OpenKeys
 ): Promise<void> {
   const change = trustChangeOf(publisher, trustState, draft)
   const count = change === null ? 0 : countOf(await dueRepeats(change))
   if (change === null || count === 0) return
-  const key =
-    keys.opened.find((one) => hasKey(change.next, 'enrol', one.key)) ??
-    (await openEnrolKey(context, change, keys))
-  if (key === null) return
-  await storeRepeats(change, key)
-  context.out.note(`"${key.label}" has repeated ${pluralize(count, 'revocation')} of former keys`)
+  const signer = opened.find(({ key }) => hasKey(change.next, 'enrol', key))
+  const info = signer === undefined ? await otherEnrolKey(context, change) : undefined
+  const label = (signer ?? info)?.label
+  try {
+    const key = info
+      ? await openKey(context, publisher, info, { passphrases, draws: false })
+      : signer
+    if (key === undefined) return
+    if (key !== signer) opened.push(key)
+    await storeRepeats(change, key)
+    context.out.note(`"${label}" has repeated ${pluralize(count, 'revocation')} of former keys`)
+  } catch (error) {
+    // A script has not been asked for this signature before, and so must not fail without it.
+    if (!isOtaError(error)) throw error
+    context.out.warnOnStderr(`"${label}" has not repeated the revocations: ${error.message}`)
+  }
 }
 
-/** A script has not been asked for this key before, and so must not fail without it. */
-async function openEnrolKey(
-  context: CommandContext,
-  { publisher, trustState, next }: TrustChange,
-  { opened, passphrases }: OpenKeys
-): Promise<SigningKey | null> {
-  if (context.flags.has('key') || countOf(atRisk(trustState, next)) === 0) return null
-  const info = (await listKeys(publisher)).find(({ key }) => hasKey(next, 'enrol', key))
-  if (info === undefined) return null
-  try {
-    const key = await openKey(context, publisher, info, { passphrases, draws: false })
-    opened.push(key)
-    return key
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    context.out.warnOnStderr(`"${info.label}" has not repeated the revocations: ${error.message}`)
-    return null
-  }
+async function otherEnrolKey(
+  { flags }: CommandContext,
+  { publisher, trustState, next }: TrustChange
+): Promise<KeyInfo | undefined> {
+  if (flags.has('key') || countOf(atRisk(trustState, next)) === 0) return undefined
+  // An external signer that was named for other keys cannot sign for a key that has a seed.
+  return (await listKeys(publisher)).find(
+    ({ key, isExternal }) => hasKey(next, 'enrol', key) && (isExternal || !flags.has('sign-with'))
+  )
 }
 
 /** A co-signer publishes its revokes itself, since another home may commit the trust. */

@@ -60,6 +60,8 @@ export interface Commit {
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
   readonly carryover?: TrustCarryover
+  /** For a trust: it may end the revocations that it does not list. */
+  readonly dropsRevocations?: boolean
   /** True if another sync can add nothing: the caller is still connected, or has found no peer. */
   readonly isSynced?: boolean
   /** True if the user chose to stay offline. An outdated draft is then only warned of. */
@@ -221,7 +223,7 @@ async function checkAgain(
     operation.out.warn(outdatedError(draft, reason).message)
   }
   const change = trustChangeOf(publisher, trustState, draft)
-  if (change !== null) {
+  if (change !== null && commit.dropsRevocations !== true) {
     await requireRevocationsKept(change)
     await checkOlderNodes(operation, home, change)
   }
@@ -267,7 +269,7 @@ async function validateCommit(
   }
   checkAgainstHome(publisher, trustState, commit)
   const change = trustChangeOf(publisher, trustState, draft)
-  if (change !== null) await requireRevocationsKept(change)
+  if (change !== null && commit.dropsRevocations !== true) await requireRevocationsKept(change)
   if (draft.body.tag === 'trust' && isReviewed !== true)
     warnOfTrustChange(operation, trustState, draft.body.trust)
 }

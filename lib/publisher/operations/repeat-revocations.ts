@@ -172,7 +172,7 @@ function remedies(trustState: TrustState, next: Trust, lost: Revoked): string {
       .filter(({ body }) => isMerged(body))
       .map(({ id }) => `ota-publish sign ${toShortZ32(id)} --key OTHER --append`)
   ]
-  return `have another enroller run: ${commands.join('; ') || 'ota-publish rekey'}; if the key was stolen, draft the trust with --drop-revocations`
+  return `have another enroller run: ${commands.join('; ') || 'ota-publish rekey'}; if the key was stolen, add --drop-revocations`
 }
 
 async function signRepeats(

@@ -232,8 +232,9 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
   const loaded = await loadForCommit(context)
   const { publisher, draft, trustState, sync } = loaded
   const dropped = flags.list('drop')
-  if (dropped.length > 0 && draft.body.tag !== 'trust') {
-    throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
+  const flag = ['drop', 'drop-revocations'].find((name) => flags.has(name))
+  if (flag !== undefined && draft.body.tag !== 'trust') {
+    throw new OtaError('USAGE', `--${flag} applies only to a trust, not to ${draftName(draft)}`)
   }
   const ids = trustState === null ? [] : await resolveAllInHome(publisher, trustState, dropped)
   const { own, releases } = await readAnswerArgs(context, loaded)
@@ -246,6 +247,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     requestName: context.args[0] ?? 'REQ',
     wait,
     isSynced: sync !== null && sync !== 'synced',
+    dropsRevocations: flags.has('drop-revocations'),
     carryover: { dropped: ids, answers: releases }
   })
   return await commitDraft(context, publisher, completed)

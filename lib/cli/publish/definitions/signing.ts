@@ -74,6 +74,7 @@ signatures count under the new trust, and are published after it.`,
       seeds: option('N', 'the number of peers to wait for; default 2'),
       alone: toggle('stay offline, as for the first release'),
       drop: repeatable('RELEASE', 'allow a new trust to leave RELEASE without a quorum'),
+      'drop-revocations': toggle('allow a new trust to end the revocations that it does not list'),
       timeout: option('D', 'how long to wait for peers; default 10m'),
       ...keyFlags,
       ...networkFlags

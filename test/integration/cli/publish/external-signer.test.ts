@@ -129,6 +129,34 @@ test('an external program signs the exact request bytes, and no seed is stored',
   t.is(braked.exit, 0, errorOf(braked))
 })
 
+test('an external root key removes an enroller, whatever other keys its home has', async (t) => {
+  for (const isExternal of [false, true]) {
+    const signers = new InProcessSigners(await t.tmp())
+    const must = (line: string, ...rest: string[]) => signers.must('h', ...line.split(' '), ...rest)
+    const tokens = new Map([['r', newToken(signers, 'r')]])
+    if (isExternal) tokens.set('stays', newToken(signers, 'stays'))
+    const signWith = (label: string) =>
+      tokens.has(label) ? ['--sign-with', tokens.get(label)!.command] : []
+    const labels = ['r', 'leaves', 'stays']
+    for (const label of labels) {
+      const key = tokens.has(label) ? ['--public', tokens.get(label)!.key] : []
+      await must(`keys new --label ${label} -o file:${label}.card`, ...key, ...signWith(label))
+    }
+    const enrollers = '--enroller file:leaves.card --enroller file:stays.card'
+    await must(`init --name demo --card file:r.card ${enrollers} -o file:t1.req`)
+    for (const label of labels)
+      await must(`sign file:t1.req --key ${label} -o file:${label}.sig`, ...signWith(label))
+    await must('commit file:t1.req', ...labels.map((label) => `file:${label}.sig`))
+    await must('invite --slots 8 -o file:web.invite --key stays', ...signWith('stays'))
+    await must('revoke file:web.invite:3 --key leaves --alone')
+
+    const removal = 'trust propose --drop enrol=leaves -o file:t2.req --alone -y'.split(' ')
+    const { exit, stderr } = await signers.run('h', ...removal, ...signWith('r'))
+    t.is(exit, 0, stderr)
+    t.ok(stderr.includes('an enroller must run: ota-publish rekey'), 'older nodes are mentioned')
+  }
+})
+
 test('a signing program that fails, hangs or returns bad output is rejected', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.newKeys('a')

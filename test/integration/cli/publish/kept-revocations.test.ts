@@ -138,3 +138,15 @@ test('the successor of a rotated key repeats them, if the key is not stolen', sl
     t.alike(await team.revoked('r'), isStolen ? ['nobody', 'nobody'] : everywhere)
   }
 })
+
+test('a trust that is already signed can end the revocations that it lacks', slow, async (t) => {
+  const team = await found(t)
+  await team.say('r', removal)
+  const commit = `commit file:t2.req ${(await team.sign('t2', 'r')).join(' ')} --alone`
+  await team.say('b', 'revoke file:web.invite:5 --alone')
+  team.share('b', 'r')
+  t.ok((await team.say('r', commit, 10)).includes('add --drop-revocations'))
+  await team.say('r', `${commit} --drop-revocations`)
+  t.is(await team.knows('r', 'web.invite', 5), 'nobody')
+  t.alike(await team.revoked('r'), ['new nodes', 'new nodes'], 'those that it lists stay')
+})
