@@ -31,7 +31,11 @@ const afterwords = [
   /^(?:npm (?:ERR!|error|notice)|info Visit|make(?:\[\d+\])?:|\[ERROR\] *(?:$|->|To see|Re-run|For more|\[Help))/,
   /\bexit(?:ed)? (?:with )?(?:code|status)|\bcommand failed(?:[:.]|$)|\b(?:returned with error code|giving up)\b/i,
   /^\W*(?:(?:error|fatal)\W+)?(?:\w+ )?(?:migrations?|release|build|script|task)(?: \S+)? (?:failed|aborted)[\s\w,.!]{0,20}$/i,
-  /^\W*(?:failed|aborted|aborting|exiting)\W*$/i
+  /^\W*(?:(?:error|fatal)\W+)?(?:could not|cannot|unable to|failed to) (?:migrate|(?:run|apply|complete) (?:\w+ ){0,2}migrations?)[\s\w.!]{0,20}$/i,
+  /^\W*(?:failed|aborted|aborting|exiting)\W*$|\bsee (?:the \w+ )?above\W*$/i,
+  // A shell's traps, and the last lines of a cleanup
+  /^\W*(?:error|failed) (?:on|at|near) line \d+\W*$/i,
+  /^\W*(?:clean(?:ing)? ?up|closing|disconnecting|shutting down|done in \d)[\s\w.]{0,30}$/i
 ]
 /** Python prints these while it exits, after the error that has ended the program. */
 const ignoredException = /^Exception ignored in/

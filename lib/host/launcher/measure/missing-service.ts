@@ -36,6 +36,8 @@ const brokenConnections: readonly RegExp[] = [
   /MongoNetworkError|Mongo::Error::SocketError|read error on connection|Error while (?:reading line from|writing bytes to) the server/,
   // pg_isready, and a pool that has had no connection to give
   /:\d+ - (?:no response|rejecting connections)$|connection (?:is )?not available/im,
+  // What a script says when it has stopped waiting
+  /\b(?:database|db) (?:server )?(?:is )?(?:still )?(?:not |un)(?:available|reachable|ready)\b|timed out (?:while )?waiting for (?:the )?(?:database|db)\b|is the database running/i,
   // With asyncpg and pg8000, only the last stack frame shows that the error is about a socket.
   /in _sock_connect\nFileNotFoundError|'communication error'|socket\.py.*\nBrokenPipeError|pg8000.*\nstruct\.error: unpack/
 ]

@@ -128,6 +128,33 @@ test('a lost connection stays the last error, whatever a wrapper or a cleanup ad
     t.is(lastErrorOf(output), 'connection', output)
 })
 
+test("a script's own summary of a lost connection is an outage, and that of another error is not", (t) => {
+  const plain = 'connect ECONNREFUSED 127.0.0.1:5432'
+  const ownError = 'Error: the prices do not add up'
+  for (const [first, summary] of [
+    [plain, 'Error: could not run migrations'],
+    [plain, 'Closing the pool'],
+    [plain, 'Done in 0.2s'],
+    ['bash: connect: Connection refused', 'cleaning up'],
+    ["curl: (7) Couldn't connect to server", 'Error on line 1'],
+    ["curl: (7) Couldn't connect to server", 'ERROR: schema update failed, see above']
+  ]) {
+    t.is(lastErrorOf(`${first}\n${summary}\n`), 'connection', summary)
+    t.is(lastErrorOf(`${first}\n${ownError}\n${summary}\n`), 'unknown', summary)
+    t.is(lastErrorOf(`${first}, retrying\napplying 12\n${summary}\n`), 'unknown', summary)
+  }
+  for (const last of [
+    'Error: database not available after 3 attempts',
+    'ERROR: database is unavailable',
+    'Timed out waiting for the database',
+    'Is the database running?'
+  ]) {
+    t.is(lastErrorOf(`waiting for database: ${plain}\n${last}\n`), 'connection', last)
+    t.is(lastErrorOf(`${last}\nconnected\n${ownError}\n`), 'unknown', last)
+  }
+  t.is(lastErrorOf(`${plain}\nError: could not run migrations: too many prices`), 'unknown')
+})
+
 test('a mistake in the program is its own, unless it follows from the lost connection', (t) => {
   const traceback = 'Traceback (most recent call last):\n  File "a.py", line 1, in f\n    f()\n'
   const cleanup = `${traceback}NameError: name 'db' is not defined`
