@@ -313,10 +313,9 @@ export async function draftCandidate(
     out.note(`continuing ${draftName(earlier.draft)}`)
     return earlier
   }
-  // People read it in the review, which `--json` does not print.
+  // The review says it too, but scripts read the warning.
   for (const platform of missingPlatforms(newest?.body.artifacts ?? [], artifacts))
-    if (out.options.json)
-      out.warn(`unlike the previous release, this one has no build for ${platform}`)
+    out.warn(`unlike the previous release, this one has no build for ${platform}`)
   if (isPrivateNetwork(authority.trustState)) requireUsableRecord(authority.trustState)
   const needsCount = settings.nodes === null && count === undefined
   const counted = needsCount

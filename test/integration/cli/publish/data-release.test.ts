@@ -103,3 +103,13 @@ test('the suggested ota.json has no start only if nothing looks like a program',
     t.is(!text.includes('"start"'), isData, Object.keys(files).join(' '))
   }
 })
+
+test('a release that lacks a platform of the last one is warned of on stderr', slow, async (t) => {
+  const signers = await solo(t)
+  await signers.must('a', ...release('site'))
+  const { stderr } = await signers.run('a', ...release('site'), '--platform', 'linux-x64', '-q')
+  t.ok(
+    stderr.includes('warning: unlike the previous release, this one has no build for any'),
+    stderr
+  )
+})
