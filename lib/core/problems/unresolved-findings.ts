@@ -1,6 +1,7 @@
 /** Times how long a rollout has waited for findings that its nodes cannot attribute. */
 import { MINUTE } from '../base/units.ts'
 import type { NodeFaults } from '../records/node-faults.ts'
+import type { StatusReason } from '../records/status-reason.ts'
 
 /**
  * Nodes wait for an outage without a limit, but a job that has deployed a bad release must fail. A
@@ -19,6 +20,7 @@ interface ReportingNode {
   readonly state: string
   readonly release: string | null
   readonly rollout: { readonly release: string } | null
+  readonly reason?: Pick<StatusReason, 'audience'> | null
   readonly faults?: NodeFaults | undefined
 }
 
@@ -42,9 +44,7 @@ export class UnresolvedFindings {
     // After a completion, only such a node keeps the publisher waiting.
     const isOver = state === 'completed'
     const failing = online.filter(
-      (node) =>
-        hasUnexplainedFailure(node, release) ||
-        (isOver && node.faults?.regression?.state === 'outage')
+      (node) => hasUnexplainedFailure(node, release) || (isOver && cannotTryAgain(node))
     ).length
     const asking = online.filter(
       (node) => node.release === release && node.faults?.finding?.state === 'question'
@@ -73,4 +73,10 @@ export class UnresolvedFindings {
 function hasUnexplainedFailure({ faults, rollout }: ReportingNode, release: string): boolean {
   if (faults?.unexplained?.release === release) return true
   return rollout?.release === release && faults?.regression?.findingKind === 'ambiguous-test'
+}
+
+/** After a regression, the node waits for an outage to end, or for its window or disk space. */
+function cannotTryAgain({ faults, state, reason }: ReportingNode): boolean {
+  if (faults?.regression === undefined || state === 'held') return false
+  return faults.regression.state === 'outage' || reason?.audience === 'operator'
 }

@@ -16,11 +16,13 @@ function isDeciding(node: NodeRow, release: string): boolean {
   const isTarget = target === release
   // After a failed rollback, the node has yet to learn whether any version works.
   if (state === 'failed' && isTarget && reason?.code !== 'TAKE_BACK_FAILED') return false
+  // A library before 0.32.0 has no operator, and reports a hold while it measures the old version.
+  if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
+  // Its operator has ruled out a further attempt, so it would never decide.
+  if (state === 'held' && node.release !== release) return false
   if (faults.unexplained?.release === release) return true
   if (faults.regression !== undefined && (rollout?.release ?? target) === release) return true
   if (state === 'rolling-back' && node.release === release) return true
-  // A library before 0.32.0 has no operator, and reports a hold while it measures the old version.
-  if (kind === 'library' && state === 'held' && reason?.code === 'hold' && isTarget) return true
   const { app } = faults
   return node.release === release && app !== undefined && app.forMs + node.ageMs < recentFailureMs
 }

@@ -237,6 +237,18 @@ test('a success waits for no follower, and for no member that is offline or has 
     offline: { state: 'offline', faults: suspects },
     'first trial': { release: id, state: 'trial' },
     'held by its operator': { kind: 'daemon', state: 'held', reason: reasonOf('hold') },
+    'skipped after a regression': {
+      kind: 'daemon',
+      state: 'held',
+      reason: reasonOf('operator'),
+      faults: regression('verifying')
+    },
+    'held after a crash': {
+      kind: 'daemon',
+      state: 'held',
+      reason: reasonOf('hold'),
+      faults: suspects
+    },
     'host fault': { state: 'failed', reason: reasonOf('NO_SPACE'), faults: suspects },
     'another release': { faults: { unexplained: { release: toZ32(older.id) } } },
     'long without an app': { release: id, faults: { app: { health: 'down', forMs: 5 * MINUTE } } }
@@ -246,8 +258,12 @@ test('a success waits for no follower, and for no member that is offline or has 
 })
 
 test('one member that cannot decide after a completion ends the wait as a stall', (t) => {
-  for (const faults of [suspects, regression('outage')]) {
-    const status = completedWith({ state: 'waiting', faults })
+  for (const row of [
+    { faults: suspects },
+    { faults: regression('outage') },
+    { faults: regression('verifying'), reason: reasonOf('window') }
+  ]) {
+    const status = completedWith({ state: 'waiting', ...row })
     const rollout = { release: id, nodes: status.nodeRows, view: { canaries: 9, resume: 0 } }
     const findings = new UnresolvedFindings()
     const codeAt = (nowMs: number) => {
