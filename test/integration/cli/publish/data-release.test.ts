@@ -107,6 +107,7 @@ test('the suggested ota.json has no start only if nothing looks like a program',
 test('a release that lacks a platform of the last one is warned of on stderr', slow, async (t) => {
   const signers = await solo(t)
   await signers.must('a', ...release('site'))
+  writeFileSync(signers.file('site/index.html'), '2')
   const { stderr } = await signers.run('a', ...release('site'), '--platform', 'linux-x64', '-q')
   t.ok(
     stderr.includes('warning: unlike the previous release, this one has no build for any'),
