@@ -111,8 +111,11 @@ async function runTask(task: FetchTask): Promise<void> {
   }
   const worker = task.aside ? threadedTreeWork(disk, { smallBytes: 0 }) : inlineTreeWorker(disk)
   const options = { disk, folder: `${task.home}/store`, corestore, stallMs: 20_000, work: worker }
-  const store = new ReleaseStore(realClock(), realRandom(), log, options)
+  const ownCores = () =>
+    [artifact, ...others].flatMap(({ tree, patch }) => (patch ? [tree.key, patch.key] : [tree.key]))
+  const store = new ReleaseStore(realClock(), realRandom(), log, { ...options, ownCores })
   await store.ready()
+  await store.openFeeds([])
   const [tree, patch] = [
     await storedBlocks(corestore, artifact.tree),
     await storedBlocks(corestore, artifact.patch)

@@ -45,12 +45,13 @@ async function serve(t: TestContext, root: string, all: readonly Release[]): Pro
   const storage = Hypercore.defaultStorage(`${root}/publisher`, { writeBufferSize: MIB })
   const corestore = new Corestore(storage)
   t.teardown(async () => await corestore.close(), { order: 3 })
-  const opened = await openStore(t, `${root}/p`, { corestore })
+  const refs = all.flatMap(({ artifact: { tree, patch } }) => (patch ? [tree, patch] : [tree]))
+  const ownCores = () => refs.map(({ key }) => key)
+  const opened = await openStore(t, `${root}/p`, { corestore, ownCores })
+  await opened.store.openFeeds([])
   const sent = new Set<string>()
-  for (const item of all) {
-    await publish(opened, item)
-    for (const ref of [item.artifact.tree, item.artifact.patch]) if (ref !== null) await watch(ref)
-  }
+  for (const item of all) await publish(opened, item)
+  for (const ref of refs) await watch(ref)
   const server = createServer((socket) => attach(socket))
   const port = await listenOnFreePort(server)
   t.teardown(() => server.close(), { order: 1 })
