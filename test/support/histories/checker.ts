@@ -263,7 +263,13 @@ export class Checker {
     else if (failedOn.size > 0 && widenedMs > 0) this.#count('a widen accepts a crash')
   }
 
-  #checkFirstInstall(server: Server, release: Published, current: Published): void {
+  #checkFirstInstall(server: Server, release: Published, certain: Published): void {
+    // A false completion within the stated limit has put its release in service.
+    const current =
+      this.releases.findLast(
+        ({ seq, isFalselyCompleted }) =>
+          isFalselyCompleted && seq > certain.seq && seq < release.seq
+      ) ?? certain
     const text = `${server.name} starts ${release.seq} as its first release`
     const knownByMs = this.#network.nowMs - this.knowledge.gossipMs
     const rollback = this.releases.findLast(({ isRollback }) => isRollback)
