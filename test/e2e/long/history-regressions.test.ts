@@ -70,7 +70,8 @@ test('seeds with a lying member that once failed pass', { timeout }, async (t) =
   for (const [fault, seed] of [
     ['one halt was the majority of four nodes, under a plan for one', 4],
     ['an expired halt counted again once the only member was replaced', 5],
-    ['an expired halt counted again once all other members were replaced', 12]
+    ['an expired halt counted again once all other members were replaced', 12],
+    ['a member that was off halted a release once the one that ran it was revoked', 35]
   ] as const) {
     const { violation } = await playLying(drawLyingHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)

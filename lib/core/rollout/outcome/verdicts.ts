@@ -89,13 +89,16 @@ function completedMs(
   const { nodes } = facts.rollout.stagePlan
   const own = completion === null ? 0 : 1
   const members = own + completed.filter((voter) => isMember(pool, voter)).length
-  // Nobody can follow the halt of a fleet's only member, and its signers may have missed it.
-  const records = own < nodes ? [trustState.releases, trustState.revokes] : []
+  const { head, policy } = facts.known.body
+  // Nobody can follow the halt of a fleet's only member, and its signers may have missed it. After a
+  // revocation, the member that is left may not be the one that took part.
+  const isOnlyMember =
+    own >= nodes && trustState.revokes.every(({ body }) => body.head.issuedMs < head.issuedMs)
+  const records = isOnlyMember ? [] : [trustState.releases, trustState.revokes]
   const recordedMs = Math.min(...records.map((list) => namedMs(list, facts, 'completed')))
   if (members < Math.min(2, nodes) && recordedMs === Infinity) return Infinity
   // Replacing the members must not renew the period. Their dates count after their revocation too,
   // and a new node, which never receives those, goes by the plan.
-  const { head, policy } = facts.known.body
   const signedMs = Math.min(...completed.map((verdict) => verdict.signedMs))
   if (signedMs <= recordedMs) return Math.max(head.issuedMs, signedMs)
   const plannedMs = head.issuedMs + expectedDuration(policy).withoutTrafficMs
