@@ -175,7 +175,7 @@ export async function applyRelease(
   const snapshot = await takeSnapshot()
   const explanation = explainRelease(snapshot, id)
   const canRetry = mayRequestRetry(executor.state, name)
-  const isRetry = canRetry && (isNamed || !mayBeRoutine(snapshot, options))
+  const isRetry = canRetry && (isNamed || !mayBeRoutine(snapshot, id, options))
   const remaining = explanation.conditions.filter(
     (condition) => !(isLifted || isRetry) || condition.id !== 'quarantine'
   )
@@ -204,8 +204,16 @@ export async function applyRelease(
 }
 
 /** A timer may approve or hasten whatever release is due, and must not restart a failed one each time. */
-function mayBeRoutine({ options }: NodeSnapshot, { now, skipWindow }: ApplyOptions): boolean {
-  return now || skipWindow || options.level !== 'auto' || options.consent === 'ask'
+function mayBeRoutine(
+  { options, authorityInput }: NodeSnapshot,
+  id: Bytes,
+  { now, skipWindow }: ApplyOptions
+): boolean {
+  const policy = findHeldRelease(authorityInput.trustState, id)?.body.policy
+  const needsApproval =
+    [options, policy?.mode].some((mode) => mode?.level !== 'auto' || mode.consent === 'ask') ||
+    policy?.plan.stages.some(({ approve }) => approve === 2) === true
+  return now || skipWindow || needsApproval
 }
 
 /** Neither a failed rollback of the release nor a held trial of another one need ever end. */

@@ -5,6 +5,7 @@ import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import type { NodeOptions } from '../../../../lib/daemon/node/dependencies.ts'
 import {
@@ -169,6 +170,20 @@ test('an `apply` that a timer may run retries only a release that it names', asy
     for (const name of ['', nameOf(next)])
       codes.push(await codeOf(node.apply(name, kind === 'now' ? now : undefined)))
     t.alike(codes, [kind === 'plain' ? null : 'QUARANTINED', null], kind)
+  }
+})
+
+test('so does an `apply` with which a timer may approve what the plan asks for', async (t) => {
+  for (const mode of [{ level: 'stage' }, { consent: 'ask' }] as const) {
+    const harness = await start(t, labelled(1, '1.0.0'))
+    const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+    const next = labelled(2, '2.0.0', { policy: { ...policy, mode: { ...policy.mode, ...mode } } })
+    harness.deployer.broken.add(nameOf(next))
+    await ship(harness, next)
+    await harness.node.apply('')
+    await harness.runIdle(6 * HOUR)
+    t.is(await codeOf(harness.node.apply('')), 'QUARANTINED', JSON.stringify(mode))
+    t.is(await codeOf(harness.node.apply(nameOf(next))), null)
   }
 })
 
