@@ -35,7 +35,7 @@ interface Rollback {
 const warnings = {
   ongoing: 'the rollback is still going on; see: ota-node status',
   'awaits-restore':
-    'the previous version does not start; stop the node and restore the data from a backup now'
+    'the previous version does not start, so no app serves; if the rejected version has converted the data, stop the node and restore the data from a backup now; otherwise see: ota-node why'
 }
 
 export async function awaitRollback(context: CommandContext, rollback: Rollback): Promise<void> {
