@@ -5,6 +5,7 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
   network: null,
   folder: null,
   channel: null,
+  allowDowngrade: null,
   platform: null,
   running: null,
   invite: null,

@@ -275,6 +275,8 @@ export interface SubscribeOptions {
   readonly folder: string
   /** Default `stable`. */
   readonly channel?: string
+  /** After a change of `channel`, true takes that channel's release even if its version is lower. */
+  readonly allowDowngrade?: boolean
   /** Default: the current platform, such as `linux-x64`. */
   readonly platform?: string
   /** The running release, used only if none has been recorded. */

@@ -331,6 +331,7 @@ export class SubscriptionNode extends Resource {
         pinned: null,
         skipped: [],
         applied: [],
+        allowsDowngrade: this.#options.allowDowngrade === true,
         absentFor: absentFor(rollout, nowMs),
         eras
       },

@@ -10,6 +10,7 @@ const optionTypes = {
   version: 'string',
   running: 'string',
   invite: 'string',
+  allowDowngrade: 'boolean',
   runValidation: 'boolean',
   ignoreActivate: 'boolean',
   validate: 'function'

@@ -78,8 +78,9 @@ function checkLevel(
   if (need === null && level === 'auto') return result(true, 'level auto')
   const label = facts.known.body.label || 'the release'
   const reason = need === null ? 'level stage' : `${label} ${describeApprovalNeed(need)}`
-  // A program that updates itself has no such command, and waits for a newer release.
-  if (need !== null && input.self.isInstallation === true) return result(false, reason)
+  // A program that updates itself has no such command.
+  if (need !== null && input.self.isInstallation === true)
+    return result(false, `${reason}; the option allowDowngrade accepts it`)
   return result(false, `${reason}: waiting for \`ota-node apply\``)
 }
 

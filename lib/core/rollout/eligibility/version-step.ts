@@ -65,6 +65,7 @@ export function missingApproval(
   const { running, previous } = node
   const approvesMajor = self.operatorPolicy?.approvesMajor === true
   const need = approvalNeed({ trustState, running, previous, approvesMajor }, known)
+  if (need?.kind === 'downgrade' && self.allowsDowngrade === true) return null
   return need === null || includesId(id, self.applied) || includesId(id, self.appliedNow)
     ? null
     : need

@@ -225,6 +225,9 @@ export const libraryOptions: Table<keyof UpdaterOptions> = {
   labels: onlyText,
   shareStatus: by('status'),
   shareFailures: because('It decides only whether signers may read failure messages.'),
+  allowDowngrade: because(
+    'It only approves a release for this program, as `apply` does for a daemon.'
+  ),
   runValidation: refusesRelease,
   ignoreActivate: refusesRelease,
   validate: refusesRelease,
