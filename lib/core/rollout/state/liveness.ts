@@ -150,8 +150,14 @@ export function hasMajority(context: Context, run: Run): boolean {
   const { rollout } = facts
   if (input.pool.presence.size === 0 || !repeatsPresence(rollout)) return false
   const members = channelMembers(input, rollout)
-  const online = members.filter((member) => livenessOf(context, run, member) === 'online').length
-  const left = members.filter(({ hex }) => input.pool.presence.get(hex)?.state === 'left').length
+  const hasLeft = ({ hex }: CensusMember): boolean => input.pool.presence.get(hex)?.state === 'left'
+  // The first members to confirm a halt stop following the rollout, and the others must still confirm it.
+  const halted = new Set(input.pool.finalVerdicts(rollout.hex).halted.map(({ hex }) => hex))
+  const online = members.filter(
+    (member) =>
+      livenessOf(context, run, member) === 'online' || (halted.has(member.hex) && !hasLeft(member))
+  ).length
+  const left = members.filter(hasLeft).length
   if (online === 0 || !isCensusOver(context, { ...run, startMs: run.seenMs })) return false
   return 2 * online > rollout.stagePlan.nodes - left || wakeup.reached(run.seenMs + HOUR)
 }
