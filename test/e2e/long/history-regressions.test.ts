@@ -71,7 +71,9 @@ test('seeds with a lying member that once failed pass', { timeout }, async (t) =
     ['one halt was the majority of four nodes, under a plan for one', 4],
     ['an expired halt counted again once the only member was replaced', 5],
     ['an expired halt counted again once all other members were replaced', 12],
-    ['a member that was off halted a release once the one that ran it was revoked', 35]
+    ['a member that was off halted a release once the one that ran it was revoked', 35],
+    ['the first members to halt left the others without a majority to confirm it', 88],
+    ["a follower took a new member's first install for a completion", 89]
   ] as const) {
     const { violation } = await playLying(drawLyingHistory(seed))
     t.is(violation?.message, undefined, `seed ${seed}: ${fault}`)

@@ -254,6 +254,8 @@ function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
   const runsIt = (prefix: string | undefined): boolean => facts.hex.startsWith(prefix ?? '-')
   if (!running.some(runsIt) || !running.every((prefix) => runsIt(prefix) || prefix === noRelease))
     return false
+  // A follower's health is that of the version that it still runs, so it awaits the members' verdict.
+  if (input.node.running === null || !equal(input.node.running, facts.id)) return false
   return worksHere(context) && isCensusOver(context, run) && isSettled(context, run.startMs)
 }
 
