@@ -300,7 +300,12 @@ export class AccessHistory {
     const said = isOneStep ? await this.#run(...oneStep) : await this.#changeTrust(args, [label])
     if (this.#invites.length > 0)
       check(/can read later releases/.test(said), 'nothing said that the old key still reads')
-    if (!isPlanned) this.#signer(old).outAt = this.#releases.length
+    if (!isPlanned) {
+      this.#signer(old).outAt = this.#releases.length
+      // Until a rekey, its home also has the keys that it has replaced, and so has a thief.
+      for (const earlier of this.#rotated)
+        for (const pair of this.#signer(earlier).keys.values()) learn(this.#signer(old), pair)
+    }
     for (const invite of this.#invites) if (invite.signer === old) invite.signer = null
     this.#enrollers = [label, ...others]
     if (isOneStep) this.#deleteKey(old)
