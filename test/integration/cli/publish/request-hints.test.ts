@@ -36,6 +36,9 @@ test('with 3 of 5, hints count the signatures and name one next command', async 
     t.ok(stdout.includes(`signature ${count} of 3`))
     t.ok(stderr.includes(`ota-publish release ${team.file('r.req')}`))
   }
+  const misplaced = await team.run('a', 'commit', 'file:r.req', '--alone', '--drop-revocations')
+  t.is(misplaced.exit, 2)
+  t.ok(errorOf(misplaced).startsWith('--drop-revocations applies only to a trust'))
   await team.must('a', 'release', 'file:r.req', '--alone')
   t.is(
     errorOf(await team.run('a', 'pause', '1.0.0', '--ask', '--alone')),
