@@ -32,7 +32,12 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     isSimulation: true
   },
   'test:histories': {
-    full: ['', '--clusters --runs 200', '--formats --runs 500'],
+    full: [
+      // The default 2,000 seeds, in parts, so that a stopped run loses little.
+      ...[1, 401, 801, 1_201, 1_601].map((from) => `--from ${from} --runs 400`),
+      '--clusters --runs 200',
+      '--formats --runs 500'
+    ],
     short: '--clusters --runs 1',
     isSimulation: true
   },
