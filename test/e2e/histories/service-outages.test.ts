@@ -106,6 +106,26 @@ test('a reboot does not hide what the release command has broken', slow, async (
     t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
 })
 
+test('a canary does not stay on a broken old version for the sake of another', slow, async (t) => {
+  for (const seed of [79, 269, 505, 727])
+    t.is((await playIncident(drawIncidentHistory(seed))).violation, null)
+})
+
+test('a node whose release command outlasts an outage waits for a doubt', slow, async (t) => {
+  t.is((await playIncident(drawIncidentHistory(761))).violation, null)
+})
+
+test('apply --now says that a rollout is about to halt', slow, async (t) => {
+  for (const seed of [65, 228]) {
+    const { violation, trace } = await playIncident(drawIncidentHistory(seed))
+    t.alike([violation, trace.some((line) => line.endsWith('about to be halted'))], [null, true])
+  }
+})
+
+test('a rollback begins in time although two nodes miss their turns', slow, async (t) => {
+  t.is((await playIncident(drawIncidentHistory(796))).violation, null)
+})
+
 test('a bad release does not pass against an old version that it has broken', slow, async (t) => {
   for (const seed of [417, 916]) {
     const { violation, trace } = await playIncident(drawIncidentHistory(seed))

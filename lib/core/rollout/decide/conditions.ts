@@ -26,7 +26,7 @@ import { type Quarantined, includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 import { rolloutStatus } from '../outcome/outcome.ts'
-import { type Turn, manualText } from './turn.ts'
+import { aboutToHaltText, type Turn, manualText } from './turn.ts'
 import { sentences } from '../../records/released-sentences.ts'
 
 /**
@@ -196,7 +196,7 @@ function fleetConditions(
   if (turn === null) return { ready }
   if (mode === 'by-hand') {
     const out = result(true, manualText)
-    const reason = suspensionReason(context) ?? 'the rollout is about to be halted'
+    const reason = suspensionReason(context) ?? aboutToHaltText
     const gate = turn.ground === null ? result(false, reason) : out
     return { place: out, shadow: out, gate, jitter: out, ready }
   }

@@ -21,7 +21,7 @@ import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
 import { hasTried, keepsTurn } from '../progress/own-attempt.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
 import { mayUpgradeUnderHold } from '../stages/hold-turn.ts'
-import { leavesToOtherCanary } from '../stages/replaced-canary.ts'
+import { awaitsDoubt, leavesToOtherCanary } from '../stages/replaced-canary.ts'
 import { isCounted, openEarlyStage, type Place } from '../stages/upgrade-turn.ts'
 import { includesId, type DecideInput } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -32,6 +32,7 @@ import { NextWakeup } from '../state/wakeup.ts'
 export type Turn = Ruling & Pick<Place, 'text' | 'delay'>
 
 export const manualText = 'applied manually, out of turn; its reports are not counted'
+export const aboutToHaltText = 'the rollout is about to be halted'
 
 /** The place of a node for a release that it installs outside any rollout. */
 export const noPlace: Place = { awaits: 'place', text: () => 'outside the plan' }
@@ -66,7 +67,8 @@ export function findLostGround(input: DecideInput, release: Bytes): string | nul
   const context = { input, facts, wakeup: new NextWakeup(input.nowMs) }
   const run = currentRun(context)
   const group = groupNeed(context, run)
-  const place = { awaits: leavesToOtherCanary(context) ? 'place' : null } as const
+  const mustWait = leavesToOtherCanary(context) || (run !== null && awaitsDoubt(context, run))
+  const place = { awaits: mustWait ? 'place' : null } as const
   const needsResult = (): boolean => run !== null && keepsTurn(context, run)
   const position = run === null ? undefined : rolloutPosition(context)
   const { awaits } = findGround(installFacts(context, { place, position, group, needsResult }))

@@ -1,9 +1,12 @@
 /** Keeps an unproven release on one node of a small plan if its first canary goes away and returns. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { isInformed, type RolloutContext } from '../progress/context.ts'
 import { hasTried } from '../progress/own-attempt.ts'
+import { resourceHolders } from '../progress/resource-hold.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import { includesId } from '../state/input.ts'
 import type { Run } from '../state/memory.ts'
@@ -37,10 +40,13 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
   const ownKey = toHex(input.self.nodeKey)
   const runsIt = ({ hex }: Reporter): boolean =>
     hex !== ownKey && facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
+  const isUntried = !hasTried(context, run)
+  // Both began on the strength of that pass, and the old version may no longer work.
+  if (!isUntried && inFlight.some(doubtsItsPass)) return false
   const wasAway =
     (running === null || !equal(running, facts.id)) &&
-    run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs)
-  const isUntried = !hasTried(context, run)
+    run.enrolments.some(({ arm, enrolMs }) => arm === 'canary' && enrolMs < bootedMs) &&
+    !isRetryAwaited(context, run, bootedMs)
   const isPassedOver = isUntried && silent.some(({ hex }) => hex === ownKey)
   const isAhead = (other: Reporter): boolean =>
     runsIt(other) || ((wasAway || isPassedOver) && other.hex !== ownKey)
@@ -49,6 +55,28 @@ function hasOtherCanary(context: RolloutContext, run: Run): boolean {
     good.length > 0 ? isPassedOver && isRetryAhead : isRetryAhead || inFlight.some(isAhead)
   if (!mustWait) return false
   return !isOpenWaitOver(context, run)
+}
+
+/** A hold takes the next number, and only a success comes before one this high. */
+function doubtsItsPass({ live }: Reporter): boolean {
+  return markOf(live) === 'held' && live.seq > reportSeq.success
+}
+
+/**
+ * A replacement does not begin while it knows of a retry. So a canary that returns with one waits
+ * only for as long as a handover may take that has begun without this knowledge.
+ */
+function isRetryAwaited({ facts, wakeup }: RolloutContext, run: Run, bootedMs: number): boolean {
+  const { migrateMs, startMs } = facts.rollout.policy.time
+  const handoverMs = startMs + (facts.known.body.kind === 'stateful' ? migrateMs : 0)
+  return run.failedTries > 0 && wakeup.reached(bootedMs + rejoinMs + handoverMs)
+}
+
+/** Whether a member of a small plan has yet to start the release, which another now doubts or has failed. */
+export function awaitsDoubt(context: RolloutContext, run: Run): boolean {
+  if (context.facts.rollout.rules.turnBy !== 'queue' || run.phase !== 'hold') return false
+  if (hasTried(context, run)) return false
+  return resourceHolders(context).length > 0 || smallPlanProgress(context, run).failed.length > 0
 }
 
 /**

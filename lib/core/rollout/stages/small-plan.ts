@@ -96,7 +96,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   if (run.phase !== 'filling' || run.small.nextMs === null || suspensionReason(context) !== null)
     return false
   if (facts.rollout.rules.anyPeerConfirmsTurn)
-    return isBriefTurnConfirmed(context, run.small.nextMs) && input.self.member
+    return isBriefTurnConfirmed(context, run, run.small.nextMs) && input.self.member
   // After a brake ends, wait a full bake, which in a small plan lasts until the success checkpoint.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, checkpoint.success)))
@@ -112,12 +112,25 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
 
 /**
  * A sync takes two rounds, and with a single peer the second could end after the turn. The first may
- * then be the last one before the turn.
+ * then be the last one before the turn. After a node has been skipped, a sync during its turn will do.
  */
-function isBriefTurnConfirmed(context: RolloutContext, nextMs: number): boolean {
-  const { roundMs } = immediateTimes
-  if (isInformed(context, nextMs)) return true
+function isBriefTurnConfirmed(context: RolloutContext, run: Run, nextMs: number): boolean {
+  const { roundMs, turnMs } = immediateTimes
+  const followsSkip = syncsAhead(context) && run.small.late.length > 0
+  if (isInformed(context, followsSkip ? nextMs - turnMs : nextMs)) return true
   return context.wakeup.reached(nextMs + roundMs) && isInformed(context, nextMs - roundMs)
+}
+
+/** Two nodes that overlook each other do little harm, unless one of them must go first. */
+function syncsAhead({ facts: { rollout } }: RolloutContext): boolean {
+  return rollout.rules.hasBriefTurns && !rollout.rules.needsFirstSuccess
+}
+
+/** Keeps the node that follows the next ones in sync, in case one of them is skipped. */
+function prepareTurn(context: RolloutContext, { waiting, free }: SmallPlanProgress): void {
+  const { self, nowMs } = context.input
+  if (syncsAhead(context) && free > 0 && waiting[free]?.hex === toHex(self.nodeKey))
+    isInformed(context, nowMs - immediateTimes.roundMs)
 }
 
 function isClockWrong({ input }: RolloutContext): boolean {
@@ -176,6 +189,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
       : { ...onHold, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
+  prepareTurn(context, progress)
   return updateQueue(context, open, progress)
 }
 

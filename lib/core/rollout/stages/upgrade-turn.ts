@@ -27,7 +27,7 @@ import { haveTurnsPassed } from '../progress/presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from '../progress/small-plan-progress.ts'
 import type { Run } from '../state/memory.ts'
-import { canaryEnrolment, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
+import { hasTried, hasWithdrawn, keepsTurn } from '../progress/own-attempt.ts'
 import { checkpoint } from '../../evidence/reports/checkpoints.ts'
 import { isImmediateTurn } from './immediate.ts'
 import { intermittentPlace } from './intermittent-plan.ts'
@@ -98,8 +98,7 @@ function smallTurn(context: RolloutContext, run: Run): Place {
   // A node that withdrew because of its host queues again.
   if (context.input.self.member && keepsTurn(context, run) && !hasWithdrawn(run)) {
     // The result of a second attempt may be what a hold waits for.
-    const hasReported = canaryEnrolment(run)?.mark !== undefined
-    const isOpen = run.phase === 'filling' || (run.phase === 'hold' && hasReported)
+    const isOpen = run.phase === 'filling' || (run.phase === 'hold' && hasTried(context, run))
     if (isOpen && awaitsOtherCanary(context, run))
       return { awaits: 'place', text: () => 'waiting for the result of another canary' }
     return { awaits: isOpen ? null : 'place', text: () => "it is this node's turn" }

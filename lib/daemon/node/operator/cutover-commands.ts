@@ -2,12 +2,13 @@
  * Operator commands that act on the cutover state machine. An event it ignores becomes an error.
  */
 import { OtaError } from '../../../core/base/errors.ts'
-import type { Bytes } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { firstInstallFailure, mayRequestRetry } from '../../../core/cutover/quarantine.ts'
 import { heldReason } from '../../../core/cutover/guard/member-failure.ts'
+import { aboutToHaltText } from '../../../core/rollout/decide/turn.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
@@ -194,13 +195,19 @@ export async function applyRelease(
   })
   await operator.recordApply(name, options)
   if (isRetry) await executor.dispatch({ tag: 'clear', release: name })
-  const waits = remainingWait(why, options)
+  const waits = isAboutToHalt(snapshot, id) ? aboutToHaltText : remainingWait(why, options)
   if (options.now && waits === null && executor.state.op?.release === name)
     await executor.dispatch({ tag: 'start-again' })
   if (options.now) await endObstacle(executor, name, snapshot)
   if (options.now && waits === null && isHealthyTrial(executor.state))
     await executor.dispatch({ tag: 'keep' })
   return { release: name, waits }
+}
+
+/** No command starts such a release, although `--now` disregards any other state of the gate. */
+function isAboutToHalt({ decision }: NodeSnapshot, id: Bytes): boolean {
+  const { phase, release = null } = decision?.view ?? {}
+  return phase === 'pending-halt' && release !== null && equal(release, id)
 }
 
 /** A timer may approve or hasten whatever release is due, and must not restart a failed one each time. */
