@@ -120,8 +120,7 @@ function smallTurn(context: RolloutContext, run: Run): Place {
     if (index < free && (run.phase !== 'hold' || run.suspension))
       return 'next in order, confirming with peers'
     const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
-    const place = index === 0 ? 'next in the queue' : `${index} ahead in the queue`
-    return withAwaited(context, run, `${place}, ${counts}`)
+    return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
   }
   return { awaits: isSmallPlanTurn(context, run) ? null : 'place', text }
 }
