@@ -177,9 +177,11 @@ export class Cluster {
     const counted = group.filter((other) => {
       const sinceMs = memberApp(other).downSinceMs ?? Infinity
       if (maxUnavailable !== null) return sinceMs <= network.nowMs - unknowableMs
-      // The default does not count a member on which neither version starts.
+      // The default does not count a member that is off, or on which neither version starts.
       const { op } = other.app.state
-      return sinceMs === -Infinity && other.process !== null && op !== null && op.state !== 'stuck'
+      const isOn =
+        other.process !== null && memberApp(other).bootedMs <= network.nowMs - unknowableMs
+      return sinceMs === -Infinity && isOn && op !== null && op.state !== 'stuck'
     })
     const limit = maxUnavailable ?? Math.max(1, Math.ceil(this.#servers.length / 2) - 1)
     this.#world.count(counted.length > 0 ? 'a member stops beside another' : 'a member stops')

@@ -1,4 +1,5 @@
 /** The app of a cluster's member, which stops for every upgrade and can break. */
+import type { Clock } from '../../../lib/core/base/ports.ts'
 import type { Command } from '../../../lib/core/cutover/commands.ts'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
 import { App, type AppWorld, type Build } from './app.ts'
@@ -23,6 +24,7 @@ export class MemberApp extends App {
   wasBusy = false
   /** When a process was last declared healthy. */
   healthyMs = -Infinity
+  bootedMs = -Infinity
   onUnreadyStop = (): void => undefined
   readonly #network: Network
   readonly #onStop: () => void
@@ -33,6 +35,11 @@ export class MemberApp extends App {
     this.plan = { handover: 'exclusive' }
     this.#network = world.network
     this.#onStop = onStop
+  }
+
+  override boot(clock: Clock, alive = false): void {
+    if (!alive) this.bootedMs = this.#network.nowMs
+    super.boot(clock, alive)
   }
 
   override cannotStart(build: Build): boolean {
