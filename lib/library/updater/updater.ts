@@ -62,9 +62,7 @@ export class AppUpdater implements Updater {
   /** The path of the version in the last `update` event. */
   #announced: string | null = null
   #rollbackTime = { atMs: 0, steadyMs: 0 }
-  #useLock: FileLock | null = null
-  /** Held by the instance that began a trial. Once it is free, the trial is over. */
-  #trialLock: FileLock | null = null
+  #locks: VersionLocks = {}
   /** Whether the version was confirmed before this run, so that `confirm` has nothing to store. */
   #wasConfirmed = false
   #lastError: Error | null = null
@@ -112,7 +110,7 @@ export class AppUpdater implements Updater {
     if (obstacle === null) return
     if (obstacle === 'empty') await this.#installFirst()
     else await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
-    await this.apply()
+    await this.#switch()
   }
 
   /** The files of the newer bundled version are gone, so only an update can bring it back. */
@@ -167,14 +165,11 @@ export class AppUpdater implements Updater {
     this.#run.confirm()
     if (this.#wasConfirmed || this.#run.hasCrashed) return
     const { id } = this.current
-    try {
+    await this.#reportFolderProblem(async () => {
       const nowMs = this.#io.clock.wallMs()
       this.#observe(await this.#store.change((state) => afterConfirm(state, id, nowMs)))
       await this.#store.cleanUp()
-    } catch (error) {
-      if (!isFolderProblem(error)) throw error
-      this.#report(error)
-    }
+    })
   }
 
   async fail(cause: FailureCause = 'health', message?: unknown): Promise<void> {
@@ -183,14 +178,35 @@ export class AppUpdater implements Updater {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
     }
     const { id } = this.current
-    const state = await this.#store.change((stored) =>
-      stored.current?.id === id ? this.#failCurrent(stored, cause, failureMessage(message)) : stored
-    )
-    this.#wasConfirmed = false
-    this.#observe(state)
+    const text = failureMessage(message)
+    await this.#reportFolderProblem(async () => {
+      const state = await this.#store.change((stored) =>
+        stored.current?.id === id ? this.#failCurrent(stored, cause, text) : stored
+      )
+      this.#wasConfirmed = false
+      this.#observe(state)
+    })
   }
 
   async apply(): Promise<boolean> {
+    const hasSwitched = await this.#reportFolderProblem(() => this.#switch())
+    // The next check announces the update again.
+    if (hasSwitched === null) this.#announced = null
+    return hasSwitched ?? false
+  }
+
+  /** Apps call these methods from event handlers, where a rejection would end the process. */
+  async #reportFolderProblem<T>(task: () => Promise<T>): Promise<T | null> {
+    try {
+      return await task()
+    } catch (error) {
+      if (!isFolderProblem(error)) throw error
+      this.#report(error)
+      return null
+    }
+  }
+
+  async #switch(): Promise<boolean> {
     const store = this.#store
     return await store.locked(
       async () => await this.#select(await settleRuns(store, this.#options))
@@ -244,8 +260,7 @@ export class AppUpdater implements Updater {
         await this.#store.cleanUp().catch(this.#run.isRecorded ? this.#report : noop)
     } finally {
       this.#run.close()
-      this.#trialLock?.close()
-      this.#useLock?.close()
+      release(this.#locks)
       this.#events.end()
     }
   }
@@ -297,14 +312,19 @@ export class AppUpdater implements Updater {
     if (this.#current !== null && before.staged === null && this.#isCurrent(selected)) return false
     const version = this.#toVersion(selected)
     if (version === null) throw new OtaError('NOTHING_PERMITTED', 'no version is installed')
-    this.#useLock?.close()
-    this.#trialLock?.close()
-    // Before the write, which begins a trial that the next start would otherwise take for a crash.
-    if (selected !== null) this.#useLock = await store.hold(selected.id)
-    if (selected?.confirmedMs === null && after.starts === 1) {
-      this.#trialLock = await store.hold(`${selected.id}.trial`)
+    const locks: VersionLocks = {}
+    try {
+      // Before the write, which begins a trial that the next start would otherwise take for a crash.
+      if (selected !== null) locks.use = await store.hold(selected.id)
+      if (selected?.confirmedMs === null && after.starts === 1)
+        locks.trial = await store.hold(`${selected.id}.trial`)
+      await this.#run.begin(after, () => store.write(before, after))
+    } catch (error) {
+      release(locks)
+      throw error
     }
-    await this.#run.begin(after, () => store.write(before, after))
+    release(this.#locks)
+    this.#locks = locks
     const target = version.id === null ? version.path : join('versions', version.id)
     await this.#io.link(store.path('current'), target).catch((error: unknown) => {
       store.log('updater.link-failed', { text: errorMessage(error) })
@@ -357,7 +377,7 @@ export class AppUpdater implements Updater {
   /** Updates `next` from the shared state, and announces it once. */
   #observe(state: UpdaterState): void {
     if (state.current?.confirmedMs !== null || !this.#isCurrent(state.current)) {
-      this.#trialLock?.close()
+      this.#locks.trial?.close()
     }
     const target = state.staged ?? state.current
     const version = this.#isCurrent(target) ? null : this.#toVersion(target)
@@ -400,6 +420,17 @@ export class AppUpdater implements Updater {
   #requireOpen(): void {
     if (this.#closed.signal.aborted) throw new OtaError('USAGE', 'the updater is closed')
   }
+}
+
+interface VersionLocks {
+  use?: FileLock
+  /** Held by the instance that began a trial. Once it is free, the trial is over. */
+  trial?: FileLock
+}
+
+function release({ use, trial }: VersionLocks): void {
+  trial?.close()
+  use?.close()
 }
 
 /** Whether the folder is full, read-only, damaged or in use, which must not stop the app. */

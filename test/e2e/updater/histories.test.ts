@@ -1,13 +1,34 @@
 // Real updaters on a virtual clock. `npm run test:histories -- --updaters` plays more histories.
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Updater } from '../../../lib/library/updater/types.ts'
 import { Audience, measureSpread } from '../../support/histories/updaters/audience.ts'
+import { OnlineFleet } from '../../support/histories/updaters/online-fleet.ts'
 import { playUpdaters } from '../../support/histories/updaters/play.ts'
 
 const timeout = 10 * MINUTE
 
 test('after the last fault, every updater reaches the release', { timeout }, async (t) => {
   for (const seed of [1, 2]) t.is((await playUpdaters(seed)).violation, null, `seed ${seed}`)
+})
+
+test('a full disk delays a switch, and does not end the program', { timeout }, async (t) => {
+  const fleet = await OnlineFleet.create({ seed: 1, api: 'updater', size: 1 })
+  const program = fleet.programs[0]!
+  const errors: string[] = []
+  const updaters: Updater[] = []
+  program.onUpdate = (updater) => {
+    if (updaters.push(updater) > 1) return
+    program.isFull = true
+    updater.on('error', ({ error }) => errors.push(error.message))
+  }
+  const version = await fleet.release(0.01)
+  await fleet.pass(5 * MINUTE)
+  t.alike([fleet.running(version), errors[0]], [0, 'the disk is full'])
+  await t.execution(updaters[0]!.fail())
+  program.isFull = false
+  await fleet.pass(30 * MINUTE)
+  t.is(fleet.running(version), 1)
 })
 
 test('a good release spreads, and more errors stop one', { timeout }, async (t) => {

@@ -34,12 +34,14 @@ const batchMs = 5 * SECOND
 class OnlineProgram implements Machine {
   readonly disk = new MemoryDisk()
   readonly isOnline = true
-  readonly isFull = false
+  isFull = false
   readonly hub: Hub
   readonly random: SeededRandom
   /** The label of each version that it has loaded, oldest first. */
   readonly loaded: string[] = []
   metric: (name: string, value: number) => void = noop
+  /** Called for each `update` event, before the switch. */
+  onUpdate: (updater: AppUpdater) => void = noop
   #process: SimulatedProcess | null = null
 
   constructor(hub: Hub, seed: number) {
@@ -69,6 +71,7 @@ class OnlineProgram implements Machine {
       if (this.runs !== updater.current.label) this.loaded.push(updater.current.label)
       await updater.confirm()
     }
+    updater.on('update', () => this.onUpdate(updater))
     updater.on('update', () => void updater.apply().then((isNew) => (isNew ? load() : undefined)))
     await load()
     this.metric = (name, value) => updater.metric(name, value)
