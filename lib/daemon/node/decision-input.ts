@@ -1,4 +1,5 @@
 import type { Bytes } from '../../core/base/bytes.ts'
+import { failedRollbackOf } from '../../core/cutover/failure-state.ts'
 import { isRestartOp, isBefore } from '../../core/cutover/edges/operation.ts'
 import { canShadowEarly } from '../../core/cutover/edges/pre-install-check.ts'
 import { requestedRetries } from '../../core/cutover/quarantine.ts'
@@ -91,7 +92,7 @@ export function buildDecisionInput(
     node: {
       running: isSuspended ? null : toId(pointer?.release),
       previous: toId(pointer?.prev?.release),
-      cannotRollBack: op?.state === 'stuck' || state.scheduledRollback?.atMs === null,
+      ...rollbackFacts(state),
       ...current.data,
       ...quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
@@ -115,6 +116,16 @@ export function buildDecisionInput(
       }
     },
     network: networkFacts(services.gossip, current, time)
+  }
+}
+
+function rollbackFacts(
+  state: DecisionState['state']
+): Pick<DecideInput['node'], 'cannotRollBack' | 'hasReturned'> {
+  const failed = failedRollbackOf(state) ?? state.lastFailedRollback
+  return {
+    cannotRollBack: state.op?.state === 'stuck' || state.scheduledRollback?.atMs === null,
+    hasReturned: failed !== null && failed.release === state.pointer?.release && !failed.isRequested
   }
 }
 

@@ -27,9 +27,25 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // A server that returned to a superseded release, and must not report on it.
   for (const seed of [556, 1109])
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+  // A canary whose previous version had been halted and no longer started.
+  t.is((await play(drawHistory(1236))).violation?.message, undefined, 'seed 1236')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+})
+
+test('a canary does not wait for a halted version to recover', { timeout }, async (t) => {
+  const { violation, trace } = await play({
+    ...drawHistory(1236),
+    steps: [
+      { tag: 'join', afterMs: 607_000 },
+      { tag: 'release-flawed', quality: 'late', afterMs: 2_681_000 },
+      { tag: 'release', quality: 'errors', via: 'ci', startMs: 1_000, afterMs: 467_000 }
+    ]
+  })
+  t.is(violation?.message, undefined)
+  const starts: string[] = trace.join('\n').match(/(?<=server-5 starts )\d+/g) ?? []
+  t.is(starts.slice(starts.indexOf('3')).join(), '3,2,1,3,1,3,1,4')
 })
 
 test('seeds that once failed in an open network pass', { timeout }, async (t) => {
@@ -38,7 +54,8 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['the first release was forgotten once it was superseded or old', [16, 29, 150, 159]],
     ['a server that lagged never joined the next rollout', [40]],
     ['a failed rollback was repeated every minute while a release was staged', [170]],
-    ['one forged record made a queued release seem live', [41, 47, 58, 111]]
+    ['one forged record made a queued release seem live', [41, 47, 58, 111]],
+    ['a server that joined late baked half as long as the others', [1206]]
   ] as const) {
     for (const seed of seeds) {
       const { violation } = await play(drawHistoryIn('open', seed))

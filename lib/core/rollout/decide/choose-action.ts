@@ -17,6 +17,7 @@ import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evi
 import { withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
 import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
+import { oldVersionBlock } from '../progress/own-analysis.ts'
 import { evaluateTurn, groupNeed, noPlace, type Turn } from './turn.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../reporting/baseline-restart.ts'
@@ -54,7 +55,7 @@ import { followsAllStages } from '../progress/responsibility.ts'
  * release, the live rollout, catching up with a completed release.
  */
 export function chooseAction(state: DecisionState): ChosenAction {
-  const { builder, live } = state
+  const { builder, live, wakeup } = state
   const rollback = chooseRollback(state)
   if (rollback !== null) return { act: rollback, about: null, conditions: () => [] }
   const { input } = builder
@@ -69,7 +70,11 @@ export function chooseAction(state: DecisionState): ChosenAction {
   if (liveAction !== null && isActing(liveAction)) return liveAction
   const catchUp = chooseCatchUp(state)
   if (catchUp !== null && isActing(catchUp)) return catchUp
-  const actions = [manual, liveAction, catchUp, restore].filter((action) => action !== null)
+  // A release that waits for a stopped version to recover may wait in vain.
+  const restoresFirst = live !== null && oldVersionBlock({ input, facts: live, wakeup }) !== null
+  const actions = (
+    restoresFirst ? [manual, restore, liveAction, catchUp] : [manual, liveAction, catchUp, restore]
+  ).filter((action) => action !== null)
   const isFetching = actions.some(({ act }) => act.tag === 'fetch')
   const chosen = (isFetching ? chooseStaged(actions) : actions[0]) ?? waitOnNewest(state)
   const alternatives = actions.filter((action) => action !== chosen)
@@ -189,7 +194,7 @@ function chooseRestore(state: DecisionState): ChosenAction | null {
   const rollback = dueRollback(state)
   const isDue =
     rollback === null
-      ? isLeftUnproven(state)
+      ? isLeftUnproven(state) || isStuckAfterStopped(state)
       : state.wakeup.reached(rollback.atMs) && lacksPrevious(state)
   const target = isDue ? restoreTarget(state) : null
   return target && actionOutsidePlan(state, target, 'restore')
@@ -224,6 +229,15 @@ function isLeftUnproven(state: DecisionState): boolean {
   if (facts.known.body.kind === 'stateful' || isInServiceHere(state, facts)) return false
   const { n, done, failed } = input.pool.aggregate(facts.hex)
   return n > 0 && done === failed
+}
+
+/** Whether the node's own rollback has failed on a previous version that the fleet has stopped. */
+function isStuckAfterStopped(state: DecisionState): boolean {
+  const { running, previous, hasReturned = false } = state.builder.input.node
+  if (!hasReturned || running === null || previous === null || !lacksPrevious(state)) return false
+  return state.releases.some(
+    ({ id, known }) => equal(id, running) && known.body.kind !== 'stateful'
+  )
 }
 
 function isInServiceHere({ builder }: DecisionState, facts: ReleaseFacts): boolean {

@@ -46,11 +46,9 @@ export function hasResourceHold(context: RolloutContext): boolean {
   return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
 }
 
-/** Why the analysis, or a test of the old version, keeps this node from upgrading, or null. */
-export function analysisBlock(context: RolloutContext): CheckOutcome | null {
+/** Why a test of the old version keeps this node from another attempt, or null. */
+export function oldVersionBlock(context: RolloutContext): CheckOutcome | null {
   const { input, facts } = context
-  const { running, hasBaseline } = input.node
-  if (running === null || equal(running, facts.id)) return null
   const { unexplained } = input.node
   if (unexplained?.isTestingOldVersion === true && equal(unexplained.release, facts.id))
     return result(
@@ -58,10 +56,18 @@ export function analysisBlock(context: RolloutContext): CheckOutcome | null {
       'it did not work here, which an outage can cause too; the old version is being observed'
     )
   const state = ownState(context)
-  if (state === 'regressed' || state === 'verifying' || state === 'outage') {
-    const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`
-    return result(false, text, 'rolled-back')
-  }
+  if (state !== 'regressed' && state !== 'verifying' && state !== 'outage') return null
+  const text = `${sentences.rolledBack} a regression: it is retried when the old version has recovered`
+  return result(false, text, 'rolled-back')
+}
+
+/** Why the analysis, or a test of the old version, keeps this node from upgrading, or null. */
+export function analysisBlock(context: RolloutContext): CheckOutcome | null {
+  const { input, facts } = context
+  const { running, hasBaseline } = input.node
+  if (running === null || equal(running, facts.id)) return null
+  const block = oldVersionBlock(context)
+  if (block !== null) return block
   if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
   const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
   const isForced = includesId(facts.id, input.self.appliedNow)

@@ -12,6 +12,7 @@ import {
   type RolloutContext,
   canariesOf
 } from '../progress/context.ts'
+import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { stageCounts, withdrawnNodes } from '../progress/presence.ts'
 import { hasMajority, isOffline } from '../state/liveness.ts'
@@ -60,11 +61,8 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
     reasons.push('only new nodes have reported success')
   const lost = lostCanaries(context, run)
   if (lost.length > 0) reasons.push(`${lost.length} nodes vanished after they switched`)
-  const stepPpm = nextStepPpm(context, run)
-  const isSafe = () =>
-    isSafeByMeasurement(context, run) ||
-    isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })
-  if (needsProof && !isSafe()) reasons.push('too few reports to be sure of the next step')
+  if (needsProof && !isSafe(context, run, aggregate))
+    reasons.push('too few reports to be sure of the next step')
   if (next?.approve === 1 && facts.widenTo < next.stage) {
     reasons.push(`stage ${next.stage} needs a widen by the signers`)
   }
@@ -73,6 +71,20 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
     reasons.push(`the fleet has shrunk from ${census.before} to ${census.nodes} nodes`)
   }
   return reasons
+}
+
+function isSafe(context: RolloutContext, run: Run, aggregate: Aggregate): boolean {
+  const step = { stepPpm: nextStepPpm(context, run), nowMs: context.input.nowMs }
+  return isSafeByMeasurement(context, run) || isNextStepSafe(aggregate, context.facts.rollout, step)
+}
+
+/** Whether only the results of later stages make the next step safe. */
+export function reliesOnLaterStages(context: RolloutContext, run: Run): boolean {
+  const aggregate = context.input.pool.aggregate(context.facts.hex)
+  const passes = aggregate.stages
+    .slice(run.stage + 1)
+    .reduce((sum, { canariesDone, canariesFailed }) => sum + canariesDone - canariesFailed, 0)
+  return passes > 0 && !isSafe(context, run, { ...aggregate, done: aggregate.done - passes })
 }
 
 /**

@@ -38,7 +38,13 @@ import {
 } from './solo-canary.ts'
 import { countAssignedNodes, promptShare } from '../progress/stage-size.ts'
 import { applySuspension } from './suspension.ts'
-import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
+import {
+  awaitsOlderNode,
+  evidenceToHold,
+  isOpenHoldOver,
+  reasonsToWait,
+  reliesOnLaterStages
+} from './hold-reasons.ts'
 import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
 import {
   armsAt,
@@ -298,7 +304,10 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking
     if (stageAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
-    return startStage(baking, run.stage + 1, input.nowMs)
+    // The nodes that have widened with too few reports bake twice, and sign no stage to follow.
+    const followsSmallSample = !rulesOf(context).hasVerdicts && reliesOnLaterStages(context, run)
+    const widened = startStage(baking, run.stage + 1, input.nowMs)
+    return withStaged(widened, { bakeTimes: followsSmallSample ? 2 : 1 })
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.

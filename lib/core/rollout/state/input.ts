@@ -115,6 +115,8 @@ export interface NodeFacts {
   readonly previous: Bytes | null
   /** A rollback has failed or would lose data, so only a newer release or the operator can help. */
   readonly cannotRollBack?: boolean
+  /** The node is back on this release only because the previous version did not start. */
+  readonly hasReturned?: boolean
   /** The highest number ever admitted in the channel, which the running release cannot exceed. */
   readonly highest?: { readonly epoch: number; readonly seq: number } | null | undefined
   /** Used only for a first install. */
