@@ -75,7 +75,10 @@ export interface Updater {
    * signers can read `message` if failures are shared; see `shareFailures`.
    */
   fail(cause?: FailureCause, message?: unknown): Promise<void>
-  /** Switches to `next` without a restart, or returns false. Load it, then call `confirm`. */
+  /**
+   * Switches to `next` without a restart, or returns false. Load it, then call `confirm`. Like `fail`,
+   * it rejects if the folder cannot be written.
+   */
   apply(): Promise<boolean>
   /** Records a reading of `errors` or of a plan's metric. Throws `USAGE` for an invalid name. */
   metric(name: string, value: number): void

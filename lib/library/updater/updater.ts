@@ -65,6 +65,8 @@ export class AppUpdater implements Updater {
   #locks: VersionLocks = {}
   /** Whether the version was confirmed before this run, so that `confirm` has nothing to store. */
   #wasConfirmed = false
+  /** The errors with which a problem of the folder has kept `apply` from switching. */
+  readonly #switchErrors = new WeakSet<Error>()
   #lastError: Error | null = null
   /** Kept for the first `error` listener, which cannot be added before the start. */
   #startError: Error | null = null
@@ -110,7 +112,7 @@ export class AppUpdater implements Updater {
     if (obstacle === null) return
     if (obstacle === 'empty') await this.#installFirst()
     else await this.#coordinator.update({ downloadMs: MINUTE }).catch(this.#report)
-    await this.#switch()
+    await this.apply()
   }
 
   /** The files of the newer bundled version are gone, so only an update can bring it back. */
@@ -165,11 +167,14 @@ export class AppUpdater implements Updater {
     this.#run.confirm()
     if (this.#wasConfirmed || this.#run.hasCrashed) return
     const { id } = this.current
-    await this.#reportFolderProblem(async () => {
+    try {
       const nowMs = this.#io.clock.wallMs()
       this.#observe(await this.#store.change((state) => afterConfirm(state, id, nowMs)))
       await this.#store.cleanUp()
-    })
+    } catch (error) {
+      if (!isFolderProblem(error)) throw error
+      this.#report(error)
+    }
   }
 
   async fail(cause: FailureCause = 'health', message?: unknown): Promise<void> {
@@ -178,39 +183,23 @@ export class AppUpdater implements Updater {
       throw new OtaError('USAGE', `the cause must be crash, health or migration, found "${cause}"`)
     }
     const { id } = this.current
-    const text = failureMessage(message)
-    await this.#reportFolderProblem(async () => {
-      const state = await this.#store.change((stored) =>
-        stored.current?.id === id ? this.#failCurrent(stored, cause, text) : stored
-      )
-      this.#wasConfirmed = false
-      this.#observe(state)
-    })
+    const state = await this.#store.change((stored) =>
+      stored.current?.id === id ? this.#failCurrent(stored, cause, failureMessage(message)) : stored
+    )
+    this.#wasConfirmed = false
+    this.#observe(state)
   }
 
   async apply(): Promise<boolean> {
-    const hasSwitched = await this.#reportFolderProblem(() => this.#switch())
-    // The next check announces the update again.
-    if (hasSwitched === null) this.#announced = null
-    return hasSwitched ?? false
-  }
-
-  /** Apps call these methods from event handlers, where a rejection would end the process. */
-  async #reportFolderProblem<T>(task: () => Promise<T>): Promise<T | null> {
-    try {
-      return await task()
-    } catch (error) {
-      if (!isFolderProblem(error)) throw error
-      this.#report(error)
-      return null
-    }
-  }
-
-  async #switch(): Promise<boolean> {
     const store = this.#store
-    return await store.locked(
-      async () => await this.#select(await settleRuns(store, this.#options))
-    )
+    try {
+      return await store.locked(
+        async () => await this.#select(await settleRuns(store, this.#options))
+      )
+    } catch (error) {
+      if (isFolderProblem(error)) this.#switchErrors.add(error)
+      throw error
+    }
   }
 
   metric(name: string, value: number): void {
@@ -229,7 +218,10 @@ export class AppUpdater implements Updater {
     tag: T,
     listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
   ): () => void {
-    const remove = this.#events.on(tag, listener)
+    const remove = this.#events.on(tag, (event) => {
+      const result: unknown = listener(event)
+      if (tag === 'update' && result instanceof Promise) void result.catch(this.#onListenerError)
+    })
     if (tag === 'error') {
       this.#errorListeners.add(remove)
       const error = this.#startError
@@ -403,6 +395,14 @@ export class AppUpdater implements Updater {
   }
 
   readonly #report = (error: unknown): void => this.#emit({ tag: 'error', error: toError(error) })
+
+  /** A rejected listener ends the process, and a full disk is no reason for that. */
+  readonly #onListenerError = (error: unknown): void => {
+    if (!(error instanceof Error && this.#switchErrors.has(error))) throw error
+    // The next check announces the update again.
+    this.#announced = null
+    this.#report(error)
+  }
 
   #emit(event: UpdaterEvent): void {
     if (event.tag === 'error') {

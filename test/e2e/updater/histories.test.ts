@@ -25,7 +25,7 @@ test('a full disk delays a switch, and does not end the program', { timeout }, a
   const version = await fleet.release(0.01)
   await fleet.pass(5 * MINUTE)
   t.alike([fleet.running(version), errors[0]], [0, 'the disk is full'])
-  await t.execution(updaters[0]!.fail())
+  await t.exception(updaters[0]!.apply(), /the disk is full/, 'a program can catch it')
   program.isFull = false
   await fleet.pass(30 * MINUTE)
   t.is(fleet.running(version), 1)

@@ -1,6 +1,7 @@
 /** A user's copy of a program with one of the manual's launchers. */
 import { sleep } from '../../../../lib/core/base/sleep.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { updateOnce } from '../../../../lib/library/updater/detached.ts'
 import type { ProcessEnd } from '../../../../lib/library/updater/io.ts'
 import type { UpdaterOptions } from '../../../../lib/library/updater/types.ts'
@@ -89,11 +90,16 @@ export class Installation implements Machine {
       updater.metric('errors', this.random.next() < rate ? 1 : 0)
     if (background === true) await sleep(process.io.clock, 3 * SECOND)
     if (call === 'check') await updater.check()
-    if (call === 'fail') await updater.fail('health')
+    if (call === 'fail') await updater.fail('health').catch(this.#expectFullDisk)
     if (background === false) await updater.update()
-    if (call === 'apply') await updater.apply()
+    if (call === 'apply') await updater.apply().catch(this.#expectFullDisk)
     if (background !== 'detached') await updater.close()
     return exit('ok')
+  }
+
+  /** `fail` and `apply` reject if they cannot write, so that a program does not go on as if they had. */
+  readonly #expectFullDisk = (error: unknown): void => {
+    if (!this.isFull || !isOtaError(error, 'NO_SPACE')) throw error
   }
 
   /** Advances the clock whenever the process waits for nothing else. Throws what it throws. */

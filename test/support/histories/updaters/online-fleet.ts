@@ -72,7 +72,10 @@ class OnlineProgram implements Machine {
       await updater.confirm()
     }
     updater.on('update', () => this.onUpdate(updater))
-    updater.on('update', () => void updater.apply().then((isNew) => (isNew ? load() : undefined)))
+    // oxlint-disable-next-line typescript/no-misused-promises -- as in the guide
+    updater.on('update', async () => {
+      if (await updater.apply()) await load()
+    })
     await load()
     this.metric = (name, value) => updater.metric(name, value)
   }
