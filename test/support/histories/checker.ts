@@ -364,7 +364,12 @@ export class Checker {
 
   /** Whether most of these members still follow a staged rollout, with an older release. */
   awaitsMost(release: Published, hosts: readonly Host[]): boolean {
-    if (!release.isStaged || release.seq === 1 || this.isOpen) return false
+    return release.isStaged && !this.isOpen && this.isFollowedByMost(release, hosts)
+  }
+
+  /** Whether most of these members have an older release, and have not seen this one complete. */
+  isFollowedByMost(release: Published, hosts: readonly Host[]): boolean {
+    if (release.seq === 1) return false
     const members = this.online.filter((server) => hosts.includes(server))
     const awaited = members.filter(
       (server) =>

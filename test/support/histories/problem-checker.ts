@@ -143,8 +143,9 @@ export class ProblemChecker {
       const hasSeen = (peer: Host): boolean =>
         knowledge.knows(peer, `${peer.name} saw ${release.name} complete`, network.nowMs)
       // A majority repeats the stages that a minority has completed, and is not behind meanwhile.
-      if (release === checker.releases.at(-1) && checker.awaitsMost(release, [server, ...peers]))
-        return false
+      // In an open network, where a minority's word may be forged, it repeats a small plan too.
+      const isRepeated = release === checker.releases.at(-1) && (release.isStaged || checker.isOpen)
+      if (isRepeated && checker.isFollowedByMost(release, [server, ...peers])) return false
       return users.length > 0 && users.every(hasSeen)
     })
   }
