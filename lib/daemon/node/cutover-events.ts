@@ -19,6 +19,7 @@ import { refusals, resumeNumber } from '../../core/trust/queries/release-permiss
 import { isQuarantined, liftedByResume, liftedOnce } from '../../core/cutover/quarantine.ts'
 import { rolloutsOf } from '../../core/evidence/rollouts.ts'
 import type { PersistedState } from './persisted-state.ts'
+import { mayHaveBrokenOld } from '../../core/cutover/failure-blame.ts'
 import { planRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { hasSucceeded } from '../../core/rollout/progress/small-plan-progress.ts'
@@ -42,6 +43,7 @@ export function cutoverEvents(
     ...trialEvents(decision, state, trustState),
     ...lateInstallEvents(decision, state),
     ...otherCanaryEvents(decision, state),
+    ...outdatedCatchUpEvents(decision, state),
     ...actionEvents(decision.act, state, trustState)
   ]
 }
@@ -202,6 +204,20 @@ function otherCanaryEvents(
   if (state.op?.release === release && isPreparingHandover(state.op))
     return [{ tag: 'withhold', release }]
   return mayLeaveForOtherCanary(state, release) ? [{ tag: 'replaced', release }] : []
+}
+
+/** A node that catches up gives way to a release that completes during its pre-install checks. */
+function outdatedCatchUpEvents(
+  { completed, wanted }: Decision,
+  state: CutoverState
+): readonly Event[] {
+  const { op } = state
+  if (op?.ground !== 'completed' || !isPreparingHandover(op)) return []
+  const { release } = op
+  // After its release command, the old version may no longer work.
+  if (mayHaveBrokenOld(state, release) || wanted.some((id) => toZ32(id) === release)) return []
+  const newest = completed.at(-1)
+  return newest !== undefined && toZ32(newest) !== release ? [{ tag: 'withhold', release }] : []
 }
 
 /** Releases whose rollout a newer one has ended, each once. */

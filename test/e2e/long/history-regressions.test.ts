@@ -29,6 +29,10 @@ test('seeds that once failed pass', { timeout }, async (t) => {
     t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A canary whose previous version had been halted and no longer started.
   t.is((await play(drawHistory(1236))).violation?.message, undefined, 'seed 1236')
+  // A bad release that passed against a baseline which was half outage.
+  t.is((await play(drawHistory(1275))).violation?.message, undefined, 'seed 1275')
+  // A server that went on catching up although a later release had completed.
+  t.is((await play(drawHistory(1278))).violation?.message, undefined, 'seed 1278')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
   for (const seed of [146, 1145])
     t.is((await play(drawBasicHistory(seed))).violation?.message, undefined, `seed ${seed}`)
@@ -55,7 +59,8 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['a server that lagged never joined the next rollout', [40]],
     ['a failed rollback was repeated every minute while a release was staged', [170]],
     ['one forged record made a queued release seem live', [41, 47, 58, 111]],
-    ['a server that joined late baked half as long as the others', [1206]]
+    ['a server that joined late baked half as long as the others', [1206]],
+    ['a server is not behind a release that only a minority has completed', [1262]]
   ] as const) {
     for (const seed of seeds) {
       const { violation } = await play(drawHistoryIn('open', seed))

@@ -69,8 +69,10 @@ export function samplesOf<T>(history: History<T>, release: string): readonly T[]
  */
 export function baselineOf(history: History, release: string): Sample {
   const samples = samplesOf(history, release)
-  // The added counts keep a few errors in a quiet block from looking like an incident.
-  const steady = withoutIncident(samples, ({ errors, requests }) => (errors + 2) / (requests + 200))
+  // An outage is not the usual state, even if it has lasted for most of the history.
+  const working = samples.filter(({ errors, requests }) => 2 * errors < requests)
+  const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
+  const steady = withoutIncident(samples, errorShare, isEnough ? working : samples)
   return withoutIncident(steady, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
     emptySample
@@ -92,13 +94,19 @@ export function withoutLaterRoutes(rejected: Sample, earlier: readonly Sample[])
   return { ...rejected, routes: new Map(routes) }
 }
 
-/** Removes the consecutive samples around the highest score that exceed four times the median. */
+/** The added counts keep a few errors in a quiet block from looking like an incident. */
+function errorShare({ errors, requests }: Sample): number {
+  return (errors + 2) / (requests + 200)
+}
+
+/** Removes the consecutive samples around the highest score that exceed four times the median of `usual`. */
 function withoutIncident(
   samples: readonly Sample[],
-  score: (sample: Sample) => number
+  score: (sample: Sample) => number,
+  usual = samples
 ): readonly Sample[] {
   const scores = samples.map(score)
-  const limit = 4 * (scores.toSorted((a, b) => a - b)[scores.length >> 1] ?? 0)
+  const limit = 4 * (usual.map(score).toSorted((a, b) => a - b)[usual.length >> 1] ?? 0)
   if (limit === 0) return samples
   let first = scores.indexOf(Math.max(...scores))
   let end = first

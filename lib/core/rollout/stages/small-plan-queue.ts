@@ -65,7 +65,9 @@ function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
   const { policy, rules } = context.facts.rollout
   if (rules.hasBriefTurns) return immediateTimes.turnMs - (isSelf ? immediateTimes.provenMs : 0)
   const { settleMs } = policy.gate
-  return 2 * (checkpointMs(context, checkpoint.success) + (isSelf ? 0 : settleMs))
+  // A node confirms its turn for a settle period, and must not give it up meanwhile.
+  const turnMs = Math.max(checkpointMs(context, checkpoint.success), settleMs)
+  return 2 * (turnMs + (isSelf ? 0 : settleMs))
 }
 
 function equalFront(

@@ -33,6 +33,14 @@ function createFleet(options: SimulatedFleetOptions): {
   return { fleet, first }
 }
 
+test('a node keeps its turn through a settle period that outlasts the checkpoints', (t) => {
+  const { fleet } = createFleet({ nodes: 3 })
+  const gate = { settle: '25s', checkpoints: ['1s', '3s', '6s', '12s', '24s'] }
+  const release = fleet.release(2, quickPlan(3, { gate }))
+  fleet.run(10 * MINUTE, () => fleet.running(release) === 3)
+  t.is(fleet.running(release), 3)
+})
+
 test('S112 twenty nodes upgrade singly, in pairs, then in quarters, without delay', (t) => {
   const { fleet } = createFleet({ nodes: 20 })
   const release = fleet.release(2, quickPlan(20))

@@ -197,3 +197,22 @@ test('the baseline is bounded and omits one incident', (t) => {
   }
   t.alike(baselineOf(history, 'old'), http(2_800, 28))
 })
+
+const baselineAfter = (blocks: Sample[]) =>
+  baselineOf(
+    blocks.map((sample, i) => ({ release: 'old', fromMs: i * blockMs, sample })),
+    'old'
+  )
+
+test('the baseline omits an outage of any length, unless nothing else is known', (t) => {
+  for (let length = 1; length < 30; length++) {
+    for (let from = 0; from + length <= 30; from++) {
+      const blocks = Array<Sample>(30)
+        .fill(normal)
+        .fill(http(100, 100), from, from + length)
+      if (baselineAfter(blocks).errors !== 30 - length) t.fail(`${length} blocks from ${from}`)
+    }
+  }
+  t.is(baselineAfter([http(10, 0), http(100, 100), http(100, 100)]).errors, 200, 'too few others')
+  t.is(baselineAfter([normal, http(100, 30), http(100, 30)]).errors, 61, 'a usual share of errors')
+})
