@@ -41,6 +41,9 @@ test('a restart with the same settings is no change', async (t) => {
   await first.close()
   t.absent((await load({ env: 'a' })).haveSettingsChanged)
   t.ok((await load({ env: 'b' })).haveSettingsChanged)
+  t.ok((await load({ env: 'b' })).isSameVersion)
+  writeFileSync(join(home, 'daemon/failures.json'), '{"v":1,"failures":[],"settings":"00"}')
+  t.absent((await load({ env: 'a' })).isSameVersion, 'an older daemon had other defaults')
 })
 
 test("a release's failure is shown during its next attempt, until that has a result", async (t) => {

@@ -7,6 +7,7 @@ import { hash } from '../../../core/trust/hash.ts'
 import { hostFaultFormat } from '../requirements/requirement.ts'
 import { orNull } from '../../../core/base/errors.ts'
 import { assert } from '../../../core/base/assert.ts'
+import { VERSION } from '../../../core/base/package-version.ts'
 import { MIB } from '../../../core/base/units.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import { readLogTail } from './log-tail.ts'
@@ -44,7 +45,9 @@ const fileFormat = json.struct({
   v: json.oneOf(1),
   failures: json.array(failureFormat),
   /** A hash of the app's settings when the file was written. */
-  settings: json.optional(json.string)
+  settings: json.optional(json.string),
+  /** The version that wrote the file. Another one may get another hash for the same settings. */
+  daemon: json.optional(json.string)
 })
 
 export type Failure = json.Infer<typeof failureFormat>
@@ -65,6 +68,8 @@ export type FailureRecorder = Pick<
 export class FailureStore {
   /** Whether the previous daemon had other settings for the app. */
   haveSettingsChanged = false
+  /** The previous daemon had this version, so only the operator can have changed them. */
+  isSameVersion = false
   #areSettingsStored = false
   readonly #clock: Clock
   readonly #disk: Disk
@@ -113,8 +118,9 @@ export class FailureStore {
       const kind = failure.kind ?? readReleasedFailure(failure.message)
       return kind === undefined ? failure : { ...failure, kind }
     })
-    this.#areSettingsStored = parsed.settings === this.#settings
-    this.haveSettingsChanged = !this.#areSettingsStored
+    this.isSameVersion = parsed.daemon === VERSION
+    this.haveSettingsChanged = parsed.settings !== this.#settings
+    this.#areSettingsStored = this.isSameVersion && !this.haveSettingsChanged
   }
 
   /** Also without a failure on record, since a regression that the analysis has found leaves none. */
@@ -191,7 +197,8 @@ export class FailureStore {
   #save(failures: readonly Failure[]): void {
     this.#failures = failures
     const write = async (): Promise<void> => {
-      const bytes = fromText(`${JSON.stringify({ v: 1, failures, settings: this.#settings })}\n`)
+      const file = { v: 1, failures, settings: this.#settings, daemon: VERSION }
+      const bytes = fromText(`${JSON.stringify(file)}\n`)
       // Diagnostics must not stop a node; on a full disk they stay in memory.
       await orNull(() => this.#disk.makeFolder(dirname(this.#path), 0o700))
       await orNull(() => this.#disk.writeDurable(this.#path, bytes))

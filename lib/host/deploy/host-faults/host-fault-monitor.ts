@@ -91,7 +91,8 @@ export class HostFaultMonitor {
   /** Requests a retry if the settings have changed since the previous daemon. */
   checkSettings(): void {
     const { failures } = this.#deps
-    if (failures.haveSettingsChanged) this.forward({ tag: 'reconfigured', isByOperator: true })
+    const { haveSettingsChanged, isSameVersion: isByOperator } = failures
+    if (haveSettingsChanged) this.forward({ tag: 'reconfigured', isByOperator })
     failures.storeSettings()
   }
 
