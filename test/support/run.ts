@@ -49,8 +49,9 @@ const options = {
   since: { type: 'string' }
 } as const
 /** These only catch hangs. */
-const limitMs = 900_000
 const optInLimitMs = 4 * 3_600_000
+const isExhaustive = [process.env['TEST_RELEASES'], process.env['TEST_SEEDS']].includes('all')
+const limitMs = isExhaustive ? optInLimitMs : 900_000
 /** Simulations take up to twice as long on Node 20 as on Node 24. */
 const simulationNode = process.env['TEST_SIMULATION_NODE'] || process.execPath
 const tailLines = 60

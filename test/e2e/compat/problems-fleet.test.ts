@@ -23,12 +23,15 @@ test('both publishers see one host fault on both nodes', { timeout: 5 * MINUTE }
     const lines = await w.publish(build, `status ${LOOPBACK} --peers ${peers.join()}`)
     return at(lines.at(-1), 'data') as FleetSnapshot
   }
-  await w.until('both nodes have failed', async () => {
-    const { nodes } = await fleetOf(current)
-    return nodes.filter(({ state }) => state === 'failed').length === 2
-  })
   for (const build of [old, current]) {
-    const { problems, nodes } = await fleetOf(build)
+    // A first install is repeated every few seconds, and a node has no cause to show meanwhile.
+    let fleet = await fleetOf(build)
+    await w.until('both nodes have failed', async () => {
+      if (fleet.nodes.filter(({ state }) => state === 'failed').length === 2) return true
+      fleet = await fleetOf(build)
+      return false
+    })
+    const { problems, nodes } = fleet
     // The duration of the fault, and the key in a command, differ by node.
     const [one, other] = nodes.map(({ key }) =>
       problems
