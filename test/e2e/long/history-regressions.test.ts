@@ -30,7 +30,8 @@ test('seeds that once failed pass', { timeout }, async (t) => {
   // A canary whose previous version had been halted and no longer started.
   t.is((await play(drawHistory(1236))).violation?.message, undefined, 'seed 1236')
   // A bad release that passed against a baseline which was half outage.
-  t.is((await play(drawHistory(1275))).violation?.message, undefined, 'seed 1275')
+  for (const seed of [1275, 1820])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
   // A server that went on catching up although a later release had completed.
   t.is((await play(drawHistory(1278))).violation?.message, undefined, 'seed 1278')
   // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
@@ -60,7 +61,9 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['a failed rollback was repeated every minute while a release was staged', [170]],
     ['one forged record made a queued release seem live', [41, 47, 58, 111]],
     ['a server that joined late baked half as long as the others', [1206]],
-    ['a server is not behind a release that only a minority has completed', [1262]]
+    ['a server is not behind a release that only a minority has completed', [1262]],
+    ['a server that had failed turned a forged success into a completion', [1857]],
+    ['a server that had failed kept a rollout blocked that all others had completed', [1878]]
   ] as const) {
     for (const seed of seeds) {
       const { violation } = await play(drawHistoryIn('open', seed))

@@ -178,7 +178,27 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
   }
   if (verdict !== null) return acceptsVerdict(context, run, verdict, place) ? verdict : null
   const recorded = outcomeOf('record', input, facts)
-  return recorded ?? (run !== null && isInstalledEverywhere(context, run) ? 'completed' : null)
+  if (recorded !== null || run === null) return recorded
+  return isInstalledEverywhere(context, run) || hasFailedLast(context, run) ? 'completed' : null
+}
+
+/**
+ * In an open network, a node's failure would block a rollout on that node alone, after all others have
+ * completed it. Their verdicts may be forged, but this node has run the release already.
+ */
+function hasFailedLast(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  if (networkRules(input.pool).hasVerdicts || !isUnderWay(run) || run.failedTries === 0)
+    return false
+  const isCompleted = isLastFollower(context) && outcomeOf('known', input, facts) === 'completed'
+  return isCompleted && hasHeardFollowers(context)
+}
+
+function isLastFollower({ input, facts }: RolloutContext): boolean {
+  return (
+    input.pool.presence.size > 0 &&
+    followersOf(input, facts).every(({ key }) => equal(key, input.self.nodeKey))
+  )
 }
 
 /** Only a resume lifts an adopted halt, so the node first gets the verdicts that could expire it. */
@@ -223,15 +243,12 @@ function acceptsVerdict(
   // Until it has synced, the node does not know who else still follows the rollout.
   if (run === null || rolloutStatus(input, facts) !== 'open' || !isSettled(context, run.seenMs))
     return false
-  const isLast =
-    input.pool.presence.size > 0 &&
-    followersOf(input, facts).every(({ key }) => equal(key, input.self.nodeKey))
   const lacksEvidence =
     run.phase === 'waiting' ||
     run.phase === 'stalled' ||
     run.isCatchingUp ||
     input.pool.aggregate(facts.hex).n === 0
-  return lacksEvidence || isLast
+  return lacksEvidence || isLastFollower(context)
 }
 
 /**

@@ -6,7 +6,7 @@ import { noRelease } from '../../evidence/census/census-set.ts'
 import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
 import { reportSeq } from '../../evidence/reports/checkpoints.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
-import { unacceptedFailures } from '../state/accepted-failures.ts'
+import { failedCanaries, unacceptedFailures } from '../state/accepted-failures.ts'
 import { channelMembers, type MembersInput } from '../state/channel-members.ts'
 import { followersOf, missedPresenceMax, presenceIntervalMs } from '../state/liveness.ts'
 import { channelReleases, type ReleaseFacts } from '../state/release-facts.ts'
@@ -16,6 +16,7 @@ export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts):
   const { completed } = input.pool.finalVerdicts(facts.hex)
   if (completed.length === 0)
     return finishedWithoutVerdict(input, facts).length > 0 && dissenters(input, facts).length === 0
+  if (!hasWitness(input, facts)) return false
   // A large fleet has verdicts only from the drawn nodes, so only those are compared.
   const { draw, stagePlan } = facts.rollout
   const isDrawn = ({ key }: Voter): boolean =>
@@ -29,10 +30,16 @@ export function isCompletedByMajority(input: MembersInput, facts: ReleaseFacts):
  */
 export function isCompletedUnanimously(input: MembersInput, facts: ReleaseFacts): boolean {
   return (
-    input.pool.finalVerdicts(facts.hex).completed.length > 0 &&
+    hasWitness(input, facts) &&
     channelMembers(input, facts.rollout).length > 0 &&
     dissenters(input, facts).length === 0
   )
+}
+
+/** A node on which the release has failed completes it on the reports of others, which may be forged. */
+function hasWitness(input: MembersInput, facts: ReleaseFacts): boolean {
+  const failed = new Set(failedCanaries(input, facts).map(({ hex }) => hex))
+  return input.pool.finalVerdicts(facts.hex).completed.some(({ hex }) => !failed.has(hex))
 }
 
 /** The nodes that have no verdict, and still follow the rollout, failed, or run another release. */
