@@ -12,7 +12,6 @@ import {
   withBusiestRoutes,
   type Sample
 } from './sample.ts'
-import { upperBound } from './sequential-test.ts'
 
 export interface HistoryBlock<T = Sample> {
   readonly release: string
@@ -26,8 +25,6 @@ export type History<T = Sample> = readonly HistoryBlock<T>[]
 export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
 const maxRoutesPerBlock = 128
-/** Smaller shares of errors come and go in a healthy service. */
-const grossErrorShare = 0.05
 
 /** Idle time adds no blocks, so a quiet service keeps a longer history. */
 export function recordSample(
@@ -39,16 +36,14 @@ export function recordSample(
   if (isEmpty(sample)) return history
   const merge = (earlier: Sample | null): Sample =>
     withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
-  // An incident can be left out only if the time after it has a block of its own.
-  const last = history.findLast((block) => block.release === release)?.sample ?? emptySample
-  const lengthMs = last.errors > 4 * last.requests * highestErrorShare(sample) ? 0 : blockMs
-  return recordBlock(history, { release, fromMs: nowMs }, merge, lengthMs)
+  // An outage can be left out of a short history only if it has blocks of its own.
+  const last = history.findLast((block) => block.release === release)?.sample ?? sample
+  const hasChanged = sample.requests >= minRequests && isOutage(sample) !== isOutage(last)
+  return recordBlock(history, { release, fromMs: nowMs }, merge, hasChanged ? 0 : blockMs)
 }
 
-/** An upper confidence bound, and never so low that a healthy service's errors exceed it fourfold. */
-function highestErrorShare({ errors, requests }: Sample): number {
-  if (requests < minRequests) return 1
-  return Math.max(upperBound(errors / requests, requests), grossErrorShare / 4)
+function isOutage({ errors, requests }: Sample): boolean {
+  return errors > 0 && 2 * errors >= requests
 }
 
 /** Adds to the release's newest block, or begins one. `merge` receives that block's sample. */
@@ -81,17 +76,12 @@ export function samplesOf<T>(history: History<T>, release: string): readonly T[]
  */
 export function baselineOf(history: History, release: string): Sample {
   const samples = samplesOf(history, release)
-  const steady = withoutIncident(samples, errorShare, usualErrorShare(samples))
-  return withoutIncident(steady, medianMs, median(steady.map(medianMs))).reduce(
+  // An outage is not the usual state, even if it has lasted for most of the history.
+  const working = samples.filter((sample) => sample.requests > 0 && !isOutage(sample))
+  const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
+  const steady = withoutIncident(samples, errorShare, isEnough ? working : samples)
+  return withoutIncident(steady, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
-    emptySample
-  )
-}
-
-/** The newest blocks, as many as have enough requests to judge. */
-export function latestOf(samples: readonly Sample[]): Sample {
-  return samples.reduceRight(
-    (sum, block) => (sum.requests < minRequests ? addSamples(sum, block) : sum),
     emptySample
   )
 }
@@ -116,30 +106,14 @@ function errorShare({ errors, requests }: Sample): number {
   return (errors + 2) / (requests + 200)
 }
 
-/** Neither an outage nor an incident that has ended is usual, even if it fills most of the history. */
-function usualErrorShare(samples: readonly Sample[]): number {
-  const working = samples.filter(({ errors, requests }) => 2 * errors < requests)
-  const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
-  const usual = median((isEnough ? working : samples).map(errorShare))
-  return Math.min(usual, highestErrorShare(latestOf(samples)))
-}
-
-function medianMs({ latency }: Sample): number {
-  return quantileMs(latency, 0.5) ?? 0
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0
-}
-
-/** Removes the consecutive samples around the highest score that exceed four times the usual one. */
+/** Removes the consecutive samples around the highest score that exceed four times the median of `usual`. */
 function withoutIncident(
   samples: readonly Sample[],
   score: (sample: Sample) => number,
-  usual: number
+  usual = samples
 ): readonly Sample[] {
   const scores = samples.map(score)
-  const limit = 4 * usual
+  const limit = 4 * (usual.map(score).toSorted((a, b) => a - b)[usual.length >> 1] ?? 0)
   if (limit === 0) return samples
   let first = scores.indexOf(Math.max(...scores))
   let end = first

@@ -2,14 +2,14 @@
  * A release can break its predecessor on every node, for example by migrating a shared database. So a
  * node keeps the old version's measurements from the moment at which the release begins anywhere.
  */
-import type { AnalysisSettings } from '../plan/analysis-settings.ts'
+import { minRequests, type AnalysisSettings } from '../plan/analysis-settings.ts'
 import type { Activities } from './activity.ts'
 import type { Precedent } from './analysis.ts'
-import { baselineOf, blockMs, latestOf, samplesOf, type History } from './baseline.ts'
+import { baselineOf, blockMs, samplesOf, type History } from './baseline.ts'
 import { beginOutputChecks, exceedsLimit, outputSignal } from './error-output.ts'
 import { isMeasurable } from './measuring.ts'
 import { beginResourceCheck, type Usage } from './resources.ts'
-import type { Sample } from './sample.ts'
+import { addSamples, emptySample, type Sample } from './sample.ts'
 import { isBeyondLimit, isClearlyBeyond } from './sequential-test.ts'
 import { minBadRequests, type Signal } from './signal.ts'
 import { signalsFor } from './signals.ts'
@@ -108,7 +108,10 @@ export function earlierFaultsOf(
 ): readonly string[] {
   const { previous, settings } = upgrade
   const { history, usage } = (hasKeptBaseline(record, upgrade) && record.kept) || record
-  const last = latestOf(samplesOf(history, previous))
+  const last = samplesOf(history, previous).reduceRight(
+    (sum, block) => (sum.requests < minRequests ? addSamples(sum, block) : sum),
+    emptySample
+  )
   const names = signalsFor(baselineOf(history, previous), settings)
     .filter((signal) => isWorse(signal, last))
     .map(({ name }) => name)

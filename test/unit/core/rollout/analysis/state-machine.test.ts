@@ -215,10 +215,9 @@ test('the baseline omits an outage of any length, unless nothing else is known',
   }
   t.is(baselineAfter([http(10, 0), http(100, 100), http(100, 100)]).errors, 200, 'too few others')
   t.is(baselineAfter([normal, http(100, 30), http(100, 30)]).errors, 61, 'a usual share of errors')
-  t.is(baselineAfter([http(1_200, 580), http(700, 0)]).errors, 0, 'an incident that has ended')
-  t.is(baselineAfter([http(1_200, 120), http(60, 0)]).errors, 120, 'a short lull')
-  t.is(baselineAfter([http(1_200, 48), http(1_200, 0)]).errors, 48, 'a few errors that come and go')
+  const lull = [http(1_200, 120), http(1_200, 120), http(600, 0)]
+  t.is(baselineAfter(lull).errors, 240, 'a lull in the usual errors')
   const windows = [http(100, 0), http(100, 100), http(100, 0), http(100, 0)]
   const young = windows.reduce<History>((all, one, i) => recordSample(all, 'old', one, i), [])
-  t.alike(baselineOf(young, 'old'), http(200, 0), 'an outage within the first two minutes')
+  t.alike(baselineOf(young, 'old'), http(300, 0), 'an outage within the first two minutes')
 })
