@@ -26,8 +26,8 @@ export const incidentMutants: Readonly<Record<string, Mutant>> = {
       // Otherwise it would still stop before its handover, because another canary runs the release.
       [
         'core/rollout/stages/replaced-canary.js',
-        'isThis(busy) &&',
-        'facts.rollout.resume === 0 && isThis(busy) &&'
+        '|| !needsFirstSuccess',
+        '|| !needsFirstSuccess || facts.rollout.resume > 0'
       ],
       [
         'core/rollout/stages/replaced-canary.js',
