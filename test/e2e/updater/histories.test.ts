@@ -31,6 +31,28 @@ test('a full disk delays a switch, and does not end the program', { timeout }, a
   t.is(fleet.running(version), 1)
 })
 
+test("an update listener's own error stays an unhandled rejection", { timeout }, async (t) => {
+  const fleet = await OnlineFleet.create({ seed: 1, api: 'updater', size: 1 })
+  const seen = { rejections: [] as unknown[], events: 0 }
+  const record = (reason: unknown) => void seen.rejections.push(reason)
+  process.on('unhandledRejection', record)
+  t.teardown(() => void process.off('unhandledRejection', record))
+  const error = new Error('the listener has failed')
+  const program = fleet.programs[0]!
+  program.onUpdate = (updater) => {
+    program.onUpdate = () => {}
+    updater.on('error', () => seen.events++)
+    // oxlint-disable-next-line typescript/no-misused-promises -- as in the guide
+    updater.on('update', () => Promise.reject(error))
+  }
+  for (const release of [1, 2]) {
+    const version = await fleet.release(0.01)
+    await fleet.pass(HOUR)
+    t.is(fleet.running(version), 1, `release ${release}`)
+  }
+  t.alike([[...new Set(seen.rejections)], seen.events], [[error], 0])
+})
+
 test('a good release spreads, and more errors stop one', { timeout }, async (t) => {
   const audience = { seed: 1, size: 10, isOpen: false }
   const good = await measureSpread({ ...audience, quality: 'good' })

@@ -1,11 +1,18 @@
 /** A rollback passes over a previous version that the fleet has halted. */
 import test from 'brittle'
+import { equal } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import type { Release } from '../../../../lib/core/records/authority/release.ts'
+import { decide } from '../../../../lib/core/rollout/decide/decide.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SimulatedFleet, type Behaviour } from '../../../support/core/rollout/simulated-fleet.ts'
 
 /** The first canary of a release is off for the rest of its rollout, which a successor then ends. */
-function missRollout(onOtherNodes: Behaviour, phase: 'ended' | 'pending-halt') {
+function missRollout(
+  onOtherNodes: Behaviour,
+  phase: 'ended' | 'pending-halt',
+  fields: Partial<Release> = {}
+) {
   let behaviour: Behaviour = 'good'
   const fleet = new SimulatedFleet({ nodes: 3, behaves: () => behaviour })
   const { policy } = readPolicyFile({ plan: 'fast', undoSpread: '1s' }, { nodes: 3 })
@@ -19,7 +26,7 @@ function missRollout(onOtherNodes: Behaviour, phase: 'ended' | 'pending-halt') {
   const node = fleet.nodes.find(({ attempts, goingTo }) => attempts.length === 2 && !goingTo)!
   node.off = true
   fleet.run(10 * MINUTE)
-  const successor = fleet.release(4, policy, { supersedes: missed })
+  const successor = fleet.release(4, policy, { supersedes: missed, ...fields })
   const runs = Object.entries(node.memory.runs).map(
     ([hex, run]) => [hex, run.phase === 'filling' ? { ...run, phase } : run] as const
   )
@@ -50,4 +57,18 @@ test('a node that was confirming a halt leaves that release before it takes the 
   const { fleet, node, inService, missed } = missRollout('crash', 'pending-halt')
   fleet.run(MINUTE, () => fleet.running(missed) === 0)
   t.alike(node.running, inService)
+})
+
+function restores(fields: Partial<Release>, hasReturned: boolean) {
+  const { fleet, node, inService, missed, successor } = missRollout('crash', 'ended', fields)
+  Object.assign(node, { running: successor, previous: missed, ownUpgrade: null })
+  const input = fleet.inputOf(node)
+  const { act } = decide({ ...input, node: { ...input.node, hasReturned, staged: inService } })
+  return 'release' in act && equal(act.release, inService)
+}
+
+test('a failed return to a halted version ends in a restore, unless the state was migrated', (t) => {
+  t.ok(restores({}, true))
+  t.absent(restores({}, false), 'a node that has not tried to return stays')
+  t.absent(restores({ kind: 'stateful' }, true))
 })
