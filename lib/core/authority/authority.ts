@@ -76,8 +76,8 @@ export class Authority {
       typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
     const files = new StatementStore(disk, log, options.folder, network)
     const { join, heights } = await files.readSeen()
-    const adopted = join?.checkpoint ?? null
     const storedFiles = await files.read()
+    const adopted = await files.repairSeen({ join, heights }, storedFiles)
     const stored = [...storedFiles.values()].map(({ statement, place }) => ({
       statement,
       settled: place === 'trusted'

@@ -1,7 +1,8 @@
-import { equal, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import { equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError, orNull } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
+import type { Checkpoint } from '../trust/state/chain.ts'
 import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
 import type { ParsedStatement } from '../trust/state/known-statement.ts'
 import { statementId } from '../trust/ids.ts'
@@ -95,7 +96,30 @@ export class StatementStore {
     return seen
   }
 
-  async writeSeen(trustState: TrustState, heights: SeenFile['heights']): Promise<void> {
+  /**
+   * Returns the adopted trust, and corrects its id if that is damaged. No peer could supply a trust
+   * with such an id. A trust that is only lost stays adopted, so that no older one comes into force.
+   */
+  async repairSeen(
+    { join, heights }: SeenFile,
+    stored: ReadonlyMap<string, StatementFile>
+  ): Promise<Checkpoint | null> {
+    const named = join?.checkpoint ?? null
+    if (named === null || stored.has(toHex(named.id))) return named
+    const id = [...stored.keys()]
+      .map((hex) => fromHex(hex))
+      .find((one) => isDamagedCopy(named.id, one))
+    if (id === undefined) return named
+    this.#log('authority.damaged', { file: `${this.#folder}/seen` })
+    const adopted = { ...named, id }
+    await this.writeSeen({ network: this.#network, adopted }, heights)
+    return adopted
+  }
+
+  async writeSeen(
+    trustState: Pick<TrustState, 'network' | 'adopted'>,
+    heights: SeenFile['heights']
+  ): Promise<void> {
     const lines = [formatJoin(trustState.network, trustState.adopted)]
     for (const [channel, { epoch, seq }] of [...heights].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
       lines.push(`${channel} ${epoch} ${seq}`)
@@ -177,6 +201,11 @@ export function writeOrder(a: ParsedStatement, b: ParsedStatement): number {
 
 function versionOf(parsed: ParsedStatement): number {
   return parsed.tag === 'trust' ? parsed.known.body.version : Number.MAX_SAFE_INTEGER
+}
+
+/** Nobody can find two statements whose hashes agree in three quarters of their bytes. */
+function isDamagedCopy(copy: Bytes, id: Bytes): boolean {
+  return 4 * id.filter((byte, index) => byte === copy[index]).length >= 3 * id.length
 }
 
 function parseSeen(text: string): SeenFile | null {

@@ -1,6 +1,6 @@
 /** Statement storage, recovery from damage and requests for missing statements. */
 import test from 'brittle'
-import { toHex } from '../../../../lib/core/base/bytes.ts'
+import { fromText, toHex, toText } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../../lib/core/base/errors.ts'
 import { isPeerFault } from '../../../../lib/core/authority/peer-fault.ts'
 import type { AuthId } from '../../../../lib/core/records/frames/authority.ts'
@@ -139,6 +139,24 @@ test('a lost trust is requested by id, without falling back to an older one', as
   await restarted.take(second)
   t.is(restarted.authority.trustState.trust?.body.version, 2)
   t.is(restarted.authority.trustState.releases.length, 1, 'the deferred release is admitted')
+})
+
+test('any damaged character of the file seen leaves the newest trust in force', async (t) => {
+  const node = await nodeOf(network)
+  await node.take(signTrust(network.id, makeTrust({ version: 2 }), [1, 2]))
+  const path = 'home/statements/seen'
+  const text = toText((await node.disk.read(path))!)
+  const versions = new Set<number | undefined>()
+  // A damaged network id cannot be told from another network's, and is refused.
+  for (let at = text.indexOf('@'); at < text.length; at++) {
+    for (const character of 'y19\0') {
+      const disk = node.disk.fork()
+      await disk.writeDurable(path, fromText(text.slice(0, at) + character + text.slice(at + 1)))
+      const restarted = await bareNode(network, { disk })
+      versions.add(restarted.authority.trustState.trust?.body.version)
+    }
+  }
+  t.alike([...versions], [2])
 })
 
 test('requests missing statements and additional signatures', async (t) => {
