@@ -25,6 +25,8 @@ export type History<T = Sample> = readonly HistoryBlock<T>[]
 export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
 const maxRoutesPerBlock = 128
+/** Only the first blocks can end early, since short ones would displace the older history. */
+const shortHistoryBlocks = 3
 
 /** Idle time adds no blocks, so a quiet service keeps a longer history. */
 export function recordSample(
@@ -37,8 +39,11 @@ export function recordSample(
   const merge = (earlier: Sample | null): Sample =>
     withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
   // An outage can be left out of a short history only if it has blocks of its own.
-  const last = history.findLast((block) => block.release === release)?.sample ?? sample
-  const hasChanged = sample.requests >= minRequests && isOutage(sample) !== isOutage(last)
+  const earlier = samplesOf(history, release)
+  const hasChanged =
+    earlier.length < shortHistoryBlocks &&
+    sample.requests >= minRequests &&
+    isOutage(sample) !== isOutage(earlier.at(-1) ?? sample)
   return recordBlock(history, { release, fromMs: nowMs }, merge, hasChanged ? 0 : blockMs)
 }
 
@@ -75,7 +80,16 @@ export function samplesOf<T>(history: History<T>, release: string): readonly T[]
  * stay in, because they are normal for this service.
  */
 export function baselineOf(history: History, release: string): Sample {
-  const samples = samplesOf(history, release)
+  const blocks = history.filter((block) => block.release === release)
+  const joined = withWholeBlocks(blocks)
+  const whole = usualOf(samplesOf(joined, release))
+  if (joined.length === blocks.length) return whole
+  // Blocks that ended early are of use only if they separate the outage from the rest.
+  const split = usualOf(samplesOf(blocks, release))
+  return 4 * errorShare(split) < errorShare(whole) ? split : whole
+}
+
+function usualOf(samples: readonly Sample[]): Sample {
   // An outage is not the usual state, even if it has lasted for most of the history.
   const working = samples.filter((sample) => sample.requests > 0 && !isOutage(sample))
   const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
@@ -83,6 +97,17 @@ export function baselineOf(history: History, release: string): Sample {
   return withoutIncident(steady, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
     emptySample
+  )
+}
+
+/** Joins the blocks that ended early, so that an outage that comes and goes is one incident. */
+function withWholeBlocks(history: History): History {
+  return history.reduce<History>(
+    (whole, block) =>
+      recordBlock(whole, block, (earlier) =>
+        earlier === null ? block.sample : addSamples(earlier, block.sample)
+      ),
+    []
   )
 }
 

@@ -221,3 +221,25 @@ test('the baseline omits an outage of any length, unless nothing else is known',
   const young = windows.reduce<History>((all, one, i) => recordSample(all, 'old', one, i), [])
   t.alike(baselineOf(young, 'old'), http(300, 0), 'an outage within the first two minutes')
 })
+
+test('an outage that comes and goes is one incident, whenever it begins', (t) => {
+  const windowMs = blockMs / 4
+  const errorsAfter = (from: number, length: number) => {
+    const windows = Array.from({ length: 120 }, (_, i) =>
+      http(300, i >= from && i < from + length && (i - from) % 4 < 2 ? 300 : 0)
+    )
+    const history = windows.reduce<History>(
+      (all, one, i) => recordSample(all, 'old', one, i * windowMs),
+      []
+    )
+    return baselineOf(history, 'old').errors
+  }
+  for (const length of [8, 20, 40]) {
+    const starts = Array.from({ length: 70 }, (_, from) => from)
+    t.alike(
+      starts.filter((from) => errorsAfter(from, length) > 0),
+      [],
+      `${length} windows`
+    )
+  }
+})
