@@ -18,7 +18,11 @@ import type { DecideInput } from '../../core/rollout/state/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
-import { admittedReleases, conflictingReleases } from '../../core/trust/state/release-order.ts'
+import {
+  admittedReleases,
+  compareOrder,
+  conflictingReleases
+} from '../../core/trust/state/release-order.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { channelReleases, type ReleaseFacts } from '../../core/rollout/state/release-facts.ts'
 import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
@@ -505,8 +509,12 @@ function findInService(
     ...countNotServing({ ...observed, release: toZ32(id) })
   })
   const decided = state === 'completed' ? current : releaseInService(fleet, channel)
-  if (decided !== null && describe(decided).running > 0) return describe(decided)
   const others = channelReleases(fleet.trustState, channel).filter(({ hex }) => hex !== current.hex)
+  const later = others
+    .filter(({ known }) => decided !== null && compareOrder(known.body, decided.known.body) > 0)
+    .find((facts) => isCompletedOnMostNodes(fleet, facts, observed.nodes))
+  if (later !== undefined) return describe(later)
+  if (decided !== null && describe(decided).running > 0) return describe(decided)
   const used = others.filter(({ id }) =>
     observed.nodes.some(({ release }) => release === toZ32(id))
   )
@@ -516,4 +524,17 @@ function findInService(
   const last = decided ?? others.find(({ first, aborted }) => first && !aborted)
   const isProven = last !== undefined && (!last.first || observed.view.canaries > 0)
   return commonest ?? (isProven ? describe(last) : null)
+}
+
+/** In an open network, one forged record can tie the verdicts. The nodes that answer then decide. */
+function isCompletedOnMostNodes(
+  { pool }: FleetKnowledge,
+  { id, hex, aborted }: ReleaseFacts,
+  nodes: readonly NodeRow[]
+): boolean {
+  if (aborted || networkRules(pool).hasVerdicts) return false
+  const signers = new Set(pool.finalVerdicts(hex).completed.map(({ key }) => toZ32(key)))
+  const answering = nodes.filter(({ state }) => state !== 'offline' && state !== 'unknown')
+  const users = answering.filter(({ key, release }) => release === toZ32(id) && signers.has(key))
+  return 2 * users.length > answering.length
 }

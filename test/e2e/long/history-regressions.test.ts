@@ -63,7 +63,8 @@ test('seeds that once failed in an open network pass', { timeout }, async (t) =>
     ['a server that joined late baked half as long as the others', [1206]],
     ['a server is not behind a release that only a minority has completed', [1262]],
     ['a server that had failed turned a forged success into a completion', [1857]],
-    ['a server that had failed kept a rollout blocked that all others had completed', [1878]]
+    ['a server that had failed kept a rollout blocked that all others had completed', [1878]],
+    ['one forged presence record hid that a server was behind', [1164]]
   ] as const) {
     for (const seed of seeds) {
       const { violation } = await play(drawHistoryIn('open', seed))
