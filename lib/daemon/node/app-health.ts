@@ -88,9 +88,15 @@ function unexplainedRelease(state: CutoverState): string | undefined {
     group === null &&
     lateFailure !== null &&
     (lateFailure.phase === 'no-target' || lateFailure.sharedFailures > 0)
-  return op?.state === 'stuck'
-    ? op.release
-    : (suspected?.release ?? (staysInstalled ? pointer?.release : undefined))
+  if (op?.state === 'stuck') return op.release
+  const isInstalled = staysInstalled || isLeavingAfterFailedRollback(state)
+  return suspected?.release ?? (isInstalled ? pointer?.release : undefined)
+}
+
+/** Another release has replaced the stuck op, which does not show that the installed one works. */
+function isLeavingAfterFailedRollback({ op, pointer, lastFailedRollback }: CutoverState): boolean {
+  if (op === null || lastFailedRollback === null || lastFailedRollback.isRequested) return false
+  return lastFailedRollback.release === pointer?.release && op.release !== pointer.release
 }
 
 export function unexplainedFailure(state: CutoverState): Pick<NodeFacts, 'unexplained'> {

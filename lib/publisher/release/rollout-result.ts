@@ -4,6 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { planRules } from '../../core/evidence/modes.ts'
+import { blamesTarget } from '../../core/problems/facts.ts'
 import { unresolvedMs } from '../../core/problems/unresolved-findings.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { isFailedTest } from '../../core/records/status-reason.ts'
@@ -19,8 +20,8 @@ import { firstInstallProvenMs } from '../../core/rollout/reporting/fault-attribu
 import type { NodeRow } from '../fleet/types.ts'
 
 /**
- * How a rollout ended. `failed` is a release on nodes that have nothing to roll back to,
- * and `announced` one of level `notify`, which nodes do not install. A `stalled` one may go on.
+ * How a rollout ended. `failed` is a release on nodes that have nothing to roll back to, or one that
+ * all have left after its completion. `announced` is one of level `notify`, which nodes do not install. A `stalled` one may go on.
  */
 export type RolloutResult =
   | 'completed'
@@ -83,11 +84,14 @@ export function rolloutVerdict(
   const result = rolloutResult(release, status, outcome)
   if (result === null || (result === 'completed' && isUndecided(release, status)))
     return unresolvedVerdict(release, status, 'whileWaiting')
-  const isInstalled = result === 'failed' && status.state === 'completed'
-  const failure = isInstalled ? 'is installed, but fails verify.run' : 'failed to install'
+  const isLate = result === 'failed' && status.state === 'completed'
+  const lateFailure = isFirstInstall(status)
+    ? 'is installed, but fails verify.run'
+    : 'failed after its rollout had completed, and no node runs it now'
+  const failure = isLate ? lateFailure : 'failed to install'
   const brief = `release ${releaseName(release)} ${result === 'failed' ? failure : `was ${result}`}`
   const isShown = equal(status.release.id, release.id)
-  const summary = isShown && result !== 'announced' && !isInstalled ? status.summary : brief
+  const summary = isShown && result !== 'announced' && !isLate ? status.summary : brief
   const isSuccess = result === 'completed' || result === 'announced'
   const lacking = isSuccess ? findLacking(release, status) : []
   if (result !== 'stalled')
@@ -190,6 +194,7 @@ function rolloutResult(
     return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
   if (state === 'completed' && isFirstInstall(status)) return firstInstallResult(status)
+  if (state === 'completed' && hasFailedEverywhere(release, status)) return 'failed'
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
     return state
   if (state === 'ended') return 'replaced'
@@ -202,6 +207,15 @@ function rolloutResult(
     state === 'installing' ||
     countedNodes(status.nodeRows).every((node) => node.release === null || node.state === 'offline')
   return hasOnlyEmptyNodes && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+}
+
+/** Not every plan halts after its completion. */
+function hasFailedEverywhere({ id }: KnownRelease, { nodeRows }: Status): boolean {
+  const nodes = countedNodes(nodeRows)
+  return (
+    nodes.every((node) => node.release !== toZ32(id)) &&
+    nodes.some((node) => node.target === toZ32(id) && blamesTarget(node))
+  )
 }
 
 /** A first release is installed without a rollout, so only the nodes' status shows whether it works. */

@@ -1,8 +1,11 @@
 import test from 'brittle'
+import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { journalPointers } from '../../../../lib/core/cutover/choose-pointer.ts'
 import { isBackOnRelease } from '../../../../lib/core/cutover/edges/failed-rollback.ts'
 import { decodeJournal } from '../../../../lib/core/records/journal.ts'
+import { fromZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { unexplainedFailure } from '../../../../lib/daemon/node/app-health.ts'
 import {
   installed,
   Killed,
@@ -135,6 +138,23 @@ test('a release that has crashed after serving is returned to, also by a new dae
     sim.advance(MINUTE)
     t.is(sim.serving, releaseB, moment)
   }
+})
+
+test('a failure stays unexplained until another release has replaced it', (t) => {
+  const [old = '', failing = '', next = ''] = [1, 2, 3].map((n) => toZ32(alloc(32).fill(n)))
+  const plan = { handover: 'overlap' } as const
+  const sim = installed(old, { plan })
+  upgrade(sim, failing)
+  sim.advance(2 * MINUTE)
+  sim.rules = { plan, start: { [old]: 'exit', [failing]: 'exit', [next]: 'silent' } }
+  const unexplained = () => unexplainedFailure(sim.state).unexplained?.release
+  for (const slot of ['a', 'b'] as const) sim.exit(slot)
+  for (let s = 0; s < 600 && !isBackOnRelease(sim.state); s++) sim.advance(SECOND)
+  t.alike([isBackOnRelease(sim.state), unexplained()], [true, fromZ32(failing)])
+  upgrade(sim, next)
+  t.alike([sim.state.op?.state, unexplained()], ['cutover', fromZ32(failing)])
+  sim.dispatch({ tag: 'healthy', slot: sim.state.live === 'a' ? 'b' : 'a' })
+  t.alike([sim.pointer?.release, unexplained()], [next, undefined])
 })
 
 test('the return survives a crash or a reboot at every point', (t) => {

@@ -45,6 +45,17 @@ test('a stall is returned with its reason once it has lasted', (t) => {
   t.ok(message.startsWith('it cannot run on ') && !message.includes('\u001B'), message)
 })
 
+const codeOn = (...nodeRows: Status['nodeRows']) => verdict({ state: 'completed', nodeRows })?.code
+
+test('a completed release that has failed, and runs nowhere, is no success', (t) => {
+  const [target, old] = [toZ32(release.id), toZ32(older.id)]
+  const failed = makeRow('a', { state: 'failed', release: old, target })
+  t.is(codeOn(failed), 'HEALTH_FAILED')
+  t.is(codeOn(failed, makeRow('b', { state: 'running', release: target, target })), null)
+  t.is(codeOn(failed, makeRow('b', { state: 'offline', release: target, target })), null)
+  t.is(codeOn(makeRow('a', { state: 'held', release: old, target })), null)
+})
+
 const codeWith = (...reason: Parameters<typeof statusReason>) => {
   const nodeRows = [makeRow('a', { reason: statusReason(...reason) })]
   return verdict({ state: 'completed', releases: [release], nodeRows })?.code
