@@ -1,5 +1,5 @@
 import { equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
-import { isOtaError, OtaError, orNull } from '../base/errors.ts'
+import { attempt, isOtaError, OtaError, orNull } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
 import type { Checkpoint } from '../trust/state/chain.ts'
@@ -112,7 +112,8 @@ export class StatementStore {
     if (id === undefined) return named
     this.#log('authority.damaged', { file: `${this.#folder}/seen` })
     const adopted = { ...named, id }
-    await this.writeSeen({ network: this.#network, adopted }, heights)
+    // On a full disk, the next start corrects it again.
+    await attempt(() => this.writeSeen({ network: this.#network, adopted }, heights))
     return adopted
   }
 

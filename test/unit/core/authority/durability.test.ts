@@ -1,6 +1,6 @@
 /** Persistence of heights, digests and statements across crashes and eviction. */
 import test from 'brittle'
-import { toHex } from '../../../../lib/core/base/bytes.ts'
+import { fromText, toHex, toText } from '../../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { authoritySetMax } from '../../../../lib/core/base/limits.ts'
 import { compareOrder } from '../../../../lib/core/trust/state/release-order.ts'
@@ -99,6 +99,21 @@ test('a height that could not be written is written with the next statement', as
   await node.take(release(5))
   const restarted = await node.restart()
   t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 5 })
+})
+
+test('a damaged trust id is corrected although the disk is full', async (t) => {
+  const node = await nodeOf(network)
+  await node.take(release(5))
+  const disk = node.disk.fork()
+  const path = 'home/statements/seen'
+  const text = toText((await disk.read(path))!)
+  const damaged = text.replace(/(?<=:)./, (first) => (first === 'y' ? 'b' : 'y'))
+  await disk.writeDurable(path, fromText(damaged))
+  disk.beforeWrite = (_, written) => {
+    if (written === path) throw new OtaError('NO_SPACE', 'the disk is full')
+  }
+  const restarted = await bareNode(network, { disk })
+  t.alike([damaged === text, restarted.authority.trustState.releases.length], [false, 1])
 })
 
 test('heights outlive the releases that set them', async (t) => {
