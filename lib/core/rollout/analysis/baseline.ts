@@ -84,17 +84,24 @@ export function baselineOf(history: History, release: string): Sample {
   const joined = withWholeBlocks(blocks)
   const whole = usualOf(samplesOf(joined, release))
   if (joined.length === blocks.length) return whole
-  // Blocks that ended early are of use only if they separate the outage from the rest.
-  const split = usualOf(samplesOf(blocks, release))
-  return 4 * errorShare(split) < errorShare(whole) ? split : whole
+  // A short history has no reliable median. Its best block helps only if it is clear of the outage.
+  const samples = samplesOf(blocks, release)
+  const [best] = samples
+    .filter(({ requests }) => requests >= minRequests)
+    .toSorted((a, b) => errorShare(a) - errorShare(b))
+  const split = sumWithoutSlowBlocks(withoutIncident(samples, errorShare, best && [best]))
+  return 2 * errorShare(split) < errorShare(whole) ? split : whole
 }
 
 function usualOf(samples: readonly Sample[]): Sample {
   // An outage is not the usual state, even if it has lasted for most of the history.
   const working = samples.filter((sample) => sample.requests > 0 && !isOutage(sample))
   const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
-  const steady = withoutIncident(samples, errorShare, isEnough ? working : samples)
-  return withoutIncident(steady, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
+  return sumWithoutSlowBlocks(withoutIncident(samples, errorShare, isEnough ? working : samples))
+}
+
+function sumWithoutSlowBlocks(samples: readonly Sample[]): Sample {
+  return withoutIncident(samples, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
     emptySample
   )

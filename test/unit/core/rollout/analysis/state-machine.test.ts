@@ -243,3 +243,15 @@ test('an outage that comes and goes is one incident, whenever it begins', (t) =>
     )
   }
 })
+
+test('a short outage leaves no errors in a history of five minutes, whenever it begins', (t) => {
+  const left = Array.from({ length: 12 }, (_, from) => {
+    const downIn = (window: number) =>
+      [0, 1, 2].filter((i) => 3 * window + i >= from && 3 * window + i < from + 6)
+    const history = Array.from({ length: 10 }, (_unused, window) =>
+      http(300, 100 * downIn(window).length)
+    ).reduce<History>((all, one, i) => recordSample(all, 'old', one, (i * blockMs) / 4), [])
+    return baselineOf(history, 'old').errors
+  })
+  t.alike(left, Array(12).fill(0))
+})
