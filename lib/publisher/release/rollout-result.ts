@@ -212,9 +212,10 @@ function rolloutResult(
 /** Not every plan halts after its completion. */
 function hasFailedEverywhere({ id }: KnownRelease, { nodeRows }: Status): boolean {
   const nodes = countedNodes(nodeRows)
+  const mayRunIt = ({ state, release }: NodeRow): boolean =>
+    release === toZ32(id) || state === 'unknown' || (state === 'offline' && release === null)
   return (
-    nodes.every((node) => node.release !== toZ32(id)) &&
-    nodes.some((node) => node.target === toZ32(id) && blamesTarget(node))
+    !nodes.some(mayRunIt) && nodes.some((node) => node.target === toZ32(id) && blamesTarget(node))
   )
 }
 

@@ -53,6 +53,8 @@ test('a completed release that has failed, and runs nowhere, is no success', (t)
   t.is(codeOn(failed), 'HEALTH_FAILED')
   t.is(codeOn(failed, makeRow('b', { state: 'running', release: target, target })), null)
   t.is(codeOn(failed, makeRow('b', { state: 'offline', release: target, target })), null)
+  t.is(codeOn(failed, makeRow('b', { state: 'unknown', release: old })), null)
+  t.is(codeOn(failed, makeRow('b', { state: 'offline', release: null })), null)
   t.is(codeOn(makeRow('a', { state: 'held', release: old, target })), null)
 })
 
