@@ -88,8 +88,7 @@ const publishFlags = {
   ask: askFlag,
   wait: toggle(
     `exit with the rollout's result: 0 completed, 17 halted, stalled, aborted or replaced, 18 not
-    endorsed or attested, 19 rejected by vote, 20 the first release failed, or all nodes left a
-    completed one, 75 no result within --timeout`
+    endorsed or attested, 19 rejected by vote, 20 the release failed, 75 no result within --timeout`
   ),
   'allow-replaced': toggle(
     'with --wait, exit with 0 if a newer build replaced the release before any node tried it, or after it had passed'
