@@ -258,7 +258,8 @@ export class Authority {
       await this.#files.remove(place, statementId(statement.canonical))
     }
     await this.#history.recordHeights(this.#trustState, false)
-    await this.#history.recordDigest(this.#trustState)
+    // The state does not depend on the digests, so it also opens on a full disk.
+    await attempt(() => this.#history.recordDigest(this.#trustState), 'NO_SPACE')
   }
 
   /** Logs one event for each statement that was admitted or lapsed, whatever caused it. */

@@ -109,8 +109,10 @@ test('a damaged trust id is corrected although the disk is full', async (t) => {
   const text = toText((await disk.read(path))!)
   const damaged = text.replace(/(?<=:)./, (first) => (first === 'y' ? 'b' : 'y'))
   await disk.writeDurable(path, fromText(damaged))
-  disk.beforeWrite = (_, written) => {
-    if (written === path) throw new OtaError('NO_SPACE', 'the disk is full')
+  // A version that did not correct the id has recorded the digest of another state.
+  await disk.remove('home/statements/digests')
+  disk.beforeWrite = (operation) => {
+    if (operation !== 'folder') throw new OtaError('NO_SPACE', 'the disk is full')
   }
   const restarted = await bareNode(network, { disk })
   t.alike([damaged === text, restarted.authority.trustState.releases.length], [false, 1])
