@@ -38,13 +38,20 @@ export function recordSample(
   if (isEmpty(sample)) return history
   const merge = (earlier: Sample | null): Sample =>
     withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
-  // An outage can be left out of a short history only if it has blocks of its own.
-  const earlier = samplesOf(history, release)
-  const hasChanged =
-    earlier.length < shortHistoryBlocks &&
-    sample.requests >= minRequests &&
-    isOutage(sample) !== isOutage(earlier.at(-1) ?? sample)
-  return recordBlock(history, { release, fromMs: nowMs }, merge, hasChanged ? 0 : blockMs)
+  const lengthMs = endsEarly(samplesOf(history, release), sample) ? 0 : blockMs
+  return recordBlock(history, { release, fromMs: nowMs }, merge, lengthMs)
+}
+
+/**
+ * An outage can be left out of a short history only if it has a block of its own. So has the window
+ * after it, whose errors may be the last of the outage.
+ */
+function endsEarly(earlier: readonly Sample[], next: Sample): boolean {
+  const [last, before] = earlier.toReversed()
+  if (last === undefined || next.requests < minRequests) return false
+  if (before !== undefined && isOutage(before) && !isOutage(last))
+    return earlier.length <= shortHistoryBlocks
+  return earlier.length < shortHistoryBlocks && isOutage(next) !== isOutage(last)
 }
 
 function isOutage({ errors, requests }: Sample): boolean {
@@ -84,13 +91,22 @@ export function baselineOf(history: History, release: string): Sample {
   const joined = withWholeBlocks(blocks)
   const whole = usualOf(samplesOf(joined, release))
   if (joined.length === blocks.length) return whole
-  // A short history has no reliable median. Its best block helps only if it is clear of the outage.
   const samples = samplesOf(blocks, release)
+  const split = sumWithoutSlowBlocks(withoutIncident(samples, errorShare, clearOfOutage(samples)))
+  return 2 * errorShare(split) < errorShare(whole) ? split : whole
+}
+
+/** A block next to an outage may hold its beginning or end. If all do, the best is the closest to usual. */
+function clearOfOutage(samples: readonly Sample[]): readonly Sample[] {
+  const clear = samples.filter(
+    ({ requests }, index) =>
+      requests >= minRequests && !samples.slice(Math.max(0, index - 1), index + 2).some(isOutage)
+  )
+  if (clear.length > 0) return clear
   const [best] = samples
     .filter(({ requests }) => requests >= minRequests)
     .toSorted((a, b) => errorShare(a) - errorShare(b))
-  const split = sumWithoutSlowBlocks(withoutIncident(samples, errorShare, best && [best]))
-  return 2 * errorShare(split) < errorShare(whole) ? split : whole
+  return best === undefined ? samples : [best]
 }
 
 function usualOf(samples: readonly Sample[]): Sample {

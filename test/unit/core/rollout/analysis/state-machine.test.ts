@@ -255,3 +255,20 @@ test('a short outage leaves no errors in a history of five minutes, whenever it 
   })
   t.alike(left, Array(12).fill(0))
 })
+
+test('errors that go on after an early outage stay in the baseline', (t) => {
+  const lost = []
+  for (const calm of [0, 2, 3]) {
+    for (const later of [2, 3, 6, 20, 56]) {
+      const errors = [...Array(calm).fill(0), 300, ...Array(later).fill(9)]
+      const history = errors.reduce<History>(
+        (all, count, i) => recordSample(all, 'old', http(300, count), (i * blockMs) / 4),
+        []
+      )
+      const baseline = baselineOf(history, 'old')
+      const usualShare = (9 * later) / (300 * (calm + later))
+      if (baseline.errors / baseline.requests < usualShare) lost.push({ calm, later })
+    }
+  }
+  t.alike(lost, [])
+})
