@@ -527,7 +527,7 @@ function findInService(
 }
 
 /** In an open network, one forged record can tie the verdicts. The nodes that answer then decide. */
-function isCompletedOnMostNodes(
+export function isCompletedOnMostNodes(
   { pool }: FleetKnowledge,
   { id, hex, aborted }: ReleaseFacts,
   nodes: readonly NodeRow[]
