@@ -26,7 +26,10 @@ export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
 const maxRoutesPerBlock = 128
 /** Only the first blocks can end early, since short ones would displace the older history. */
-const shortHistoryBlocks = 3
+const shortHistoryBlocks = 8
+const incidentFactor = 4
+/** Clearly below a half, so that chance does not interrupt an outage of half of the requests. */
+const outageShare = 0.4
 
 /** Idle time adds no blocks, so a quiet service keeps a longer history. */
 export function recordSample(
@@ -38,24 +41,29 @@ export function recordSample(
   if (isEmpty(sample)) return history
   const merge = (earlier: Sample | null): Sample =>
     withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
-  const lengthMs = endsEarly(samplesOf(history, release), sample) ? 0 : blockMs
-  return recordBlock(history, { release, fromMs: nowMs }, merge, lengthMs)
+  const own = history.filter((block) => block.release === release)
+  // A block that follows an early end lasts only for the rest of the two minutes.
+  const wholeFromMs = own.reduce(
+    (startMs, { fromMs }) => (Math.abs(fromMs - startMs) < blockMs ? startMs : fromMs),
+    Infinity
+  )
+  const hasEnded =
+    Math.abs(nowMs - wholeFromMs) >= blockMs || endsEarly(samplesOf(own, release), sample)
+  return recordBlock(history, { release, fromMs: nowMs }, merge, hasEnded ? 0 : blockMs)
 }
 
 /**
- * An outage can be left out of a short history only if it has a block of its own. So has the window
+ * An outage can be left out of a short history only if it has blocks of its own. So has the window
  * after it, whose errors may be the last of the outage.
  */
 function endsEarly(earlier: readonly Sample[], next: Sample): boolean {
-  const [last, before] = earlier.toReversed()
-  if (last === undefined || next.requests < minRequests) return false
-  if (before !== undefined && isOutage(before) && !isOutage(last))
-    return earlier.length <= shortHistoryBlocks
-  return earlier.length < shortHistoryBlocks && isOutage(next) !== isOutage(last)
+  if (earlier.length >= shortHistoryBlocks || next.requests < minRequests) return false
+  const [last = next, before = last] = earlier.toReversed()
+  return isOutage(next) !== isOutage(last) || (isOutage(before) && !isOutage(last))
 }
 
 function isOutage({ errors, requests }: Sample): boolean {
-  return errors > 0 && 2 * errors >= requests
+  return errors > 0 && errors >= outageShare * requests
 }
 
 /** Adds to the release's newest block, or begins one. `merge` receives that block's sample. */
@@ -88,32 +96,46 @@ export function samplesOf<T>(history: History<T>, release: string): readonly T[]
  */
 export function baselineOf(history: History, release: string): Sample {
   const blocks = history.filter((block) => block.release === release)
-  const joined = withWholeBlocks(blocks)
-  const whole = usualOf(samplesOf(joined, release))
-  if (joined.length === blocks.length) return whole
-  const samples = samplesOf(blocks, release)
-  const split = sumWithoutSlowBlocks(withoutIncident(samples, errorShare, clearOfOutage(samples)))
-  return 2 * errorShare(split) < errorShare(whole) ? split : whole
-}
-
-/** A block next to an outage may hold its beginning or end. If all do, the best is the closest to usual. */
-function clearOfOutage(samples: readonly Sample[]): readonly Sample[] {
-  const clear = samples.filter(
-    ({ requests }, index) =>
-      requests >= minRequests && !samples.slice(Math.max(0, index - 1), index + 2).some(isOutage)
-  )
-  if (clear.length > 0) return clear
-  const [best] = samples
+  const whole = withWholeBlocks(blocks)
+  const usual = sumWithoutSlowBlocks(withoutIncident(samplesOf(whole, release), errorShare))
+  if (!blocks.some(({ sample }) => isOutage(sample))) return usual
+  // The median misses an outage that reaches into half of the blocks.
+  const [working = usual] = [withWholeBlocks(withoutOutage(blocks)), withoutOutage(whole)]
+    .map((rest) => sumWithoutSlowBlocks(samplesOf(rest, release).filter((one) => !isEmpty(one))))
     .filter(({ requests }) => requests >= minRequests)
     .toSorted((a, b) => errorShare(a) - errorShare(b))
-  return best === undefined ? samples : [best]
+  return 2 * errorShare(working) < errorShare(usual) ? working : usual
 }
 
-function usualOf(samples: readonly Sample[]): Sample {
-  // An outage is not the usual state, even if it has lasted for most of the history.
-  const working = samples.filter((sample) => sample.requests > 0 && !isOutage(sample))
-  const isEnough = working.reduce((sum, { requests }) => sum + requests, 0) >= minRequests
-  return sumWithoutSlowBlocks(withoutIncident(samples, errorShare, isEnough ? working : samples))
+/** Empties the blocks of the worst outage, and a block next to it that holds its beginning or end. */
+function withoutOutage(blocks: History): History {
+  const samples = blocks.map(({ sample }) => sample)
+  const { first, end } = worstOutage(samples)
+  const apart = measuredShares(samples.filter((_, index) => index < first - 1 || index > end))
+  const limit =
+    incidentFactor * (apart.length > 0 ? median(apart) : Math.min(...measuredShares(samples)))
+  return blocks.map((block, index) => {
+    const isEdge = (index === first - 1 || index === end) && errorShare(block.sample) > limit
+    return isEdge || (index >= first && index < end) ? { ...block, sample: emptySample } : block
+  })
+}
+
+/** The consecutive outage samples with the most errors. */
+function worstOutage(samples: readonly Sample[]): { readonly first: number; readonly end: number } {
+  let worst = { first: 0, end: 0, errors: 0 }
+  let run = worst
+  for (const [index, sample] of samples.entries()) {
+    const end = index + 1
+    run = isOutage(sample)
+      ? { first: run.first, end, errors: run.errors + sample.errors }
+      : { first: end, end, errors: 0 }
+    if (run.errors > worst.errors) worst = run
+  }
+  return worst
+}
+
+function measuredShares(samples: readonly Sample[]): readonly number[] {
+  return samples.filter(({ requests }) => requests >= minRequests).map(errorShare)
 }
 
 function sumWithoutSlowBlocks(samples: readonly Sample[]): Sample {
@@ -154,14 +176,17 @@ function errorShare({ errors, requests }: Sample): number {
   return (errors + 2) / (requests + 200)
 }
 
-/** Removes the consecutive samples around the highest score that exceed four times the median of `usual`. */
+function median(scores: readonly number[]): number {
+  return scores.toSorted((a, b) => a - b)[scores.length >> 1] ?? 0
+}
+
+/** Removes the consecutive samples around the highest score that exceed four times the median. */
 function withoutIncident(
   samples: readonly Sample[],
-  score: (sample: Sample) => number,
-  usual = samples
+  score: (sample: Sample) => number
 ): readonly Sample[] {
   const scores = samples.map(score)
-  const limit = 4 * (usual.map(score).toSorted((a, b) => a - b)[usual.length >> 1] ?? 0)
+  const limit = incidentFactor * median(scores)
   if (limit === 0) return samples
   let first = scores.indexOf(Math.max(...scores))
   let end = first

@@ -4,12 +4,17 @@ import { latencyBucket } from '../../../../../lib/core/records/measurement.ts'
 import {
   baselineOf,
   blockMs,
+  recordBlock,
   recordSample,
   type History
 } from '../../../../../lib/core/rollout/analysis/baseline.ts'
 import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
 import { analysisFormat } from '../../../../../lib/core/rollout/analysis/format.ts'
-import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import {
+  addSamples,
+  emptySample,
+  type Sample
+} from '../../../../../lib/core/rollout/analysis/sample.ts'
 import {
   initialEvidence,
   updateEvidence
@@ -256,19 +261,52 @@ test('a short outage leaves no errors in a history of five minutes, whenever it 
   t.alike(left, Array(12).fill(0))
 })
 
+const windowsOf = (errors: readonly number[]): History =>
+  errors.reduce<History>(
+    (all, count, i) => recordSample(all, 'old', http(300, count), (i * blockMs) / 4),
+    []
+  )
+
 test('errors that go on after an early outage stay in the baseline', (t) => {
   const lost = []
   for (const calm of [0, 2, 3]) {
     for (const later of [2, 3, 6, 20, 56]) {
       const errors = [...Array(calm).fill(0), 300, ...Array(later).fill(9)]
-      const history = errors.reduce<History>(
-        (all, count, i) => recordSample(all, 'old', http(300, count), (i * blockMs) / 4),
-        []
-      )
-      const baseline = baselineOf(history, 'old')
+      const baseline = baselineOf(windowsOf(errors), 'old')
       const usualShare = (9 * later) / (300 * (calm + later))
       if (baseline.errors / baseline.requests < usualShare) lost.push({ calm, later })
     }
   }
   t.alike(lost, [])
+})
+
+function baselineShare(history: History): number {
+  const { errors, requests } = baselineOf(history, 'old')
+  return (errors + 2) / (requests + 200)
+}
+
+test('blocks that end early never raise the error rate of the baseline', (t) => {
+  const raised = Array.from({ length: 300 }, (_, seed) => seed).filter((seed) => {
+    const random = new SeededRandom(seed)
+    const errors = Array.from({ length: 4 + (seed % 20) }, () =>
+      random.next() < 0.2 ? 300 : binomial(300, 0.01, random)
+    )
+    const plain = errors.reduce<History>(
+      (all, count, i) =>
+        recordBlock(all, { release: 'old', fromMs: (i * blockMs) / 4 }, (earlier) =>
+          addSamples(earlier ?? emptySample, http(300, count))
+        ),
+      []
+    )
+    return baselineShare(windowsOf(errors)) > baselineShare(plain)
+  })
+  t.alike(raised, [])
+})
+
+test('outages that recur stay in the baseline', (t) => {
+  for (const length of [13, 17, 40, 100]) {
+    const errors = Array.from({ length }, (_, i) => (i >= 5 && (i - 5) % 6 < 2 ? 300 : 0))
+    const baseline = baselineOf(windowsOf(errors), 'old')
+    t.ok(baseline.errors > 0.15 * baseline.requests, `${length} windows`)
+  }
 })
