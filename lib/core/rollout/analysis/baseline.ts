@@ -17,6 +17,8 @@ export interface HistoryBlock<T = Sample> {
   readonly release: string
   readonly fromMs: number
   readonly sample: T
+  /** `sample`, divided where an outage began or ended. Only the baseline reads them. */
+  readonly parts?: readonly T[] | undefined
 }
 
 /** Oldest first. */
@@ -25,8 +27,8 @@ export type History<T = Sample> = readonly HistoryBlock<T>[]
 export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
 const maxRoutesPerBlock = 128
-/** Only the first blocks can end early, since short ones would displace the older history. */
-const shortHistoryBlocks = 8
+/** A longer history has a reliable median, so its blocks are not divided. */
+const shortHistoryParts = 8
 const incidentFactor = 4
 /** Clearly below a half, so that chance does not interrupt an outage of half of the requests. */
 const outageShare = 0.4
@@ -42,22 +44,30 @@ export function recordSample(
   const merge = (earlier: Sample | null): Sample =>
     withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
   const own = history.filter((block) => block.release === release)
-  // A block that follows an early end lasts only for the rest of the two minutes.
-  const wholeFromMs = own.reduce(
-    (startMs, { fromMs }) => (Math.abs(fromMs - startMs) < blockMs ? startMs : fromMs),
-    Infinity
+  const last = own.at(-1)
+  const isNewPart = beginsPart(own.flatMap(partsOf), sample)
+  const recorded = recordBlock(history, { release, fromMs: nowMs }, merge)
+  if (last === undefined || (!isNewPart && last.parts === undefined)) return recorded
+  const earlier = partsOf(last)
+  const parts = isNewPart
+    ? [...earlier, merge(null)]
+    : [...earlier.slice(0, -1), merge(earlier.at(-1) ?? null)]
+  const index = recorded.findLastIndex((block) => block.release === release)
+  return recorded.map((block, at) =>
+    at === index && block.fromMs === last.fromMs ? { ...block, parts } : block
   )
-  const hasEnded =
-    Math.abs(nowMs - wholeFromMs) >= blockMs || endsEarly(samplesOf(own, release), sample)
-  return recordBlock(history, { release, fromMs: nowMs }, merge, hasEnded ? 0 : blockMs)
+}
+
+function partsOf({ sample, parts = [sample] }: HistoryBlock): readonly Sample[] {
+  return parts
 }
 
 /**
- * An outage can be left out of a short history only if it has blocks of its own. So has the window
+ * An outage can be left out of a short history only if it has parts of its own. So has the window
  * after it, whose errors may be the last of the outage.
  */
-function endsEarly(earlier: readonly Sample[], next: Sample): boolean {
-  if (earlier.length >= shortHistoryBlocks || next.requests < minRequests) return false
+function beginsPart(earlier: readonly Sample[], next: Sample): boolean {
+  if (earlier.length >= shortHistoryParts || next.requests < minRequests) return false
   const [last = next, before = last] = earlier.toReversed()
   return isOutage(next) !== isOutage(last) || (isOutage(before) && !isOutage(last))
 }
@@ -95,28 +105,34 @@ export function samplesOf<T>(history: History<T>, release: string): readonly T[]
  * stay in, because they are normal for this service.
  */
 export function baselineOf(history: History, release: string): Sample {
-  const blocks = history.filter((block) => block.release === release)
-  const whole = withWholeBlocks(blocks)
-  const usual = sumWithoutSlowBlocks(withoutIncident(samplesOf(whole, release), errorShare))
-  if (!blocks.some(({ sample }) => isOutage(sample))) return usual
-  // The median misses an outage that reaches into half of the blocks.
-  const [working = usual] = [withWholeBlocks(withoutOutage(blocks)), withoutOutage(whole)]
-    .map((rest) => sumWithoutSlowBlocks(samplesOf(rest, release).filter((one) => !isEmpty(one))))
+  const samples = samplesOf(history, release)
+  const usual = sumWithoutSlowBlocks(withoutIncident(samples, errorShare))
+  const divided = history.filter((block) => block.release === release).map(partsOf)
+  if (!divided.flat().some(isOutage)) return usual
+  // The median misses an outage that reaches into half of the blocks. One that comes and goes shows
+  // only in the whole blocks.
+  const [working = usual] = [divided, samples.map((sample) => [sample])]
+    .map((blocks) => sumWithoutSlowBlocks(withoutOutage(blocks)))
     .filter(({ requests }) => requests >= minRequests)
     .toSorted((a, b) => errorShare(a) - errorShare(b))
   return 2 * errorShare(working) < errorShare(usual) ? working : usual
 }
 
-/** Empties the blocks of the worst outage, and a block next to it that holds its beginning or end. */
-function withoutOutage(blocks: History): History {
-  const samples = blocks.map(({ sample }) => sample)
-  const { first, end } = worstOutage(samples)
-  const apart = measuredShares(samples.filter((_, index) => index < first - 1 || index > end))
-  const limit =
-    incidentFactor * (apart.length > 0 ? median(apart) : Math.min(...measuredShares(samples)))
-  return blocks.map((block, index) => {
-    const isEdge = (index === first - 1 || index === end) && errorShare(block.sample) > limit
-    return isEdge || (index >= first && index < end) ? { ...block, sample: emptySample } : block
+/** Each block's sum without the worst outage, and without a part next to it that holds its beginning or end. */
+function withoutOutage(blocks: readonly (readonly Sample[])[]): readonly Sample[] {
+  const parts = blocks.flat()
+  const { first, end } = worstOutage(parts)
+  const apart = measuredShares(parts.filter((_, index) => index < first - 1 || index > end))
+  const usual = apart.length > 0 ? median(apart) : Math.min(...measuredShares(parts))
+  const isKept = (part: Sample, index: number): boolean =>
+    index === first - 1 || index === end
+      ? errorShare(part) <= incidentFactor * usual
+      : index < first || index > end
+  let offset = 0
+  return blocks.flatMap((block) => {
+    const kept = block.filter((part, index) => isKept(part, offset + index))
+    offset += block.length
+    return kept.length === 0 ? [] : [kept.reduce(addSamples)]
   })
 }
 
@@ -142,17 +158,6 @@ function sumWithoutSlowBlocks(samples: readonly Sample[]): Sample {
   return withoutIncident(samples, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
     emptySample
-  )
-}
-
-/** Joins the blocks that ended early, so that an outage that comes and goes is one incident. */
-function withWholeBlocks(history: History): History {
-  return history.reduce<History>(
-    (whole, block) =>
-      recordBlock(whole, block, (earlier) =>
-        earlier === null ? block.sample : addSamples(earlier, block.sample)
-      ),
-    []
   )
 }
 

@@ -155,7 +155,8 @@ function history<T>(format: json.Format<T>): json.Format<History<T>> {
     json.object<HistoryBlock<T>>({
       release: ['release', json.string],
       fromMs: ['fromMs', json.number],
-      sample: ['sample', format]
+      sample: ['sample', format],
+      parts: ['parts', json.optional(json.array(format))]
     })
   )
 }

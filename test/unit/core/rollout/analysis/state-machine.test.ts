@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import test from 'brittle'
 import * as json from '../../../../../lib/core/records/json-format.ts'
 import { latencyBucket } from '../../../../../lib/core/records/measurement.ts'
@@ -6,10 +7,11 @@ import {
   blockMs,
   recordBlock,
   recordSample,
+  samplesOf,
   type History
 } from '../../../../../lib/core/rollout/analysis/baseline.ts'
 import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
-import { analysisFormat } from '../../../../../lib/core/rollout/analysis/format.ts'
+import { analysisFormat, canaryFormat } from '../../../../../lib/core/rollout/analysis/format.ts'
 import {
   addSamples,
   emptySample,
@@ -21,7 +23,11 @@ import {
 } from '../../../../../lib/core/rollout/analysis/sequential-test.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/plan/analysis-settings.ts'
 import { afterRollback } from '../../../../../lib/core/rollout/analysis/attribution.ts'
-import { beginAnalysis, observeWindow } from '../../../../../lib/core/rollout/analysis/driver.ts'
+import {
+  beginAnalysis,
+  emptyCanary,
+  observeWindow
+} from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../../../lib/publisher/sim/traffic-model.ts'
@@ -285,8 +291,9 @@ function baselineShare(history: History): number {
   return (errors + 2) / (requests + 200)
 }
 
-test('blocks that end early never raise the error rate of the baseline', (t) => {
-  const raised = Array.from({ length: 300 }, (_, seed) => seed).filter((seed) => {
+test('parts change no block, survive a restart, and never raise the errors of the baseline', (t) => {
+  const format = canaryFormat({ attempt: 'record', id: 'handovers' })
+  const wrong = Array.from({ length: 100 }, (_, seed) => seed).filter((seed) => {
     const random = new SeededRandom(seed)
     const errors = Array.from({ length: 4 + (seed % 20) }, () =>
       random.next() < 0.2 ? 300 : binomial(300, 0.01, random)
@@ -298,9 +305,16 @@ test('blocks that end early never raise the error rate of the baseline', (t) => 
         ),
       []
     )
-    return baselineShare(windowsOf(errors)) > baselineShare(plain)
+    const history = windowsOf(errors)
+    const stored = json.stringify(format, { ...emptyCanary, history })
+    const restored = json.parseOr(format, stored, () => emptyCanary).history
+    return (
+      !isDeepStrictEqual(samplesOf(history, 'old'), samplesOf(plain, 'old')) ||
+      baselineShare(history) > baselineShare(plain) ||
+      baselineShare(restored) !== baselineShare(history)
+    )
   })
-  t.alike(raised, [])
+  t.alike(wrong, [])
 })
 
 test('outages that recur stay in the baseline', (t) => {
