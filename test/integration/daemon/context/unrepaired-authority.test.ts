@@ -42,7 +42,10 @@ for (const [what, damage] of Object.entries(damages)) {
     const first = await openHomeAuthority(ports, home, join)
     for (const statement of [network.first, release(1)]) await first.intake(wire(statement), 'test')
     damage(home)
-    await t.exception(openHomeAuthority(full, home, join), /the disk is full/)
+    const repairing = openHomeAuthority(full, home, join)
+    // Only the digests need not be written before the state is used.
+    if (what === 'no digests') t.is((await repairing).trustState.releases.length, 1)
+    else await t.exception(repairing, /the disk is full/)
     const authority = await openUnrepairedAuthority(full, home, join)
     await t.exception(authority.intake(wire(release(2)), 'test'), /the disk is full/)
     t.is(authority.writeError, 'NO_SPACE')
