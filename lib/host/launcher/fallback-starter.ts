@@ -14,11 +14,13 @@ export interface FallbackStarterDeps {
   /** Opens the app's public addresses. */
   readonly listen: (app: SavedApp) => Promise<void>
   readonly start: (app: SavedApp) => Promise<void>
+  /** Sends the traffic to the app, if a daemon has started it and has never routed any. */
+  readonly serve: (app: SavedApp) => Promise<void>
 }
 
 /**
  * Starts the installed release if no daemon does, for example after a reboot with a damaged key or
- * a read-only disk. It never acts once a daemon has started the app, or has chosen not to.
+ * a read-only disk. It starts nothing once a daemon has started the app, or has chosen not to.
  */
 export class FallbackStarter {
   readonly #deps: FallbackStarterDeps
@@ -66,9 +68,14 @@ export class FallbackStarter {
   }
 
   async #start(): Promise<boolean> {
-    const { apps, log, listen, start } = this.#deps
-    const app = this.#isDisabled ? null : await apps.installed()
+    const { apps, log, listen, start, serve } = this.#deps
+    const wasDisabled = this.#isDisabled
+    const app = await apps.installed()
     if (app === null) return false
+    if (wasDisabled) {
+      if (!this.#hasDaemon) await serve(app)
+      return false
+    }
     const { release } = app.order
     if (this.#lastError === '')
       log('no-daemon', { release, text: 'the launcher starts the app by itself' })

@@ -77,6 +77,7 @@ export class Launcher {
   readonly #daemon: DaemonSupervisor
   readonly #selector: DaemonSelector | null
   readonly #fallback: FallbackStarter
+  #hasRouted = false
   readonly #saved: SavedApps
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
   #ending: ShutdownOptions = defaultShutdown
@@ -139,7 +140,8 @@ export class Launcher {
         await this.#spawn('a', order, true)
         await this.#route('a')
         this.#processes.activate('a')
-      }
+      },
+      serve: async ({ order }) => await this.#routeFirst(order)
     })
     this.#daemon = new DaemonSupervisor(config, {
       pids: this.#pids,
@@ -260,7 +262,19 @@ export class Launcher {
     })
   }
 
+  /** A daemon can end between starting the app and routing to it. */
+  async #routeFirst({ release, gen }: SpawnOrder): Promise<void> {
+    const name = (['a', 'b'] as const).find((slot) => {
+      const view = this.#slots[slot].view()
+      return view?.release === release && view.gen === gen && view.status !== 'ending'
+    })
+    if (name === undefined || this.#hasRouted || this.#stopped !== null) return
+    await this.#route(name)
+    this.#processes.activate(name)
+  }
+
   async #route(slot: 'a' | 'b' | null): Promise<void> {
+    this.#hasRouted = true
     this.#processes.onRoute(slot)
     await this.#front.route(slot)
   }

@@ -1,0 +1,44 @@
+/** A daemon that cannot write leaves the app to the launcher, however far it had come. */
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import test, { type TestContext } from 'brittle'
+import { encodePointer } from '../../../../lib/core/records/current-pointer.ts'
+import { requestFallback } from '../../../../lib/host/launcher/launcher-client.ts'
+import { httpGet } from '../../../support/host/http-load.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
+import { waitFor } from '../../../support/wait.ts'
+
+const release = '1'.repeat(52)
+
+async function started(t: TestContext) {
+  const rig = await openRig(t)
+  await rig.install(release, 'good')
+  const pointer = { v: 1, seq: 1, op: 1, release, gen: '0-1', phase: 'trial', prev: null } as const
+  writeFileSync(join(rig.home.path, 'current'), encodePointer(pointer))
+  await rig.start('a', release)
+  await rig.waitFor('healthy', 'a')
+  await waitFor('the saved start', () => existsSync(join(rig.home.path, 'app-trial.json')))
+  return rig
+}
+
+test('an app that was started but not yet routed to gets its traffic', async (t) => {
+  const rig = await started(t)
+  const [port, pid] = [await rig.port(), await rig.pid('a')]
+  await rig.disconnect()
+  t.ok(await requestFallback(rig.home.run))
+  t.is(await httpGet(port), 'good')
+  await rig.connect()
+  t.is(await rig.pid('a'), pid, 'without a second start')
+})
+
+test('traffic that the daemon has taken from the app stays away', async (t) => {
+  const rig = await started(t)
+  await rig.perform({ tag: 'route', slot: 'a' })
+  await rig.client.request('route', { slot: null })
+  await rig.disconnect()
+  t.ok(await requestFallback(rig.home.run))
+  await sleep(500)
+  await rig.connect()
+  t.is((await rig.view()).routed, null)
+})
