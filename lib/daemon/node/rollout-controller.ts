@@ -5,7 +5,7 @@
  * cutover state machine. A burst of changes therefore needs only one reconcile.
  */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { attempt, isOtaError } from '../../core/base/errors.ts'
 import type { TimeMap } from '../../core/base/map-times.ts'
 import { nextDeadlineMs } from '../../core/cutover/edges/deadlines.ts'
 import { givesWayTo } from '../../core/cutover/edges/late-first-install.ts'
@@ -279,7 +279,12 @@ export class RolloutController {
     const state = this.#decisionState(leftMs === 0)
     const input = buildDecisionInput(services, options, state, { nowMs, steadyMs })
     const { decision, published } = this.#participant.step(input)
-    const hasPublished = (await published) > 0
+    const count = await attempt(async () => await published)
+    if (isOtaError(count)) {
+      // The daemon ends, so the next one must decide again what this one could not sign.
+      await attempt(async () => await this.#persist(input.memory, nowMs))
+      throw count
+    }
     for (const { event, facts } of decisionEvents(this.#decision, decision))
       events.publish(event, facts)
     this.#decision = decision
@@ -294,7 +299,7 @@ export class RolloutController {
         await executor.step(event)
     }
     const hasAnnounced = this.#presence.update(decision, input.node.running)
-    if (hasPublished || hasAnnounced) this.scheduleReconcile()
+    if (count > 0 || hasAnnounced) this.scheduleReconcile()
     this.#armTimer(nowMs, leftMs)
   }
 
@@ -343,10 +348,10 @@ export class RolloutController {
     const quarantined = hasEnded ? firstInstallFailure(executor.state) : null
     const failed = op?.state === 'admitted' && op.tries > 0 ? op : quarantined
     if (failed !== null) {
-      const attempt = `${executor.state.lastOp} ${failed.tries}`
-      if (attempt !== this.#failedAttempt)
+      const failure = `${executor.state.lastOp} ${failed.tries}`
+      if (failure !== this.#failedAttempt)
         this.#sources.recordFailure(fromZ32(failed.release), hasEnded ? 'start' : 'download')
-      this.#failedAttempt = attempt
+      this.#failedAttempt = failure
     }
     if (this.#scanned === trustState) return
     this.#scanned = trustState

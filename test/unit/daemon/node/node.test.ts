@@ -1,5 +1,6 @@
 // A whole node with fake I/O. Tests deliver statements and check the order of its actions.
 import test, { type TestContext } from 'brittle'
+import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
@@ -152,6 +153,24 @@ test('evidence that cannot be stored is not published', async (t) => {
   await harness.run(4 * HOUR)
   t.is(harness.gossip.published.length, count)
   t.is(harness.failures.length, 1)
+})
+
+test('a report that could not be stored is signed after the restart', async (t) => {
+  const before = await running(t)
+  const ownReport = ({ pool }: typeof before) => pool.reporters(toHex(idOfStatement(second)))[0]
+  before.disk.beforeWrite = (_, path) => {
+    if (path === 'home/said' && ownReport(before)) throw new OtaError('NO_SPACE', 'full')
+  }
+  await before.deliver(second)
+  for (let minutes = 0; minutes < 240 && before.failures.length === 0; minutes++)
+    await before.run(MINUTE)
+  t.alike([before.failures.length, ownReport(before)?.live.seq], [1, 0], 'only enrolled')
+  await before.close()
+  before.deployer.recover(true)
+  const after = await openNode(t, network, { before, startMs: before.clock.wallMs() })
+  await after.node.attach()
+  await after.run(MINUTE)
+  t.ok((ownReport(after)?.live.seq ?? 0) > 0)
 })
 
 test('S19 removing a signer just before the cutover prevents it', async (t) => {
