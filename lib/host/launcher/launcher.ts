@@ -266,7 +266,8 @@ export class Launcher {
   async #routeFirst({ release, gen }: SpawnOrder): Promise<void> {
     const name = (['a', 'b'] as const).find((slot) => {
       const view = this.#slots[slot].view()
-      return view?.release === release && view.gen === gen && view.status !== 'ending'
+      if (view?.release !== release || view.gen !== gen) return false
+      return view.live && view.status !== 'ending' && view.status !== 'down'
     })
     if (name === undefined || this.#hasRouted || this.#stopped !== null) return
     await this.#route(name)

@@ -6,7 +6,7 @@ import test, { type TestContext } from 'brittle'
 import { encodePointer } from '../../../../lib/core/records/current-pointer.ts'
 import { requestFallback } from '../../../../lib/host/launcher/launcher-client.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import { openRig } from '../../../support/host/launcher-rig.ts'
+import { openRig, type LauncherRig } from '../../../support/host/launcher-rig.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 const release = '1'.repeat(52)
@@ -20,6 +20,14 @@ async function started(t: TestContext) {
   await rig.waitFor('healthy', 'a')
   await waitFor('the saved start', () => existsSync(join(rig.home.path, 'app-trial.json')))
   return rig
+}
+
+async function routedAfterFallback(rig: LauncherRig) {
+  await rig.disconnect()
+  await requestFallback(rig.home.run)
+  await sleep(500)
+  await rig.connect()
+  return (await rig.view()).routed
 }
 
 test('an app that was started but not yet routed to gets its traffic', async (t) => {
@@ -36,9 +44,12 @@ test('traffic that the daemon has taken from the app stays away', async (t) => {
   const rig = await started(t)
   await rig.perform({ tag: 'route', slot: 'a' })
   await rig.client.request('route', { slot: null })
-  await rig.disconnect()
-  t.ok(await requestFallback(rig.home.run))
-  await sleep(500)
-  await rig.connect()
-  t.is((await rig.view()).routed, null)
+  t.is(await routedAfterFallback(rig), null)
+})
+
+test('an app that has exited for good gets no traffic', async (t) => {
+  const rig = await started(t)
+  process.kill(await rig.pid('a'), 'SIGKILL')
+  await waitFor('the exit', async () => (await rig.view()).slots.a?.status === 'down')
+  t.is(await routedAfterFallback(rig), null)
 })
