@@ -267,7 +267,8 @@ export class Launcher {
     const name = (['a', 'b'] as const).find((slot) => {
       const view = this.#slots[slot].view()
       if (view?.release !== release || view.gen !== gen) return false
-      return view.live && view.status !== 'ending' && view.status !== 'down'
+      const mayServe = view.live && view.word?.state !== 'released'
+      return mayServe && view.status !== 'ending' && view.status !== 'down'
     })
     if (name === undefined || this.#hasRouted || this.#stopped !== null) return
     await this.#route(name)

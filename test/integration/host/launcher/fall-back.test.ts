@@ -11,9 +11,9 @@ import { waitFor } from '../../../support/wait.ts'
 
 const release = '1'.repeat(52)
 
-async function started(t: TestContext) {
+async function started(t: TestContext, app = 'good', changes = {}) {
   const rig = await openRig(t)
-  await rig.install(release, 'good')
+  await rig.install(release, app, changes)
   const pointer = { v: 1, seq: 1, op: 1, release, gen: '0-1', phase: 'trial', prev: null } as const
   writeFileSync(join(rig.home.path, 'current'), encodePointer(pointer))
   await rig.start('a', release)
@@ -52,4 +52,16 @@ test('an app that has exited for good gets no traffic', async (t) => {
   process.kill(await rig.pid('a'), 'SIGKILL')
   await waitFor('the exit', async () => (await rig.view()).slots.a?.status === 'down')
   t.is(await routedAfterFallback(rig), null)
+})
+
+test('an app that has released its state gets no traffic, as a migration may be running', async (t) => {
+  const rig = await started(t, 'steady', { handover: { class: 'exclusive' } })
+  await rig.perform({ tag: 'release', slot: 'a' })
+  await rig.waitFor('released', 'a')
+  t.is(await routedAfterFallback(rig), null)
+})
+
+test('an exclusive app that still holds its state gets its traffic', async (t) => {
+  const rig = await started(t, 'steady', { handover: { class: 'exclusive' } })
+  t.is(await routedAfterFallback(rig), 'a')
 })
