@@ -34,7 +34,11 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
   'test:histories': {
     full: [
       // The default 2,000 seeds, in parts, so that a stopped run loses little.
-      ...[1, 401, 801, 1_201, 1_601].map((from) => `--from ${from} --runs 400`),
+      // Each part must reach a halt by the gate, which no seed from 1,001 to 1,799 does.
+      '--from 1 --runs 400',
+      '--from 401 --runs 400',
+      '--from 801 --runs 600',
+      '--from 1401 --runs 600',
       '--clusters --runs 200',
       '--formats --runs 500'
     ],
