@@ -1,6 +1,8 @@
 /** Tests the test runner: result counting, batches, selection, scheduling and source maps. */
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
@@ -123,6 +125,29 @@ test('a command passes by its exit code', async (t) => {
     const { results } = await runCommand('x', command, { limitMs: 60_000, isBackground: true })
     t.is(results[0]?.status, status)
   }
+})
+
+test('a stopped runner also stops the tests of a runner that it started', async (t) => {
+  const folder = await t.tmp()
+  const server = createServer().listen(join(folder, 'socket'))
+  t.teardown(() => void server.close())
+  const start = `import * as runner from '${new URL('../support/run/file.js', import.meta.url).href}'
+    runner.stopTestsOnExit()`
+  const sources = {
+    outer: `${start}; await runner.runCommand('x', 'node ${folder}/inner.mjs', { limitMs: 60_000 })`,
+    inner: `${start}; await runner.runFiles(['${folder}/waits.mjs'], { limitMs: 60_000 })`,
+    waits: `import { connect } from 'node:net'
+      await new Promise((resolve) => connect('${folder}/socket').resume().on('close', resolve))`
+  }
+  for (const [name, source] of Object.entries(sources))
+    writeFileSync(join(folder, `${name}.mjs`), source)
+
+  const outer = spawn(process.execPath, [join(folder, 'outer.mjs')])
+  const [connection] = (await once(server, 'connection')) as [Socket]
+  t.teardown(() => void connection.destroy())
+  outer.kill('SIGINT')
+  const [[code]] = await Promise.all([once(outer, 'exit'), once(connection.resume(), 'close')])
+  t.is(code, 1)
 })
 
 test('files are selected by suite or path, and the longest starts first', (t) => {

@@ -4,7 +4,7 @@ import { readFlags } from './flags.ts'
 import { distPath, repoRoot } from './paths.ts'
 import { changedFiles, testsOf } from './run/changed.ts'
 import { optInCommands, shellCommandOf, type Command } from './run/commands.ts'
-import { killAll, runCommand, runFiles, type Outcome, type Settings } from './run/file.ts'
+import { runCommand, runFiles, stopTestsOnExit, type Outcome, type Settings } from './run/file.ts'
 import {
   batchesOf,
   importsOf,
@@ -300,7 +300,5 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-process.on('exit', killAll)
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
-
+stopTestsOnExit()
 await main()

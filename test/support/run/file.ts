@@ -28,7 +28,8 @@ export interface Outcome extends Execution {
   readonly results: readonly TestResult[]
 }
 
-const running = new Set<ChildProcess>()
+/** With the signal that stops each if this process exits. */
+const running = new Map<ChildProcess, NodeJS.Signals>()
 
 export interface Settings {
   readonly limitMs: number
@@ -45,7 +46,7 @@ export interface Settings {
 export async function runFiles(files: readonly string[], settings: Settings): Promise<Outcome[]> {
   if (files.length === 0) return []
   const { node = process.execPath } = settings
-  const runs = splitByFile(await execute([node, entry, ...files], settings))
+  const runs = splitByFile(await execute([node, entry, ...files], settings, 'SIGKILL'))
   const outcomes = runs.map((run) => ({ ...run, results: parseTap(run.output, run.crash) }))
   return [...outcomes, ...(await runFiles(files.slice(runs.length), settings))]
 }
@@ -78,7 +79,9 @@ export async function runCommand(
   const node = settings.node === undefined ? '' : `${dirname(settings.node)}:`
   const run = await execute(
     ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$1$PATH"; ${command}`, 'sh', node],
-    settings
+    settings,
+    // The command may be another runner, which must stop its own process groups.
+    'SIGTERM'
   )
   const { crash: reason } = run
   const result: TestResult =
@@ -88,7 +91,8 @@ export async function runCommand(
 
 async function execute(
   argv: readonly string[],
-  { limitMs, seed = 1, isBackground = false, echo = false }: Settings
+  { limitMs, seed = 1, isBackground = false, echo = false }: Settings,
+  stopSignal: NodeJS.Signals
 ): Promise<Execution> {
   const slowness = isBackground ? loweredSlowness : 1
   const env: NodeJS.ProcessEnv = {
@@ -106,7 +110,7 @@ async function execute(
     detached: true,
     stdio: ['pipe', 'pipe', 'ignore', 'pipe']
   })
-  running.add(child)
+  running.set(child, stopSignal)
   let [output, times] = ['', '']
   let timeout: string | null = null
   child.stdout?.setEncoding('utf8').on('data', (text: string) => {
@@ -142,9 +146,12 @@ async function execute(
   }
 }
 
-/** Kills every running test file and its children. */
-export function killAll(): void {
-  for (const child of running) killGroup(child, 'SIGKILL')
+/** When this process exits or is told to stop, so do the running tests and their children. */
+export function stopTestsOnExit(): void {
+  process.on('exit', () => {
+    for (const [child, signal] of running) killGroup(child, signal)
+  })
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1))
 }
 
 function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
