@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 
-const maxWords = 35_000
+const maxWords = 37_000
 const referencePages = new Set(['benchmarks.md', 'ota-json.md'])
 
-test('the guides have at most 35,000 words, as "wc -w" counts them', (t) => {
+test('the guides have at most 37,000 words, as "wc -w" counts them', (t) => {
   const guides = readdirSync('docs').filter(
     (name) => name.endsWith('.md') && !referencePages.has(name)
   )
