@@ -15,7 +15,7 @@ import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import { Authority } from '../../core/authority/authority.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import { ReleaseStore } from '../../net/feed/release-store.ts'
-import { parseHostPort } from '../../net/gossip/discovery/peer-address.ts'
+import { parseHostPort, type HostPort } from '../../net/gossip/discovery/peer-address.ts'
 import { describeRunningRelease } from '../../net/gossip/versions/running-release.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
@@ -162,7 +162,7 @@ async function networkSettings({ disk, log }: SubscriptionIo, options: Subscribe
 }
 
 /** Also accepts Hyperswarm's form of an address. Throws `USAGE`. */
-function toHostPort(node: NonNullable<SubscribeOptions['bootstrap']>[number]) {
+function toHostPort(node: string | HostPort) {
   if (typeof node === 'string') return parseHostPort(node)
   if (typeof node?.host === 'string') return parseHostPort(`${node.host}:${node.port}`)
   throw new OtaError('USAGE', 'each entry of "bootstrap" must be "HOST:PORT" or { host, port }')

@@ -1,4 +1,5 @@
 /** Public types of `subscribe()`. */
+import type { AddedMembers, BootstrapNodes } from '../../core/base/compatible-types.ts'
 import type { ParamValue } from '../../core/records/ota-json/types.ts'
 import type { EraPhase } from '../../core/rollout/eras/state-machine.ts'
 
@@ -183,8 +184,21 @@ export interface FetchOptions {
   readonly reuse?: readonly string[]
 }
 
+/** Every new member of `Subscription` belongs here, so that existing test doubles still compile. */
+interface AddedToSubscription {
+  /**
+   * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
+   * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
+   */
+  metric(name: string, value: number): void
+}
+
+/** A subscription that has every member, unlike a test double. */
+export type FullSubscription = AddedToSubscription & Subscription
+
 /** A subscription to one network. Iterate it to receive events. */
-export interface Subscription extends AsyncIterable<SubscriptionEvent> {
+export interface Subscription
+  extends AsyncIterable<SubscriptionEvent>, AddedMembers<AddedToSubscription> {
   /** The network id, z32. */
   readonly network: string
   /**
@@ -238,11 +252,6 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
    * `message` if failures are shared; see `shareFailures`.
    */
   failed(release: string, cause: FailureCause, message?: unknown): void
-  /**
-   * Records a reading of `errors` or of a plan's metric for the running release. If a metric is worse
-   * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
-   */
-  metric(name: string, value: number): void
   /**
    * Disconnects until `resume`, for example while a device sleeps. With the `swarm` option, only
    * leaves the topic and keeps the app's connections open.
@@ -319,7 +328,7 @@ export interface SubscribeOptions {
   /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
   /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty: use only `peers`. */
-  readonly bootstrap?: readonly (string | { readonly host: string; readonly port: number })[]
+  readonly bootstrap?: BootstrapNodes
   /** Address to bind; on a loopback address nothing leaves the machine. Default: all. */
   readonly host?: string
   /** UDP port. Default: any. */

@@ -40,7 +40,8 @@ import { findBlockedRollout, type KeyOpener } from '../operations/settle-clash.t
 import { openAuthority, readJoin } from '../trust-store.ts'
 import { fetchReplaced, withChannel } from '../operations/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
-import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
+import { formatBootstrap, resolveSettings, toNetworkOptions } from '../network/settings.ts'
+import type { HostPort } from '../../net/gossip/discovery/peer-address.ts'
 import { selectSigningKeys } from '../drafts/sign.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { stageImage } from '../image/input.ts'
@@ -277,7 +278,10 @@ async function resolveNetwork(
   publisher: PublisherContext,
   network: NetworkOptions
 ): Promise<PublisherNetworkOptions> {
-  const bootstrap = network.bootstrap?.length === 0 ? 'none' : network.bootstrap?.join(',')
+  const nodes = network.bootstrap?.map((node: string | HostPort) =>
+    typeof node === 'string' ? node : formatBootstrap([node])
+  )
+  const bootstrap = nodes?.length === 0 ? 'none' : nodes?.join(',')
   const seeder = await readSeederRecord(publisher)
   const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)
   return await toNetworkOptions(publisher, settings, null)

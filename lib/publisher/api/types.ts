@@ -1,4 +1,5 @@
 /** The types of `upswell/publish`. Ids are z-base-32 text. */
+import type { BootstrapNodes } from '../../core/base/compatible-types.ts'
 
 export interface PublisherOptions {
   /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */
@@ -15,8 +16,8 @@ export interface PublisherOptions {
 export interface NetworkOptions {
   /** `HOST:PORT#KEY` or `tcp://HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
-  /** `HOST:PORT` of DHT nodes to replace the public ones. Empty: use only `peers`. */
-  readonly bootstrap?: readonly string[]
+  /** DHT nodes to replace the public ones, as `HOST:PORT` or objects. Empty: use only `peers`. */
+  readonly bootstrap?: BootstrapNodes
   readonly host?: string
   readonly port?: number
   /** A TCP port on which `seed` also accepts peers. */

@@ -1,15 +1,15 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { repoRoot, distPath } from '../paths.ts'
+import { repoRoot } from '../paths.ts'
 
-/** Installs the package's type declarations into an isolated consumer project. */
-export function install(folder: string): void {
+/** Installs the type declarations of the package in `root` into an isolated consumer project. */
+export function install(folder: string, root = repoRoot): void {
   const target = join(folder, 'node_modules', 'upswell')
   mkdirSync(join(target, 'dist'), { recursive: true })
-  cpSync('package.json', join(target, 'package.json'))
-  cpSync('cjs', join(target, 'cjs'), { recursive: true })
-  cpSync(distPath('lib'), join(target, 'dist', 'lib'), {
+  cpSync(join(root, 'package.json'), join(target, 'package.json'))
+  cpSync(join(repoRoot, 'cjs'), join(target, 'cjs'), { recursive: true })
+  cpSync(join(root, 'dist', 'lib'), join(target, 'dist', 'lib'), {
     recursive: true,
     filter: (path) => !path.endsWith('.js') && !path.endsWith('.map')
   })

@@ -1,0 +1,16 @@
+/** Types that let the public interfaces grow, while programs for earlier versions still compile. */
+
+/**
+ * Members that an interface has gained since its first release. A test double may omit them, and yet
+ * a caller need not check for them: TypeScript adds no `undefined` to an inherited optional member
+ * whose type mentions `void`.
+ */
+export type AddedMembers<T> = { [K in keyof Partial<T>]: T[K] | (T[K] & void) }
+
+/**
+ * DHT nodes, as `HOST:PORT` or objects. The list is checked where it is written. Its entries are read
+ * as `any`, because they were only strings before 0.32.0.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type BootstrapNodes = readonly any[] &
+  readonly (string | { readonly host: string; readonly port: number })[]
