@@ -22,6 +22,8 @@ export class DecisionEvents {
   readonly #platform: string
   readonly #emitted = new Set<string>()
   readonly #turns = new Set<string>()
+  /** The z32 ids of the releases whose `turn` the app has yet to use. */
+  readonly unusedTurns = new Set<string>()
 
   constructor(events: EventStream, platform: string) {
     this.#events = events
@@ -50,6 +52,7 @@ export class DecisionEvents {
     const release = toReleaseInfo(known, this.#platform)
     if (act.tag === 'upgrade' && !this.#turns.has(hex)) {
       this.#turns.add(hex)
+      this.unusedTurns.add(release.id)
       this.#events.emit({ tag: 'turn', release, first: act.first, ground: act.ground })
     }
     // Rollbacks are staggered so that the fleet does not restart all at once.

@@ -11,7 +11,6 @@ import { admittedReleases, compareToInstalled } from '../../core/trust/state/rel
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
 import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
 import { BoundedClock, clockErrorMs } from '../../net/replica/bounded-clock.ts'
-import type { Decision } from '../../core/rollout/state/decision.ts'
 import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { VERSION } from '../../core/base/package-version.ts'
@@ -34,6 +33,7 @@ import {
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
+import { findObstacle, isWithdrawn, type Decided } from './lost-turn.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
 import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
 import type {
@@ -78,7 +78,7 @@ export class SubscriptionNode extends Resource {
   readonly #eras: SubscriptionEras
   #components: Components | null = null
   #staged: Bytes | null = null
-  #halted: readonly Bytes[] = []
+  #latest: Decided | null = null
   readonly #fetcher: TreeFetcher
   readonly #driver: SubscriptionDriver | undefined
   #lacksReporters = false
@@ -181,6 +181,7 @@ export class SubscriptionNode extends Resource {
     const context = this.#trialContext(release)
     memory.set(afterRunning(memory.value, release, { ...context, nowMs: sinceMs ?? context.nowMs }))
     this.#decisionEvents.resetTurn(null)
+    this.#decisionEvents.unusedTurns.clear()
     this.#scheduleReconcile(0)
   }
 
@@ -214,16 +215,19 @@ export class SubscriptionNode extends Resource {
   ): Promise<void> {
     const { authority, store, memory } = this.components
     const { trustState } = authority
-    const known = requirePermitted(name, trustState, this.#admitted(), this.#halted)
+    const halted = this.#latest?.decision.halted ?? []
+    const known = requirePermitted(name, trustState, this.#admitted(), halted)
+    const followsTurn = this.#decisionEvents.unusedTurns.has(name)
     const artifact = requireArtifact(known, this.#platform)
     const release = toReleaseInfo(known, this.#platform)
     const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
     const validate = async (tree: string): Promise<void> => {
       // A release that has been in use passed before, and a rollback must not fail.
       const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
-      if (isKnownGood) return
       const check = { release, artifact, signal: options.signal }
-      await validateData(this.#io.disk, tree, check, this.#options)
+      if (!isKnownGood) await validateData(this.#io.disk, tree, check, this.#options)
+      options.signal?.throwIfAborted()
+      if (followsTurn && this.#driver?.installsAtOnce === true) this.#requireTurn(name)
     }
     try {
       const request = { ...options, release: name, artifact, folder, onProgress, validate }
@@ -234,10 +238,25 @@ export class SubscriptionNode extends Resource {
       this.#scheduleReconcile(fetchRetryMs)
       throw error
     }
+    this.#decisionEvents.unusedTurns.delete(name)
     this.#events.emit({ tag: 'fetched', release, folder })
     if (this.#driver?.seeds === false) return
     // Start seeding from the fetched files in the background.
     store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
+  }
+
+  /** Decides again. Throws `HALTED` or `HELD` if the release may no longer be installed. */
+  #requireTurn(name: string): void {
+    this.#driver?.onDecisionDue()
+    const latest = this.#latest ?? this.reconcile()
+    if (isWithdrawn(latest, name)) {
+      throw new OtaError('HALTED', `release ${name} was halted and must not be started`)
+    }
+    const obstacle = findObstacle(latest, name)
+    if (obstacle === null) return
+    throw new OtaError('HELD', `release ${name} must not be started now: ${obstacle}`, {
+      hint: 'wait for its next turn event'
+    })
   }
 
   #seedingFailed(release: string, error: unknown): void {
@@ -277,7 +296,7 @@ export class SubscriptionNode extends Resource {
     this.#warnOfMissingReporters(lacksReporters(input, decision))
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
-    this.#halted = decision.halted
+    this.#latest = { input, decision }
     this.#status.update(this.components, input, decision)
     this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
     this.#peerEvents.update(gossip.peers())
@@ -371,14 +390,14 @@ export interface SubscriptionDriver extends RecordedMetrics {
   open?(): Promise<void>
   /** Whether fetched releases are prepared for seeding. */
   readonly seeds: boolean
+  /** The app starts a fetched release without another decision, and `onDecisionDue` makes one. */
+  readonly installsAtOnce?: boolean
   /** The driver should call `reconcile` soon. */
   onDecisionDue(): void
   prepareInput(input: DecideInput): DecideInput
 }
 
-export interface Reconciled {
-  readonly input: DecideInput
-  readonly decision: Decision
+export interface Reconciled extends Decided {
   readonly published: Promise<number>
 }
 

@@ -28,7 +28,12 @@ export function applyVerdict(
   return failures
     .filter((id) => !state.failures.some((failure) => failure.id === id))
     .reduce(
-      (next, id) => afterFailure(next, { id, release, cause: 'health', message }, hasBundled),
+      (next, id) =>
+        afterFailure(
+          next,
+          { id, release, cause: 'health', message, isRegression: true },
+          hasBundled
+        ),
       state
     )
 }

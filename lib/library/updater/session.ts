@@ -6,13 +6,11 @@ import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
-import { findLostGround } from '../../core/rollout/decide/turn.ts'
 import type { DecideInput, SelfFacts } from '../../core/rollout/state/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/state/memory-format.ts'
-import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
-import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { errorMessage, isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import type { Artifact } from '../../core/records/authority/release.ts'
@@ -24,6 +22,7 @@ import {
 } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
+import { findObstacle, isWithdrawn } from '../subscribe/lost-turn.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
@@ -186,7 +185,7 @@ export class Session extends Resource implements OnlineSession {
   async #decide(transition = (state: UpdaterState) => state): Promise<CheckResult> {
     let result = offline
     const decided = await this.#deps.store.change(async (stored) => {
-      const analysed = await this.#analyse(transition(stored))
+      const analysed = await this.#analyse(this.#withWayBack(transition(stored)))
       let reconciled = await this.#reconcile(analysed)
       const state = this.#follow(analysed, reconciled)
       if (state !== analysed) reconciled = await this.#reconcile(state)
@@ -257,11 +256,26 @@ export class Session extends Resource implements OnlineSession {
     return previous?.id ?? this.#bundled.release(this.#node.releases())
   }
 
+  #canReturn({ previous }: UpdaterState, from: string): boolean {
+    const target = previous?.id ?? this.#bundled.release(this.#node.releases())
+    return canReturn(this.#node.components.authority.trustState, from, target)
+  }
+
+  /** Stores what the statements say about a rollback, for a failure that is judged offline. */
+  #withWayBack(state: UpdaterState): UpdaterState {
+    const { current } = state
+    if (current === null) return state
+    const isReturnBarred = this.#canReturn(state, current.id) ? undefined : true
+    if (isReturnBarred === current.isReturnBarred) return state
+    return { ...state, current: { ...current, isReturnBarred } }
+  }
+
   /** Unstages and rolls back what the fleet has stopped. */
   #follow(before: UpdaterState, reconciled: Reconciled): UpdaterState {
     const { current, staged } = before
     const mustUnstage =
-      staged !== null && (isWithdrawn(reconciled, staged.id) || isBlocked(reconciled, staged.id))
+      staged !== null &&
+      (isWithdrawn(reconciled, staged.id) || findObstacle(reconciled, staged.id) !== null)
     const unstaged = mustUnstage ? { ...before, staged: null } : before
     const isUsable = (id: string): boolean =>
       !isWithdrawn(reconciled, id) && !before.failures.some(({ release }) => release === id)
@@ -269,8 +283,7 @@ export class Session extends Resource implements OnlineSession {
     if (current === null || state.current === null) return state
     const { act } = reconciled.decision
     const { trustState } = reconciled.input
-    const target = state.previous?.id ?? this.#bundled.release(this.#node.releases())
-    if (!canReturn(trustState, current.id, target)) return state
+    if (!this.#canReturn(state, current.id)) return state
     const hasBundled = this.#deps.options.bundled !== undefined
     if (act.tag === 'rollback' && equal(act.release, fromZ32(current.id))) {
       // Other instances read the system clock, which may be behind the node's time.
@@ -311,26 +324,6 @@ export class Session extends Resource implements OnlineSession {
     this.#result = result
     return result
   }
-}
-
-/** Whether the fleet or the signers stopped a release, or its signatures are no longer valid. */
-function isWithdrawn({ input, decision }: Reconciled, release: string): boolean {
-  const id = fromZ32(release)
-  const known = findHeldRelease(input.trustState, id)
-  if (known === null) return true
-  const { have, need } = permission(input.trustState, known)
-  return have < need || decision.halted.some((other) => equal(other, id))
-}
-
-/** Whether a release that was due must now wait, because it has lost its ground or a condition. */
-function isBlocked({ input, decision }: Reconciled, release: string): boolean {
-  const id = fromZ32(release)
-  if (findLostGround({ ...input, memory: decision.memory }, id) !== null) return true
-  if (decision.about === null || !equal(decision.about, id)) return false
-  const blocking = ['floor', 'pause', 'brake', 'attestations', 'equal']
-  // Such a rollout counts its places, and cannot wait for a download to be used.
-  if (input.pool.rollout(toHex(id))?.rules.claimsPlace === true) blocking.push('place', 'gate')
-  return decision.conditions.some((entry) => entry.ok === false && blocking.includes(entry.id))
 }
 
 /** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */

@@ -14,6 +14,8 @@ export interface StoredVersion {
   readonly channel?: string | undefined
   /** A run of it has ended well. */
   readonly hasRun?: boolean | undefined
+  /** At the last check, the version before it was below a floor or could not read its data. */
+  readonly isReturnBarred?: boolean | undefined
 }
 
 export interface FailureDraft {
@@ -79,7 +81,8 @@ const version = json.nullable(
     confirmedMs: ['confirmedMs', json.nullable(json.number)],
     notes: ['notes', json.optional(json.string)],
     channel: ['channel', json.optional(json.string)],
-    hasRun: ['hasRun', json.optional(json.boolean)]
+    hasRun: ['hasRun', json.optional(json.boolean)],
+    isReturnBarred: ['isReturnBarred', json.optional(json.boolean)]
   })
 )
 const failureFormat = json.object<Failure>({
@@ -227,17 +230,21 @@ export function afterRollback(state: UpdaterState, hasBundled: boolean, atMs = 0
   return { ...state, current: previous, previous: null, starts: 0, streak: undefined, rollback }
 }
 
-/** Records a failure. A current version with nothing to roll back to goes on trial again. */
+/**
+ * Records a failure. A current version with nothing to roll back to goes on trial again. After a
+ * regression of its metrics, the app still works.
+ */
 export function afterFailure(
   state: UpdaterState,
-  failure: Failure,
+  { isRegression = false, ...failure }: Failure & { readonly isRegression?: boolean },
   hasBundled: boolean
 ): UpdaterState {
   const { current } = state
   const failed = { ...state, failures: [...state.failures, failure].slice(-failuresMax) }
-  // The statements are not at hand, so the way back may be barred. The app has failed, though.
-  const { ground } = findGround({ to: 'previous', isBarred: true, isAppDown: true })
-  if (current?.id !== failure.release || ground === null) return failed
+  if (current?.id !== failure.release) return failed
+  const isBarred = current.isReturnBarred === true
+  const { ground } = findGround({ to: 'previous', isBarred, isAppDown: !isRegression })
+  if (ground === null) return failed
   return afterRollback(
     { ...failed, current: { ...current, confirmedMs: null }, starts: 0 },
     hasBundled

@@ -19,6 +19,7 @@ import { defaultWindowMs, OpenWindow, type MetricWindow } from './window.ts'
  */
 export class SubscriptionMetrics implements SubscriptionDriver {
   readonly seeds = true
+  readonly installsAtOnce = true
   readonly node: SubscriptionNode
   readonly #io: SubscriptionIo
   readonly #options: SubscribeOptions

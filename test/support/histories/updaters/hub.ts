@@ -13,6 +13,7 @@ import { outcomesToName } from '../../../../lib/core/rollout/outcome/in-service.
 import { channelReleases } from '../../../../lib/core/rollout/state/release-facts.ts'
 import { intermittentProgress } from '../../../../lib/core/rollout/outcome/intermittent-progress.ts'
 import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
+import { refusals, resumeNumber } from '../../../../lib/core/trust/queries/release-permission.ts'
 import { EvidenceStore } from '../../../../lib/net/replica/evidence-store.ts'
 import { trackAuthority } from '../../../../lib/net/replica/replication.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
@@ -50,6 +51,8 @@ export class Hub {
   isOnline = true
   /** Installations use the seeder's own statements and pool, which is faster but allows no faults. */
   isShared = false
+  /** Runs in the middle of each download. */
+  duringDownload: () => unknown = noop
   readonly #network: statements.TestNetwork
   readonly #disk = new MemoryDisk()
   #evidence!: EvidenceStore
@@ -113,6 +116,18 @@ export class Hub {
     await this.#control(version, { action: 'abort' })
   }
 
+  async pause(version: Version): Promise<void> {
+    await this.#control(version, { action: 'pause' })
+  }
+
+  /** Lifts the pauses of a release. */
+  async resume(version: Version): Promise<void> {
+    const { trustState } = this.authority
+    const lifts = refusals(trustState, version.id).paused
+    const resume = resumeNumber(trustState, version.id) + 1
+    await this.#control(version, { action: 'resume', resume, lifts })
+  }
+
   async widen(version: Version, to: number | 'all'): Promise<void> {
     const last = this.pool.rollout(toHex(version.id))!.stagePlan.list.length
     const target = to === 'all' ? { stage: last, ext: withImmediate([]) } : { stage: to }
@@ -138,7 +153,8 @@ export class Hub {
 
   async #control({ id }: Version, fields: Parameters<typeof statements.makeControl>[2]) {
     const network = this.#network.id
-    const control = statements.makeControl(network, id, { head: this.#head, ...fields })
+    const resume = resumeNumber(this.authority.trustState, id)
+    const control = statements.makeControl(network, id, { head: this.#head, resume, ...fields })
     await this.#admit(statements.signControl(network, control))
   }
 

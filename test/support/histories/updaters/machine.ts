@@ -136,6 +136,7 @@ export class SimulatedProcess {
       rebuild: async () => {},
       fetchTree: async ({ treeDigest }: Artifact, { into }: { readonly into: string }) => {
         if (!isConnected()) throw new OtaError('NO_PEERS', 'no peer has the release')
+        await machine.hub.duringDownload()
         await this.#disk.makeFolder(into)
         await this.#disk.create(
           `${into}/main.mjs`,
