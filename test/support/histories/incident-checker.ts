@@ -7,7 +7,7 @@
  * - `exposure`: an unproven release runs on one node of a small plan, unless a person wants more. A
  *   canary that was replaced during an absence may boot with the release, but then leaves it.
  * - `excuse`: a release that measures badly never passes, whatever the old version does. And no further
- *   node begins while a canary that had passed is in an outage. `widen --all` overrides both.
+ *   node begins while a canary has rolled back after its pass. `widen --all` overrides both.
  * - `recovery`: three minutes after an outage, each canary of a good release serves a version that works.
  * - `answers`: where versions overlap, a canary whose probes fail keeps answering, as other nodes do.
  * - `verdict`: a good release completes, and a bad one fails.
@@ -204,7 +204,7 @@ export class IncidentChecker {
 
   #onAnalysis(node: Server, state: string): void {
     const { changes, network } = this.#world
-    if (state === 'outage' && this.#passed.delete(node)) this.#doubtedMs.set(node, network.nowMs)
+    if (state === 'regressed' && this.#passed.delete(node)) this.#doubtedMs.set(node, network.nowMs)
     if (state !== 'passed' && state !== 'not-measured') return
     if (!(node instanceof Follower)) this.#passed.add(node)
     this.#doubtedMs.delete(node)

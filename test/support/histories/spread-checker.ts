@@ -8,6 +8,7 @@ import { drawPosition } from '../../../lib/core/evidence/draws.ts'
 import { planStages, stageOf } from '../../../lib/core/evidence/stage-plan.ts'
 import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { releaseSeed } from '../../../lib/core/trust/state/release-draw.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import type { AppHost } from './app-host.ts'
 import type { Knowledge } from './knowledge.ts'
@@ -132,15 +133,24 @@ export class SpreadChecker {
     return isUndisturbed && failedMs < this.#network.nowMs - this.#checker.knowledge.gossipMs
   }
 
-  /** By the draw, which is a hash of the release and the key. */
-  #stageOf({ process, key }: AppHost, { name, isStaged }: Published, lag: number): number {
-    const known = findHeldRelease(process!.authority.trustState, fromZ32(name))
-    if (!isStaged || known === null) return 1
-    const u = drawPosition(releaseSeed(known), key!)
-    return stageOf(planStages(known.body.policy), { u, population: 0, lag }) ?? Infinity
+  #stageOf({ process, key }: AppHost, release: Published, lag: number): number {
+    return drawnStage(process!.authority.trustState, release, key!, lag)
   }
 
   #fail(text: string): void {
     this.#checker.fail('spread', text)
   }
+}
+
+/** By the draw, which is a hash of the release and the key. */
+export function drawnStage(
+  trustState: TrustState,
+  { name, isStaged }: Published,
+  key: Uint8Array,
+  lag: number
+): number {
+  const known = findHeldRelease(trustState, fromZ32(name))
+  if (!isStaged || known === null) return 1
+  const u = drawPosition(releaseSeed(known), key)
+  return stageOf(planStages(known.body.policy), { u, population: 0, lag }) ?? Infinity
 }

@@ -1,0 +1,169 @@
+/**
+ * A rollout in which operators use `apply --now`, canaries depart, and the release may damage each
+ * machine that starts it. Nobody steps in for a day. `proof-checker.ts` has the rules.
+ */
+import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import type { Command } from '../../../lib/core/cutover/commands.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { OutageApp } from './outage-app.ts'
+import { drawOutageHistory, ServiceWorld, type OutageHistory } from './outage-history.ts'
+import { ProofChecker, type ReleaseFlaw } from './proof-checker.ts'
+import type { Server } from './server.ts'
+
+/** `leave` and `vanish` stop the member that has started the release last, in good order or not. */
+export type ProofAction = 'leave' | 'vanish' | 'widen' | 'resume'
+
+export interface ProofHistory extends OutageHistory {
+  readonly flaw: ReleaseFlaw
+  /** How many members get `apply --now`, one after the other. They wait for their operators. */
+  readonly appliers: number
+  readonly applyGapMs: number
+  readonly steps: readonly { readonly action: ProofAction; readonly afterMs: number }[]
+}
+
+export function drawProofHistory(seed: number): ProofHistory {
+  const random = new SeededRandom(seed + 0x9f00_0000)
+  const pick = <const T>(...values: T[]): T => values[Math.floor(random.next() * values.length)]!
+  const servers = pick(1, 1, 1, 2, 3, 3, 3, 4, 5)
+  const rollout =
+    servers === 5 ? pick('default', 'staged') : pick('default', 'default', 'hotfix', 'open')
+  const actions = servers > 2 ? pick(0, 0, 1, 2, 3) : 0
+  return {
+    ...drawOutageHistory(seed, 'good'),
+    servers,
+    followers: rollout === 'open' ? 0 : pick(0, 1),
+    rollout,
+    web: 'requests',
+    worker: 'none',
+    flaw: pick('none', 'errors', 'damage'),
+    appliers: servers > 2 ? pick(0, 0, 0, 1, servers) : pick(0, 1, servers, servers),
+    applyGapMs: pick(1, 20, 200) * SECOND,
+    steps: Array.from({ length: actions }, () => ({
+      action: pick('leave', 'vanish', 'vanish', 'widen', 'resume'),
+      afterMs: pick(20 * SECOND, MINUTE, 10 * MINUTE, 3 * HOUR)
+    }))
+  }
+}
+
+class ProofApp extends OutageApp {
+  readonly #server: Server
+  readonly #world: ProofWorld
+  #isDamaged = false
+
+  constructor(server: Server, world: ProofWorld) {
+    super(server, world)
+    this.#server = server
+    this.#world = world
+  }
+
+  override perform(command: Command): boolean {
+    const world = this.#world
+    if (command.tag === 'start' && world.buildOf(command.release).number > 1) {
+      this.count()
+      this.#isDamaged = world.history.flaw === 'damage'
+      world.rules.onStart(this.#server)
+    }
+    return super.perform(command)
+  }
+
+  override fails(release: string): boolean {
+    const world = this.#world
+    return this.#isDamaged || (world.history.flaw === 'errors' && world.buildOf(release).number > 1)
+  }
+}
+
+const checkMs = 5 * SECOND
+/** By then the nodes repeat their presence records rarely, so that coarse timers change nothing. */
+const coarse = { afterMs: 5 * HOUR, gridMs: MINUTE }
+
+export class ProofWorld extends ServiceWorld {
+  readonly history: ProofHistory
+  readonly rules: ProofChecker = new ProofChecker(this)
+  readonly appliers = new Set<Server>()
+
+  constructor(history: ProofHistory) {
+    super(history)
+    this.history = history
+  }
+
+  override createApp(server: Server): OutageApp {
+    return Object.assign(new ProofApp(server, this), { plan: { handover: this.history.handover } })
+  }
+
+  override onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
+    super.onEvent(server, event, facts)
+    if (this.checker.find(facts['release'])?.seq === 2) this.rules.onEvent(server, event, facts)
+  }
+
+  override async pass(ms: number): Promise<void> {
+    await this.passUntil(() => false, ms)
+  }
+
+  async passUntil(isDone: () => boolean, ms: number): Promise<void> {
+    const { network, rules } = this
+    const startMs = network.nowMs
+    while (network.nowMs < startMs + ms && rules.violation === null && !isDone()) {
+      network.gridMs = network.nowMs > startMs + coarse.afterMs ? coarse.gridMs : 0
+      await network.run(Math.min(network.gridMs || checkMs, startMs + ms - network.nowMs))
+    }
+    network.gridMs = 0
+  }
+
+  /** The operators hold their nodes, so that none takes a turn before its command. */
+  override async beginRollout(): Promise<void> {
+    const { appliers, applyGapMs } = this.history
+    this.team.onSign = ({ seq }) => {
+      for (const server of seq === 2 ? this.online.slice(0, appliers) : []) {
+        this.appliers.add(server)
+        server.node!.hold().catch((error: unknown) => this.onFatal(error))
+      }
+    }
+    await super.beginRollout()
+    for (const server of this.appliers) {
+      await this.pass(Math.max(applyGapMs, server === this.online[0] ? 5 * SECOND : 0))
+      this.#applyNow(server).catch((error: unknown) => isOtaError(error) || this.onFatal(error))
+    }
+  }
+
+  async act(action: ProofAction): Promise<void> {
+    const { team, rules } = this
+    const canary = rules.started.findLast(({ node }) => node !== null)
+    this.log(`next: ${action}`)
+    if (action === 'widen' || action === 'resume') {
+      rules.onCommand()
+      await (action === 'widen' ? team.widen() : team.resume({ isAlways: true }))
+    } else if (canary !== undefined && this.online.length > 1) {
+      rules.onDeparture(canary, action === 'leave')
+      await canary.stop(action === 'leave')
+    }
+  }
+
+  protected override setDown(): void {}
+
+  async #applyNow({ node, name }: Server): Promise<void> {
+    this.log(`${name} gets apply --now`)
+    const applying = node!.apply(this.checker.releases[1]!.name, { now: true, skipWindow: false })
+    await Promise.all([applying, node!.unhold()])
+  }
+}
+
+export async function playProof(
+  history: ProofHistory
+): Promise<{ violation: string | null; trace: readonly string[] }> {
+  const world = new ProofWorld(history)
+  const { rules, checker, trace } = world
+  await world.beginRollout()
+  for (const { action, afterMs } of history.steps) {
+    await world.passUntil(() => rules.started.length > 0, HOUR)
+    await world.passUntil(() => rules.isOver, afterMs)
+    if (!rules.isOver) await world.act(action)
+  }
+  await world.passUntil(() => rules.isOver, DAY)
+  rules.finish()
+  if (checker.violation?.rule === 'crash') return { violation: checker.violation.message, trace }
+  if (rules.violation === null) return { violation: null, trace }
+  for (const { name, node } of world.nodes)
+    world.log(`${name} ${(await node?.why(null))?.sentence}`)
+  return { violation: `${rules.violation}: ${JSON.stringify(history)}`, trace }
+}
