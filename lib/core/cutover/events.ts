@@ -20,8 +20,8 @@ export type Event =
   | {
       readonly tag: 'upgrade'
       readonly release: ReleaseName
-      /** Absent if the release replaces no other, as in a restart or a scratch run. */
-      readonly ground?: Ground
+      /** Null only if the release replaces no other, as in a restart or a scratch run. */
+      readonly ground: Ground | null
       readonly isShadowed?: boolean
     }
   /** Restart the running release as a baseline node. */

@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
+import { assertGround } from './assert-ground.ts'
 import { edgeNumbers, type EdgeName } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
 import {
@@ -87,6 +88,7 @@ export class StepBuilder {
 
   /** Journals an edge that replaces the current op with `op`; null ends it. */
   edge(edge: EdgeName, op: Op | null): void {
+    assertGround(this.state.op, op)
     const ended = op === null ? this.state.op : null
     this.line(edgeLine({ ...this.state, op }, edgeNumbers[edge], ended))
   }

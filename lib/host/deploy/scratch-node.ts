@@ -140,7 +140,7 @@ export class ScratchNode {
     for (const command of commands) if (!this.deployer.perform(command)) this.#answer(command)
     if (state.op?.state === 'waiting' && !this.#hasBegunUpgrade) {
       this.#hasBegunUpgrade = true
-      this.#dispatch({ tag: 'upgrade', release: this.release })
+      this.#dispatch({ tag: 'upgrade', release: this.release, ground: null })
     }
     if (versionHealth(state).isServing) void this.deployer.idle().then(() => this.#settle())
     this.#cancelTick()

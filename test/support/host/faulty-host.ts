@@ -65,7 +65,7 @@ export async function attemptUpgrade(t: TestContext, upgrade: Upgrade) {
     await daemon.until(({ slots }) => slots.a === null || slots.b === null)
     daemon.dispatch({ tag: 'set-target', release, kind: 'code' })
     await daemon.until((state) => isOver(state) || state.op?.state === 'waiting')
-    daemon.dispatch({ tag: 'upgrade', release })
+    daemon.dispatch({ tag: 'upgrade', release, ground: 'turn' })
     const { quarantine } = await daemon.until(isOver)
     const entry = quarantine.find(({ active }) => active)
     return entry === undefined ? 'none' : `${entry.why} ${entry.code}`

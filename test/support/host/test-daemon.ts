@@ -148,7 +148,7 @@ export class TestDaemon {
       const used = [slots.a, slots.b].filter((slot) => slot !== null).length
       return used <= (pointer === null ? 0 : 1)
     })
-    this.dispatch({ tag: 'upgrade', release })
+    this.dispatch({ tag: 'upgrade', release, ground: 'turn' })
     await this.until(({ op }) => op === null || op.state !== 'waiting')
   }
 

@@ -41,7 +41,8 @@ export function beginRestart(step: StepBuilder): boolean {
 export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan): void {
   const restartPlan = { restarts: true, transition: false, back: 'code' } as const
   step.edge('prepared', { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })
-  if (!beginTurn(step, { tag: 'upgrade', release: op.release })) step.drop('withheld', 'held')
+  if (!beginTurn(step, { tag: 'upgrade', release: op.release, ground: null }))
+    step.drop('withheld', 'held')
 }
 
 /** Cancels a pending restart. Returns false if its handover has begun and must finish. */

@@ -33,7 +33,7 @@ export function beginTurn(
   const isChecked =
     event.tag === 'upgrade' && event.isShadowed === true && !op.transition && op.reason === null
   const verdicts = isChecked && !lacksRequiredCheck(op, op.verdicts) ? op.verdicts : null
-  const ground = event.tag === 'upgrade' ? event.ground : undefined
+  const ground = event.tag === 'upgrade' ? (event.ground ?? undefined) : undefined
   step.edge('beginTurn', { ...op, turn: kind, ground, checkAttempts, reason: null, verdicts })
   step.command({ tag: 'confirm', op: op.op, release })
   return true

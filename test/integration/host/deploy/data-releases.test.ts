@@ -89,7 +89,7 @@ test('a halt or a restart during the validation leaves the old data', slow, asyn
   await node.daemon.upgradeTo(b)
   await interrupt(() => node.start())
   t.alike([node.page, node.daemon.state?.op?.state], ['a', 'waiting'])
-  node.daemon.dispatch({ tag: 'upgrade', release: b })
+  node.daemon.dispatch({ tag: 'upgrade', release: b, ground: 'turn' })
   await interrupt(() => node.daemon.dispatch({ tag: 'halted', release: b, why: 'halted' }))
   await node.settle()
   t.alike([node.page, node.daemon.reports.at(-1)?.why], ['a', 'fleet'])

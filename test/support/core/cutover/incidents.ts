@@ -154,7 +154,7 @@ class IncidentHost {
       return this.#send({ tag: 'set-target', release, kind: 'code' })
     }
     if (op.state !== 'waiting') return
-    if (op.turn === 'no') return this.#send({ tag: 'upgrade', release })
+    if (op.turn === 'no') return this.#send({ tag: 'upgrade', release, ground: 'turn' })
     // The release command is repeated until it reaches its database.
     if (this.#isOutage) return
     this.#isMigrated = true

@@ -477,7 +477,7 @@ export function installed(release: string, rules: HostBehavior = {}): SimulatedH
 /** Requests `release` and allows its cutover. */
 export function upgrade(sim: SimulatedHost, release: string): void {
   sim.dispatch({ tag: 'set-target', release, kind: 'code' })
-  sim.dispatch({ tag: 'upgrade', release })
+  sim.dispatch({ tag: 'upgrade', release, ground: 'turn' })
 }
 
 /** Replays the journal. The result must match the persistent part of the live state. */

@@ -46,7 +46,7 @@ test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
   t.is(sim.state.op?.checkAttempts, 0)
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === null)
-  sim.dispatch({ tag: 'upgrade', release: releaseB })
+  sim.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
   t.is(sim.serving, releaseB, 'rehearses again before its own upgrade')
   t.is(sim.commands('snapshot').length, 2)
 })
@@ -67,11 +67,11 @@ test('an unavailable check is recorded under prefer and blocks under require', (
     t.absent(isQuarantined(sim.state, releaseB), 'no vote')
     const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'blocked')
-    sim.dispatch({ tag: 'upgrade', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
     t.is(sim.edges.at(-1), 27, 'no retry before the delay')
     sim.rules = { plan }
     sim.advance(HOUR)
-    sim.dispatch({ tag: 'upgrade', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
     t.is(sim.serving, releaseB, 'the machine was repaired')
   }
 })
@@ -325,7 +325,7 @@ test('the journal and the log keep the names that released versions use', (t) =>
   t.alike([...turns].toSorted(), ['"turn":"go"', '"turn":"no"'])
   const events: readonly Event[] = [
     { tag: 'set-target', release: releaseB, kind: 'code' },
-    { tag: 'upgrade', release: releaseB },
+    { tag: 'upgrade', release: releaseB, ground: 'turn' },
     { tag: 'snapshot-taken', op: 1 },
     { tag: 'tick' }
   ]

@@ -37,7 +37,7 @@ test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
     t.absent(isQuarantined(sim.state, releaseB))
     sim.rules = { plan }
     sim.advance(HOUR)
-    sim.dispatch({ tag: 'upgrade', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
     t.is(sim.serving, releaseB, 'a faster retry succeeds')
   }
 })
@@ -52,7 +52,7 @@ test('a maintenance window or operator approval lifts the limit', (t) => {
   t.is(approved.serving, releaseA)
   approved.rules = { ...rules, mayPause: true }
   approved.dispatch({ tag: 'apply', release: releaseB })
-  approved.dispatch({ tag: 'upgrade', release: releaseB })
+  approved.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
   t.is(approved.serving, releaseB, 'without the retry delay')
 })
 

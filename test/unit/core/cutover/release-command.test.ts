@@ -50,7 +50,7 @@ test('after a crash during the command, the next turn runs it again', (t) => {
   host.restart(false)
   t.is(host.serving, releaseA)
   host.rules = { releaseCommand: 'done' }
-  host.dispatch({ tag: 'upgrade', release: releaseB })
+  host.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
   t.alike([host.commands('release-command').length, host.serving], [2, releaseB])
 })
 

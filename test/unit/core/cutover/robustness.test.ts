@@ -73,7 +73,7 @@ test('a release that crashes the machine three times is abandoned', (t) => {
       sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
       const left = sim.edges.slice(before).length
       sim.killAfter = left > 0 || sim.state.op !== null ? sim.writes + 2 : Infinity
-      sim.dispatch({ tag: 'upgrade', release: releaseB })
+      sim.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
     } catch (error) {
       if (!(error instanceof Killed)) throw error
       kills++
@@ -124,6 +124,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     slot: fc.constantFrom(...slotNames),
     release: fc.constantFrom(...releases),
     kind: fc.constantFrom('code', 'node'),
+    ground: fc.constant('turn'),
     why: fc.constantFrom('halted' as const, 'aborted' as const),
     reason: fc.constantFrom('disk' as const, 'exit' as const),
     by: fc.constant('id'),

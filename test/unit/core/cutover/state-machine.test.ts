@@ -80,11 +80,11 @@ test('a start timeout fails a release, while a hold only delays it', (t) => {
   const held = installed(releaseA)
   held.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   held.dispatch({ tag: 'hold', on: true })
-  held.dispatch({ tag: 'upgrade', release: releaseB })
+  held.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
   t.is(held.state.op?.state, 'waiting')
   t.is(held.state.op?.turn, 'no')
   held.dispatch({ tag: 'hold', on: false })
-  held.dispatch({ tag: 'upgrade', release: releaseB })
+  held.dispatch({ tag: 'upgrade', release: releaseB, ground: 'turn' })
   t.is(held.serving, releaseB)
 })
 

@@ -77,7 +77,11 @@ function stops(plan: Partial<HandoverPlan>): readonly (string | null)[] {
   const stopOf = (state: CutoverState, event: Event) =>
     plannedStop(state, event, step(state, event, sim.nowMs).state)
   sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
-  const inTurn = step(sim.state, { tag: 'upgrade', release: releaseB }, sim.nowMs).state
+  const inTurn = step(
+    sim.state,
+    { tag: 'upgrade', release: releaseB, ground: 'turn' },
+    sim.nowMs
+  ).state
   const forUpgrade = stopOf(inTurn, { tag: 'confirmed', op: inTurn.op!.op })
   const forMemory = stopOf(inTurn, { tag: 'confirmed', op: inTurn.op!.op, isMemoryLow: true })
   upgrade(sim, releaseB)

@@ -44,7 +44,7 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
     ),
     { tag: 'prepared', op: number, plan: { ...plan, ...more, ...checks } },
     { tag: 'failed', op: number, reason: 'disk' },
-    { tag: 'upgrade', release },
+    { tag: 'upgrade', release, ground: 'turn' },
     { tag: 'shadow', release },
     ...(['confirmed', 'snapshot-taken', 'rehearsed', 'retry-later', 'shadow-ready'] as const).map(
       (tag) => ({ tag, op: number })

@@ -261,7 +261,7 @@ const machines: Readonly<Record<string, () => CutoverState>> = {
   held: () => ({ ...waiting().state, held: true }),
   cutover: () => {
     const sim = waiting()
-    const gone = step(sim.state, { tag: 'upgrade', release: nameB }, sim.nowMs)
+    const gone = step(sim.state, { tag: 'upgrade', release: nameB, ground: 'turn' }, sim.nowMs)
     return step(gone.state, { tag: 'confirmed', op: gone.state.op!.op }, sim.nowMs).state
   },
   flipping: () => {

@@ -101,7 +101,10 @@ test('a fast or paced release ends the trial of a completed one', (t) => {
   const host = installed(toZ32(first))
   upgrade(host, toZ32(running))
   const decide = (release: Bytes, completed: readonly Bytes[]): string[] => {
-    const act = host.state.op?.state === 'trial' ? { tag: 'wait' } : { tag: 'upgrade', release }
+    const act =
+      host.state.op?.state === 'trial'
+        ? { tag: 'wait' }
+        : { tag: 'upgrade', release, ground: 'turn' }
     const decision = { act, about: release, halted: [], completed }
     const events = cutoverEvents(decision as unknown as Decision, host.state, trustState)
     for (const event of events) host.dispatch(event)

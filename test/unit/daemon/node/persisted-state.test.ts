@@ -70,7 +70,7 @@ class Scenario {
 
   upgrade(release: string): void {
     this.tell({ tag: 'set-target', release, kind: 'code' })
-    this.tell({ tag: 'upgrade', release })
+    this.tell({ tag: 'upgrade', release, ground: 'turn' })
   }
 
   /** Release, state, tries and cause of the upgrade, as one line. */
@@ -292,7 +292,7 @@ test('the state round-trips through notes, and only changes are written', (t) =>
   const notes = changedNotes(initial, after)
   t.alike(
     notes.map(([key]) => key),
-    ['treatment', 'attempts', 'cores', 'applied']
+    ['treatment', 'attempts', 'cores', 'applied', 'switched']
   )
   t.alike(readPersistedState(new Map(notes)), after)
   t.alike(changedNotes(after, after), [])
