@@ -4,7 +4,11 @@ import type { Decision, Fault } from '../lib/core/blame/blame.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
-import { standstillRows, standstillTestRows } from '../lib/core/blame/standstill-rows.ts'
+import {
+  missingRiseRows,
+  standstillRows,
+  standstillTestRows
+} from '../lib/core/blame/standstill-rows.ts'
 import { code, table, type Row } from './markdown.ts'
 
 type Rows = readonly (Decision & { readonly when: object; readonly fault?: Fault })[]
@@ -74,6 +78,8 @@ export function blamePage(describe: Describe): Row {
     ...section(standstillRows, 'StandstillFacts', describe),
     'These apply while the node runs the old version because of the standstill.',
     ...section(standstillTestRows, 'StandstillTestFacts', describe),
+    '### A reading that has yet to rise',
+    ...section(missingRiseRows, 'MissingRiseFacts', describe),
     '## Other questions',
     ...questions
   ]

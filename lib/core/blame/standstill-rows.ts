@@ -1,6 +1,7 @@
 /**
  * The part of the table of blame for a standstill: a reading that is known to be progress, such as a
- * block height, has stopped on most nodes. `rollout/analysis/declared/standstill.ts` computes the facts.
+ * block height, has stopped on most nodes, or has yet to rise on this one. `standstill.ts` and
+ * `missing-rise.ts` in `rollout/analysis/declared/` compute the facts.
  */
 import type { Fault, Row } from './blame.ts'
 
@@ -66,6 +67,37 @@ export const standstillRows: readonly (Row<
     fault: 'unknown',
     explanation:
       'Progress has stopped on all nodes since the upgrades began, so the node keeps its version and blocks the rollout.'
+  }
+]
+
+export interface MissingRiseFacts {
+  /** When the pause of the reading began, as for a standstill. */
+  readonly began: StandstillFacts['began']
+  /** `widened`: by the signers, since the first node upgraded. */
+  readonly rollout: StandstillFacts['rollout']
+  /** The release is a hotfix or a rollback, or the node is a follower, whose result nobody awaits. */
+  readonly isExempt: boolean
+}
+
+/** While a reading that is declared as progress, and rose on the old version, has yet to rise on the new one. */
+export const missingRiseRows: readonly (Row<MissingRiseFacts, 'continue' | 'wait'> & {
+  readonly fault: Fault
+})[] = [
+  {
+    name: 'rise-awaited',
+    when: { began: 'since-upgrades', rollout: 'open', isExempt: false },
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'The reading rose on the old version and has yet to rise on this one, so the node keeps its version and reports no success.'
+  },
+  {
+    name: 'rise-not-awaited',
+    when: {},
+    action: 'continue',
+    fault: 'unknown',
+    explanation:
+      'The release may be a fix, or has been accepted, so the node waits for a rise only for a limited time.'
   }
 ]
 

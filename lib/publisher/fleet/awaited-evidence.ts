@@ -142,5 +142,7 @@ function describeNode(node: NodeRow, awaits: AwaitedEvidence): string {
   if (rises === null) return describe(awaits)
   const pace = rises.gaps > 0 && rises.gapMs >= MINUTE ? describeRisePace(rises) : null
   const wait = `waiting for metric ${rises.name} to rise ${rises.awaited > 1 ? 'twice' : 'again'}`
-  return pace === null ? wait : `${wait}, as it does ${pace}`
+  const minutes = Math.floor((runningMs(node) ?? 0) / MINUTE)
+  const waited = minutes < 2 ? '' : ` (${formatDuration(minutes * MINUTE)} so far)`
+  return `${wait}${pace === null ? '' : `, as it does ${pace}`}${waited}`
 }

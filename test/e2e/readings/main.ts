@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { PeerFleet, withProgress } from '../../support/daemon/peer-fleet.ts'
+import { duties, playSigners } from '../../support/daemon/signer-runs.ts'
 import { skipEncryption } from '../../support/daemon/skip-encryption.ts'
 import { playValidators, validatorCases } from '../../support/daemon/validator-runs.ts'
 import {
@@ -15,8 +16,8 @@ import {
 } from '../../support/daemon/reading-worlds.ts'
 
 const usage = `npm run test:readings -- [--runs N] [--from SEED] [--only CELLS] [--key] [--open] [--trace]
-  --runs   releases of each quality in each cell; 100 by default
-  --only   cells whose name contains one of these, such as gauge-2s, 60/h or validators-3:
+  --runs   releases of each quality in each cell; 100 by default, and at most 20 for signers
+  --only   cells whose name contains one of these, such as gauge-2s, 60/h, validators-3: or signers-4-by-epoch
   --key    with "progress" in ota.json: false for a level, and else true
   --open   in an open network, where the targets for stalling releases do not apply
   --trace  prints each rollout that misses a target`
@@ -33,6 +34,18 @@ const levelCells = new Map([
   ['level-3', 3]
 ])
 const validatorCounts = [3, 4, 10, 30]
+const signerRunsMax = 20
+
+const signerCells = [4, 10].flatMap((validators) =>
+  duties.flatMap((duty) =>
+    (['gauge', 'counter'] as const).flatMap((as) =>
+      [false, true].map((hasKeyless) => {
+        const name = `signers-${validators}-${duty}-${as}${hasKeyless ? '-keyless' : ''}:`
+        return { name, validators, duty, as, hasKeyless }
+      })
+    )
+  )
+)
 
 type Cell = (quality: Quality, seed: number) => Model
 
@@ -166,6 +179,26 @@ async function runValidators(count: number): Promise<void> {
   }
 }
 
+async function runSigners(cell: (typeof signerCells)[number]): Promise<void> {
+  const count = Math.min(runs, signerRunsMax)
+  for (const isGood of [true, false]) {
+    const outcomes = []
+    for (let seed = first; seed < first + count; seed++) {
+      const outcome = await playSigners({ ...cell, isGood }, seed)
+      if (flags.trace && !outcome.isRight) print(`seed ${seed}: ${outcome.text}`)
+      outcomes.push(outcome)
+    }
+    const right = outcomes.filter(({ isRight }) => isRight).length
+    const [quality, result] = isGood
+      ? ['good', 'completed without a rollback']
+      : ['never-signs', 'reached one validator']
+    report(
+      count - right <= (isGood ? 0 : targets.notHalted * count),
+      `${cell.name} ${quality}, of ${count}: ${result} ${right}, minutes ${spread(outcomes.map((one) => one.minutes))}`
+    )
+  }
+}
+
 function report(isMet: boolean, text: string): void {
   print(`${isMet ? 'ok    ' : 'MISSED'} ${text}`)
   if (!isMet) process.exitCode = 1
@@ -190,7 +223,8 @@ const chosen = [
   ...[...cells.keys()].filter(isChosen).map((name) => () => runCell(name)),
   ...validatorCounts
     .filter((count) => isChosen(`validators-${count}:`))
-    .map((count) => () => runValidators(count))
+    .map((count) => () => runValidators(count)),
+  ...signerCells.filter(({ name }) => isChosen(name)).map((cell) => () => runSigners(cell))
 ]
 if (flags.help || !(runs >= 1) || !Number.isInteger(first) || chosen.length === 0) {
   print(usage)

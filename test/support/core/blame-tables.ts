@@ -3,7 +3,11 @@ import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
-import { standstillRows, standstillTestRows } from '../../../lib/core/blame/standstill-rows.ts'
+import {
+  missingRiseRows,
+  standstillRows,
+  standstillTestRows
+} from '../../../lib/core/blame/standstill-rows.ts'
 
 export interface Row {
   readonly name: string
@@ -16,6 +20,7 @@ export const tables: readonly (readonly Row[])[] = [
   analysisRows,
   standstillRows,
   standstillTestRows,
+  missingRiseRows,
   releaseCommandRows,
   ...Object.values(otherRows)
 ]

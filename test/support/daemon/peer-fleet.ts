@@ -21,6 +21,7 @@ import {
   type Movements
 } from '../../../lib/core/rollout/analysis/declared/movement.ts'
 import type { UnreadMetric } from '../../../lib/core/rollout/analysis/declared/checks.ts'
+import { unprovenReadings } from '../../../lib/core/rollout/analysis/declared/missing-rise.ts'
 import { standstillHold } from '../../../lib/core/rollout/analysis/declared/text.ts'
 import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
 import { emptySample } from '../../../lib/core/rollout/analysis/sample.ts'
@@ -81,6 +82,7 @@ export interface World {
   readonly canRollBack?: boolean
   /** Each node takes the release as a planned switch. */
   readonly isOutageFix?: boolean
+  readonly isHotfix?: boolean
   /** `ms` is the time since the rollout began. Null: the app does not offer the reading. */
   readonly reading?: (node: Member, ms: number) => number | null
   readonly passes?: (tester: Member, canary: Member, ms: number) => boolean
@@ -161,6 +163,12 @@ export class Member {
     return analysis !== undefined && hasPassed(analysis) && standstillHold(analysis) === null
   }
 
+  /** Whether its success lets more than one further node upgrade. */
+  get vouches(): boolean {
+    const isExempt = this.#fleet.world.isOutageFix === true
+    return this.hasSucceeded && (isExempt || unprovenReadings(this.analysis!.declared).length === 0)
+  }
+
   get text(): string {
     return this.analysis ? analysisView(newRelease, this.analysis).text : ''
   }
@@ -238,7 +246,7 @@ export class Member {
 
   #takeWindow(): void {
     const { world, shared, policy, isCompleted, ms, widenedMs } = this.#fleet
-    const { canRollBack = true, isOutageFix = false } = world
+    const { canRollBack = true, isOutageFix = false, isHotfix = false } = world
     const { durationMs, ...work } = this.#window
     this.#window = noReadings
     const metrics = new Map(work.count === 0 ? [] : [['work', work]])
@@ -250,6 +258,7 @@ export class Member {
         canRollBack,
         isCompleted,
         isOutageFix,
+        isHotfix,
         widenAgeMs: ms - widenedMs
       },
       ...this.#checks.takeWindow()
@@ -297,12 +306,15 @@ export class Member {
     this.isNew = !this.isNew
     this.uptimeMs = 0
     const upgrade = { release: newRelease, previous: oldRelease, id: this.upgrades }
-    const isFirstStage = !members.some(({ analysis }) => analysis?.state === 'passed')
+    const isFirstStage = !members.some((one) => one.vouches && one.analysis?.state === 'passed')
+    const isFirstNode = members
+      .slice(0, this.index)
+      .every((one) => one.hasSucceeded && !one.vouches)
     const installation = {
       running: this.#running,
       upgrade: this.isNew ? { ...upgrade, settings: analysisSettings(policy) } : null,
       declaration: await this.#checks.declaration(upgrade),
-      precedent: () => ({ isFirstStage, isFirstNode: this.index === 0 }),
+      precedent: () => ({ isFirstStage, isFirstNode }),
       context: () => defaultContext
     }
     this.#update(driver.followInstallation(this.store.canary, installation))
@@ -415,8 +427,9 @@ export class PeerFleet {
       this.isCompleted = good.length === members.length
       if (this.isCompleted) return 'completed'
       if (members.some((one) => !one.hasSucceeded && one.analysis?.declared?.standstill)) continue
-      const measured = good.filter(({ analysis }) => analysis?.state === 'passed').length
-      const width = smallWidth(policy, { good: good.length, measured })
+      const vouching = good.filter(({ vouches }) => vouches)
+      const measured = vouching.filter(({ analysis }) => analysis?.state === 'passed').length
+      const width = smallWidth(policy, { good: vouching.length, measured })
       // Nodes take their turns one after another.
       if (this.#admitted < Math.min(members.length, good.length + width)) this.#admitted++
     }

@@ -45,7 +45,10 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
     short: '--clusters --runs 1',
     isSimulation: true
   },
-  'test:readings': { short: '--runs 1 --only gauge-12s,counter-150s,60/h', isSimulation: true },
+  'test:readings': {
+    short: '--runs 1 --only gauge-12s,counter-150s,60/h,signers-4-in-turns-counter-keyless',
+    isSimulation: true
+  },
   'test:mutants': { short: '--only race,waitsWhenFull' },
   'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
   'test:crash': { short: '--sample 2', lane: 'fleet' },

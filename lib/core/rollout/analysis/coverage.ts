@@ -58,7 +58,7 @@ export function checksOf(
     const applies: Partial<Record<CheckName, boolean>> = {
       requests: main?.requests === true && hasResult,
       measuring: main?.requests === true && isMeasuring,
-      metrics: main?.metrics === true && hasResult,
+      metrics: main?.metrics === true && (hasResult || isMeasuring),
       errors: output && !silent.includes(name),
       activity: busy.includes(name),
       verify: main !== undefined && (analysis?.verify ?? 'pending') !== 'pending',

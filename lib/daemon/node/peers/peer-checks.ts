@@ -256,15 +256,16 @@ export class PeerChecks {
    * print errors or use more resources, so the window then says nothing about those.
    */
   takeWindow(): Pick<TrafficWindow, 'answers' | 'usage'> {
-    const { pool, port, clock, options } = this.#deps
+    const { pool, port, clock, options, store } = this.#deps
     const { round = null, trends = null } = this.#inquiry ?? {}
     if (this.#inquiry !== null && round !== 'asked') this.#inquiry.round = null
     const answers = {
       round: round === 'asked' ? null : round,
       trends: trends !== null && clock.steadyMs() < trends.untilMs ? trends.answers : null,
       progress: progressAnswers(this.#inquiry?.requests ?? [], clock.steadyMs()),
+      record: { movements: store.canary.movements ?? noMovements, nowMs: clock.wallMs() },
       isFollower: pool.memberOf(options.pair.key) === null,
-      unread: port.unread?.(this.#deps.store.canary.attempt?.release ?? '') ?? [],
+      unread: port.unread?.(store.canary.attempt?.release ?? '') ?? [],
       areTrusted: networkRules(pool).trustsMeasurements
     }
     return { answers, ...(this.#responder.takeHasTested() && { usage: new Map() }) }

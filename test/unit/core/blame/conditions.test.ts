@@ -110,6 +110,9 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ isLasting: false }, 'standstill-unexplained'],
     [{ oldVersion: 'stands-still' }, 'standstill-unexplained']
   ],
+  'rise-awaited': [{ began: 'before-upgrades' }, { rollout: 'widened' }, { isExempt: true }].map(
+    (change) => [change, 'rise-not-awaited']
+  ),
 
   'first-install-collision': [[{ end: 'stopped' }, 'release-command-failed'], usedUp],
   'database-is-ahead': [[{ mayBeBehind: false }, 'release-command-failed']],

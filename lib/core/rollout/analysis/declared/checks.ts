@@ -7,6 +7,7 @@ import type { Movements } from './movement.ts'
 import { beginPeerCheck, type PeerCheck } from './peer-test.ts'
 import {
   beginFacts,
+  hasNeverRisen,
   mayBeStoppedByUpgrades,
   unobserved,
   wholePauseMs,
@@ -46,6 +47,8 @@ export interface Declaration extends Enrolments {
   readonly readings: readonly DeclaredReading[]
   /** The readings with `bad` that only the old release has. */
   readonly removed: readonly string[]
+  /** Those that only the new release has, and that no node can have recorded. */
+  readonly added?: readonly string[]
   /** Those whose test passed before the upgrade. Null without `verify.peer`. */
   readonly testers: readonly string[] | null
   readonly faults?: readonly CheckFault[]
@@ -58,6 +61,8 @@ export interface DeclaredChecks {
   readonly removed: readonly string[]
   /** The readings of which the old version has no steady value. */
   readonly uncompared: readonly string[]
+  /** Those of them that are declared as progress, and that other members may have. */
+  readonly absent: readonly string[]
   /** They explain entries of `uncompared`, and a lack of testers. */
   readonly faults: readonly CheckFault[]
   readonly peers: PeerCheck | null
@@ -90,11 +95,12 @@ export function declarationOf(
   testers: readonly string[]
 ): Declaration | null {
   const readings = declaredReadings(ota)
-  const removed = declaredReadings(old)
-    .map(({ name }) => name)
-    .filter((name) => !readings.some((reading) => reading.name === name))
+  const names = readings.map(({ name }) => name)
+  const oldNames = declaredReadings(old).map(({ name }) => name)
+  const removed = oldNames.filter((name) => !names.includes(name))
+  const added = names.filter((name) => !oldNames.includes(name))
   if (readings.length + removed.length === 0 && ota.peerTest === undefined) return null
-  return { readings, removed, testers: ota.peerTest === undefined ? null : testers }
+  return { readings, removed, added, testers: ota.peerTest === undefined ? null : testers }
 }
 
 /**
@@ -107,6 +113,8 @@ const earlierStartSlack = 2
 /** A counter that rises less often than this has minutes without a rise, and so no steady rate. */
 const steadyGapMs = 1.25 * MINUTE
 
+const unjudged = { state: 'pending', isOverdue: false } as const
+
 /** What the node knows of the old version. */
 export interface OldVersion {
   readonly blocks: readonly Sample[]
@@ -117,7 +125,7 @@ export interface OldVersion {
 
 /** `retried` are the checks of an attempt that this one repeats. */
 export function beginDeclared(
-  { readings: wanted, removed, testers, faults = [], ...enrolments }: Declaration,
+  { readings: wanted, removed, added = [], testers, faults = [], ...enrolments }: Declaration,
   old: OldVersion,
   retried: DeclaredChecks | null,
   settings: AnalysisSettings
@@ -138,9 +146,7 @@ export function beginDeclared(
     const facts = beginFacts(one, record, settings)
     if (before === undefined) {
       const earlierMs = graceFor(earlierStartSlack * (earlier?.startMs ?? 0))
-      return facts
-        ? { ...facts, state: 'pending', graceMs: Math.max(facts.graceMs, earlierMs) }
-        : []
+      return facts ? { ...facts, ...unjudged, graceMs: Math.max(facts.graceMs, earlierMs) } : []
     }
     const slowMs = graceFor(startSlack * before.slowestMs)
     const wasStandstill = retried?.standstill === one.name
@@ -164,10 +170,13 @@ export function beginDeclared(
     return { ...check, ...unmeasured, graceMs: Math.max(check.graceMs, graceMs, earlierMs) }
   })
   const compared = new Set([...readings, ...progress].map(({ name }) => name))
+  const isAbsent = ({ name, progress: isDeclared }: DeclaredReading): boolean =>
+    isDeclared === true && !added.includes(name) && !old.blocks.some((one) => one.metrics.has(name))
   return {
     readings,
     progress,
     removed,
+    absent: wanted.filter(isAbsent).map(({ name }) => name),
     uncompared: wanted.map(({ name }) => name).filter((name) => !compared.has(name)),
     faults,
     peers: testers && beginPeerCheck(testers, graceMs),
@@ -198,7 +207,7 @@ function repeatedProgress(
   return {
     ...before,
     ...unobserved,
-    state: 'pending',
+    ...unjudged,
     lastStop: wasStandstill || state === 'shared' ? stop : before.lastStop,
     graceMs: Math.max(before.graceMs, graceMs),
     earlierPauseMs: wholePauseMs(before),
@@ -207,13 +216,15 @@ function repeatedProgress(
   }
 }
 
-function hasNoLevel({ isGauge, isTotal, usual, spanMs }: ProgressCheck): boolean {
+function hasNoLevel(check: ProgressCheck): boolean {
+  const { isGauge, isTotal, usual, spanMs, standing } = check
+  if (hasNeverRisen(check) || (isGauge && standing?.wasTrailing === true)) return true
   return isGauge
     ? isTotal && usual.kind === 'rising'
     : usual.gapMs > Math.max(steadyGapMs, spanMs / 2)
 }
 
-/** A total since the app's start, and a counter that rises seldom, are judged by their progress alone. */
+/** A total since the app's start, a node's own duty and a counter that rises seldom are judged by their progress alone. */
 export function withoutMeaninglessLevels(
   readings: readonly ReadingCheck[],
   progress: readonly ProgressCheck[]

@@ -50,6 +50,10 @@ const progress: json.Format<ProgressCheck> = json.struct({
   earlierPauseMs: json.number,
   hadStopped: json.boolean,
   stoodBeforeUpgrades: json.withDefault(json.boolean, false),
+  standing: json.withDefault(
+    json.nullable(json.struct({ wasTrailing: json.boolean, othersWereRising: json.boolean })),
+    null
+  ),
   lastStop: json.withDefault(
     json.nullable(
       json.struct({
@@ -64,6 +68,7 @@ const progress: json.Format<ProgressCheck> = json.struct({
   passFromMs: json.withDefault(json.number, 0),
   isTotal: json.boolean,
   state: json.oneOf(...progressStates),
+  isOverdue: json.withDefault(json.boolean, false),
   value: json.nullable(json.number),
   othersValue: json.nullable(json.number),
   ageMs: json.number,
@@ -116,6 +121,7 @@ export const declaredFormat: json.Format<DeclaredChecks> = json.struct({
   progress: json.withDefault(json.array(progress), []),
   removed: strings,
   uncompared: strings,
+  absent: json.withDefault(strings, []),
   faults: json.withDefault(
     json.array(json.struct({ signal: json.string, cause: json.string })),
     []

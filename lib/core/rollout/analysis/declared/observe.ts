@@ -20,8 +20,15 @@ import {
   type DeclaredChecks,
   type UnreadMetric
 } from './checks.ts'
+import { awaitOldRise, awaitRise } from './missing-rise.ts'
 import { beginPeerCheck, isRoundDue, observeRound, type PeerRound } from './peer-test.ts'
-import { collectFacts, unobserved, wholePauseMs, type FactsWindow } from './progress-facts.ts'
+import {
+  collectFacts,
+  unobserved,
+  usualLagMs,
+  wholePauseMs,
+  type FactsWindow
+} from './progress-facts.ts'
 import { isLevel, judgeProgress, needsAnswers, type ProgressCheck } from './progress-verdict.ts'
 import {
   boundedGraceMs,
@@ -32,13 +39,13 @@ import {
   type ReadingCheck,
   type ReadingWindow
 } from './readings.ts'
-import { attributeStandstill, followStandstill } from './standstill.ts'
+import { attributeStandstill, followStandstill, withEarlierStandstill } from './standstill.ts'
 import { describePeerFailure, describeProgress, describeReading } from './text.ts'
 import { sharedTrend } from './usual-readings.ts'
 
 /** What other nodes have answered. */
 export interface PeerAnswers
-  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<FactsWindow, 'progress'> {
+  extends Pick<ReadingWindow, 'trends' | 'areTrusted'>, Pick<FactsWindow, 'progress' | 'record'> {
   /** A round of `verify.peer` that has ended since the last window. */
   readonly round: PeerRound | null
   /** The readings that the new version does not give at present. */
@@ -118,33 +125,41 @@ function startGraceOf(
   return boundedGraceMs(startSlack * secondMs, settings)
 }
 
-/** Nodes without a result give no trends, but they do say that their counter stands still. */
-function isCounterStill(progress: readonly ProgressCheck[], level: ReadingCheck): boolean {
+/**
+ * Nodes without a result give no trends, but they do say that their reading stands still. That explains
+ * a counter's level, and a gauge that the app offers only from its first signature.
+ */
+function isStill(progress: readonly ProgressCheck[], level: ReadingCheck): boolean {
   return progress.some(
-    ({ name, isGauge, isPauseShared, pauseMs, spanMs }) =>
-      name === level.name && !isGauge && isPauseShared && pauseMs >= spanMs
+    ({ name, isGauge, value, isPauseShared, pauseMs, spanMs }) =>
+      name === level.name && (!isGauge || value === null) && isPauseShared && pauseMs >= spanMs
   )
 }
 
 function observe(
   { declared, isFirstNode }: { readonly declared: DeclaredChecks; readonly isFirstNode: boolean },
   window: DeclaredWindow,
-  settings: AnalysisSettings
+  settings: AnalysisSettings,
+  extendWait = (check: ProgressCheck): ProgressCheck => awaitOldRise(check, settings)
 ): DeclaredChecks {
   const startGraceMs = startGraceOf({ isFirstNode }, window, settings)
   const seen = { ...window, isFirstNode, startGraceMs }
   const progress = declared.progress.flatMap((before) => {
     const { facts, others } = collectFacts(before, window)
-    const check = { ...facts, state: before.state }
-    return isLevel(facts) ? [] : { ...check, state: judgeProgress(check, others, seen, settings) }
+    const check = withEarlierStandstill({ ...before, ...facts }, declared.progress)
+    if (isLevel(facts)) return []
+    return extendWait({ ...check, state: judgeProgress(check, others, seen, settings) })
   })
   const readings = withoutMeaninglessLevels(declared.readings, progress).map((check) => {
-    if (!window.areTrusted) return observeReading(check, seen)
-    if (isCounterStill(progress, check))
-      return { ...observeReading(check, seen), state: 'shared' as const }
+    const gauge = progress.find(({ name, isGauge }) => name === check.name && isGauge)
+    // The last height that a node signed can be zero until its first duty.
+    const dutyMs = gauge === undefined ? 0 : check.graceMs + usualLagMs(gauge)
+    const own = { ...seen, startGraceMs: Math.max(startGraceMs, dutyMs) }
+    if (!window.areTrusted) return observeReading(check, own)
+    if (isStill(progress, check)) return { ...observeReading(check, own), state: 'shared' as const }
     // The mean needs time to recover from a standstill.
-    const hasResumed = isCounterStill(declared.progress, check)
-    return observeReading(hasResumed ? { ...check, unpassedMs: 0 } : check, seen)
+    const hasResumed = isStill(declared.progress, check)
+    return observeReading(hasResumed ? { ...check, unpassedMs: 0 } : check, own)
   })
   const peers = declared.peers && observeRound(declared.peers, window, settings)
   return { ...declared, readings, progress, peers }
@@ -158,11 +173,12 @@ export function checkDeclared(
   context: AnalysisContext
 ): Analysis {
   if (before.declared === null || before.signal !== null) return before
+  const node = { isFirstNode: before.isFirstNode, isFollower: window.isFollower }
+  const observed = observe({ ...before, declared: before.declared }, window, settings, (check) =>
+    awaitRise(check, node, settings, context)
+  )
   const declared = {
-    ...withoutUnreadable(
-      observe({ ...before, declared: before.declared }, window, settings),
-      window
-    ),
+    ...withoutUnreadable(observed, window),
     ...(isIgnored('metric', context) && { readings: [], progress: [] }),
     ...(isIgnored('peer-test', context) && { peers: null })
   }
@@ -330,6 +346,7 @@ function forOldVersion(declared: DeclaredChecks): DeclaredChecks {
     ...check,
     ...unobserved,
     state: 'pending' as const,
+    isOverdue: false,
     earlierPauseMs: check.name === declared.standstill ? wholePauseMs(check) : 0
   }))
   if (peers?.state !== 'failed') return { ...declared, readings, progress }

@@ -42,6 +42,8 @@ export interface OtherNodes {
   readonly haveRisenSinceStart: boolean
   /** Whether most of them have risen since this node last did, on either version. */
   readonly haveRisen: boolean
+  /** Whether most of them rose during this node's pause, and not just now. */
+  readonly haveGoneAhead: boolean
   /** Whether most of them rose during this node's pause, and long enough ago for it to have followed. */
   readonly haveAdvanced: boolean
   /** Whether at least half of them did. That is enough to confirm a pause that is far too long. */
@@ -53,7 +55,7 @@ export interface OtherNodes {
 }
 
 /** A node notices a rise within a minute, and its cause takes some seconds to reach all nodes. */
-const toleranceMs = 70 * SECOND
+export const toleranceMs = 70 * SECOND
 /**
  * One rise can be lost in a restart of the app. A fast reading fills the list of rises within minutes, so
  * many of them count whatever their age.
@@ -71,7 +73,7 @@ const referencesMax = 3
 /** How far the values of two nodes that are in step can differ, as a share of the value or of the modulus. */
 const marginShare = { ofValue: 1 / 1_000, ofModulus: 1 / 100 }
 /** Nodes of one chain differ by so many blocks at any pace. */
-const marginMin = 2
+export const marginMin = 2
 
 interface OwnPause {
   readonly isGauge: boolean
@@ -110,6 +112,10 @@ export function compareProgress(
     const missed = agesMs.filter((ms) => ms < pauseMs - delayMs)
     return missed.length >= (missed.some((ms) => ms >= graceMs) ? missedRises.old : missedRises.any)
   })
+  const slackMs = Math.min(toleranceMs, spanMs)
+  const ahead = nodes.filter(({ agesMs }) =>
+    agesMs.some((ms) => ms >= slackMs && ms < wholePauseMs - slackMs)
+  )
   // A reading that rises all the time is recorded once in a window, and a gauge once in two.
   const recordedEveryMs = Math.max(spanMs / 2, idleWindowMaxMs) * (isGauge ? 2 : 1)
   const still = nodes.filter(({ ageMs, agesMs: [lastMs = Infinity] }) => {
@@ -130,12 +136,26 @@ export function compareProgress(
     haveOwnValues: valued.length >= answersNeeded && !haveSameValue(valued),
     haveRisenSinceStart: haveRisenWithin(ownAgeMs),
     haveRisen: haveRisenWithin(wholePauseMs - delayMs),
+    haveGoneAhead: isMajority(ahead, nodes),
     haveAdvanced: isMajority(advanced, nodes),
     haveHalfAdvanced: advanced.length > 0 && 2 * advanced.length >= nodes.length,
     standStill: 2 * still.length > nodes.length,
     answeredTooEarly:
       nodes.length > 0 && nodes.every(({ ageMs }) => wholePauseMs - ageMs < neededPauseMs)
   }
+}
+
+/** A member whose reading has never risen, such as one without keys, says nothing about those of the others. */
+export function answersAbout(
+  answers: readonly ProgressAnswer[],
+  name: string
+): readonly (Progress & Pick<ProgressAnswer, 'isControl' | 'ageMs'>)[] {
+  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
+    const progress = readings.get(name)
+    return progress ? { ...progress, isControl, ageMs } : []
+  })
+  const risen = all.filter(({ agesMs }) => agesMs.length > 0)
+  return risen.length > 0 ? risen : all
 }
 
 /** The accounts that count, and the margin within which their values agree. */
@@ -147,10 +167,7 @@ function accountsOf(
   readonly nodes: readonly (Account & Pick<ProgressAnswer, 'ageMs'>)[]
   readonly margin: number
 } {
-  const all = answers.flatMap(({ isControl, ageMs, readings }) => {
-    const progress = readings.get(name)
-    return progress ? { ...progress, isControl, ageMs } : []
-  })
+  const all = answersAbout(answers, name)
   // Nodes with the same release may have the same fault.
   const controls = all.filter(({ isControl }) => isControl)
   const counted = controls.length >= answersNeeded ? controls : all

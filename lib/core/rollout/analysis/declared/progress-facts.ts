@@ -5,11 +5,18 @@
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { blockMs } from '../baseline.ts'
 import { readingsOf, type Sample } from '../sample.ts'
-import { changeOf, type Movement } from './movement.ts'
-import { compareProgress, type OtherNodes, type ProgressAnswer } from './peer-progress.ts'
+import { changeOf, type Movement, type Movements } from './movement.ts'
+import { denseGapMs, oldStandingOf, type OldStanding } from './old-standing.ts'
+import {
+  compareProgress,
+  marginMin,
+  type OtherNodes,
+  type ProgressAnswer
+} from './peer-progress.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
 import {
   hasAlwaysRisen,
+  longPauseMs,
   standstillMs,
   unusualPauseMs,
   usualProgress,
@@ -58,6 +65,8 @@ export interface ProgressFacts {
   readonly earlierPauseMs: number
   /** The old version had already stopped, and other nodes have not been seen to stand still too. */
   readonly hadStopped: boolean
+  /** Null until other nodes have answered. */
+  readonly standing: OldStanding | null
   /** The present pause was already unusual when the rollout's first node upgraded. */
   readonly stoodBeforeUpgrades: boolean
   /** The standstill that ended the attempt before this one. */
@@ -156,6 +165,7 @@ export function beginFacts(
     hadStopped: earlierPauseMs >= standstillMs({ usual, graceMs }),
     stoodBeforeUpgrades:
       inheritedMs + earlierPauseMs - sinceUpgradesMs >= unusualPauseMs({ usual, spanMs }),
+    standing: null,
     lastStop: null,
     passFromMs: 0,
     isTotal: isGauge && movement.resetFrom !== null,
@@ -170,6 +180,23 @@ function withoutLatest(blocks: readonly Sample[], ms: number): readonly Sample[]
 /** The time since the last rise of either version. */
 export function wholePauseMs({ pauseMs, earlierPauseMs, catchUpMs }: ProgressFacts): number {
   return pauseMs + (catchUpMs === null ? earlierPauseMs : 0)
+}
+
+/** Whether it has risen at all on this version, if only to catch up. */
+export function hasMoved({ pauseMs, ageMs }: ProgressFacts): boolean {
+  return pauseMs < ageMs
+}
+
+/** Such a node may have no keys, so it has nothing to prove by the reading. */
+export function hasNeverRisen({ basis, usual, hasRisen }: ProgressFacts): boolean {
+  return basis === 'declared' && usual.gaps === 0 && !hasRisen
+}
+
+/** How much longer than the grace time the node may trail the others, going by the old version. */
+export function usualLagMs({ standing, usual: { longestPauseMs } }: ProgressFacts): number {
+  if (standing?.wasTrailing === true) return Infinity
+  // Other nodes have shared a longer pause, which a dense series of rises cannot show.
+  return longestPauseMs <= denseGapMs ? longestPauseMs : 0
 }
 
 /** Whether all nodes have paused for unusually long since the upgrades began. It may become a standstill. */
@@ -187,19 +214,13 @@ export function isOutOfStep(
   settings: AnalysisSettings
 ): boolean {
   const [isGauge, spanMs] = [reading.source === 'gauge', spanOf(reading, settings)]
-  const { pauseMs } = isGauge ? movement.asGauge : movement.asCounter
-  const times = {
-    pauseMs,
-    wholePauseMs: pauseMs,
-    ageMs: Infinity,
-    spanMs,
-    graceMs: settings.maxWarmUpMs
-  }
-  const others = compareProgress(answers, reading.name, {
-    ...times,
-    isGauge,
-    knownValue: movement.value
-  })
+  const { pauseMs, longestPauseMs } = isGauge ? movement.asGauge : movement.asCounter
+  const own = { name: reading.name, isGauge, spanMs, graceMs: settings.maxWarmUpMs }
+  const standing = oldStandingOf(answers, { ...own, movement, nowMs: movement.seenMs, ageMs: 0 })
+  // The node only waits for its next duty.
+  if (standing?.wasTrailing === true && pauseMs < 2 * longestPauseMs) return false
+  const times = { pauseMs, wholePauseMs: pauseMs, ageMs: Infinity, knownValue: movement.value }
+  const others = compareProgress(answers, reading.name, { ...own, ...times })
   const isFar = others.value !== null && Math.abs(others.value - movement.value) > 2 * others.margin
   return isFar || (others.areInStep && others.haveAdvanced)
 }
@@ -209,6 +230,8 @@ export interface FactsWindow {
   readonly sample: Sample
   /** Those of other nodes; null until they have had time to answer. */
   readonly progress: readonly ProgressAnswer[] | null
+  /** The node's own record of rises, and the time by its clock. */
+  readonly record?: { readonly movements: Movements; readonly nowMs: number }
 }
 
 /** Adds a window. `others` is null until other nodes have had time to answer. */
@@ -216,12 +239,22 @@ export function collectFacts(
   before: ProgressFacts,
   window: FactsWindow
 ): { readonly facts: ProgressFacts; readonly others: OtherNodes | null } {
-  const own = withValue(before, window)
+  const own = withStanding(withValue(before, window), window)
   const { oldValue, value, lag, othersValue } = own
   const knownValue = Math.max(oldValue, value ?? oldValue, (lag && othersValue) ?? oldValue)
   const pause = { ...own, wholePauseMs: wholePauseMs(own), knownValue }
   const others = window.progress && compareProgress(window.progress, own.name, pause)
   return { facts: withOthers(own, others, window.durationMs), others }
+}
+
+function withStanding(facts: ProgressFacts, { progress, record }: FactsWindow): ProgressFacts {
+  const movement = record?.movements.get(facts.name)
+  if (facts.standing !== null || progress === null || !record || !movement) return facts
+  const standing = oldStandingOf(progress, { ...facts, movement, nowMs: record.nowMs })
+  const { usual, earlierPauseMs, graceMs, hasRisen } = facts
+  const hadPaused = !hasRisen && earlierPauseMs >= Math.max(graceMs, longPauseMs(usual))
+  const hadStopped = facts.hadStopped || (standing?.wasTrailing === true && hadPaused)
+  return { ...facts, standing, hadStopped }
 }
 
 function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): ProgressFacts {
@@ -234,6 +267,8 @@ function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): 
   // A node that was cut off for longer has more to catch up with.
   const catchUpMs = before.catchUpMs ?? ageMs + Math.max(spanMs, Math.min(ageMs, graceMs))
   const hasRisen = before.hasRisen || (change > 0 && ageMs >= catchUpMs)
+  // An app can offer zero until it has loaded its last value.
+  const hasResumed = change > 0 && (!isGauge || hasRisen || (value ?? 0) > before.oldValue)
   return {
     ...before,
     value: value ?? before.value,
@@ -243,7 +278,8 @@ function withValue(before: ProgressFacts, { durationMs, sample }: FactsWindow): 
     falls: before.falls + (change < 0 ? 1 : 0),
     hasRisen,
     stoodBeforeUpgrades: before.stoodBeforeUpgrades && !hasRisen,
-    ...(change > 0 && { catchUpMs, hadStopped: false, isPauseShared: false })
+    hadStopped: before.hadStopped && !hasResumed,
+    ...(change > 0 && { catchUpMs, isPauseShared: false })
   }
 }
 
@@ -259,11 +295,15 @@ function withOthers(
   const isBelow = value !== null && othersValue !== null && changeOf(value, othersValue) > 0
   const started = before.lag ?? { forMs: -durationMs, own: value ?? 0, others: othersValue ?? 0 }
   const lag = isBelow ? { ...started, forMs: started.forMs + durationMs } : null
-  const isSlow = isBelow && value - started.own < (othersValue - started.others) / 2
+  const othersGain = (othersValue ?? 0) - started.others
+  const isSlow = isBelow && othersGain > marginMin && value - started.own < othersGain / 2
+  // A node that is always some blocks behind pauses whenever the others do.
+  const isStuck = pauseMs >= graceMs && (others?.haveGoneAhead ?? before.isBehind)
+  const limitMs = graceMs + usualLagMs(before)
   const isBehind =
     othersValue !== null && value !== null
-      ? (lag?.forMs ?? 0) >= graceMs && (isSlow || pauseMs >= graceMs)
-      : pauseMs >= graceMs && others?.areInStep === true && others.haveAdvanced
+      ? (lag?.forMs ?? 0) >= limitMs && (isSlow || isStuck)
+      : pauseMs >= limitMs && !hasNeverRisen(before) && !!others?.areInStep && others.haveAdvanced
   const isPauseShared = lag === null && !isBehind && (others?.standStill ?? before.isPauseShared)
   const facts = { ...before, isTotal, othersValue, lag, isBehind, isPauseShared }
   const hasMissedRise = before.catchUpMs === null && others?.areInStep === true && others.haveRisen
@@ -281,9 +321,12 @@ function withOthers(
 /** A gauge that may be a level can differ from node to node, so only a rise of the others starts a lag. */
 function valueToReach(facts: ProgressFacts, others: OtherNodes | null): number | null {
   if (others === null) return facts.othersValue
-  const isCompared =
-    facts.usual.kind === 'rising' || facts.lag !== null || others.haveRisenSinceStart
-  return isCompared ? others.value : null
+  const { usual, lag, oldValue, standing } = facts
+  if (standing?.wasTrailing === true) return null
+  if (usual.kind === 'rising' || lag !== null) return others.value
+  // A short record of a slow chain has no rise either, but its value was that of the others.
+  const wasLevel = oldValue > 0 && Math.abs((others.value ?? 0) - oldValue) <= marginMin
+  return others.haveRisenSinceStart && (wasLevel || !hasNeverRisen(facts)) ? others.value : null
 }
 
 /** A shorter lag is the time that a block takes to reach all nodes. */

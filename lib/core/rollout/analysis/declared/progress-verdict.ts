@@ -2,7 +2,7 @@
 import { MINUTE } from '../../../base/units.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import type { OtherNodes } from './peer-progress.ts'
-import { wholePauseMs, type ProgressFacts } from './progress-facts.ts'
+import { hasNeverRisen, wholePauseMs, type ProgressFacts } from './progress-facts.ts'
 import {
   countMax,
   falseAlarmOneIn,
@@ -21,6 +21,8 @@ export const progressStates = ['pending', 'passed', 'failed', 'shared', 'unknown
 
 export interface ProgressCheck extends ProgressFacts {
   readonly state: (typeof progressStates)[number]
+  /** It is `pending` for so long that the node blocks the rollout. */
+  readonly isOverdue: boolean
 }
 
 /** The node's place in its network and rollout. */
@@ -58,7 +60,9 @@ export function judgeProgress(
   if (isRising) return ageMs >= check.passFromMs ? 'passed' : 'pending'
   const isOver = check.state === 'unknown' || hasWaited(check, others, circumstances, settings)
   const isTooLong = wholePauseMs(check) >= standstillMs(check)
-  if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || isOver)) {
+  // Nodes that have duties of their own often share a short pause by chance.
+  const isBrief = check.standing?.wasTrailing === true && wholePauseMs(check) < settings.periodMs
+  if (check.isPauseShared && usual.kind === 'rising' && (isTooLong || (isOver && !isBrief))) {
     if (basis !== 'guessed') return 'shared'
     if (ageMs >= graceMs) return 'unknown'
   }
@@ -95,7 +99,8 @@ function hasWaited(
   settings: AnalysisSettings
 ): boolean {
   const { usual, ageMs, pauseMs, spanMs, graceMs, lag } = check
-  if (usual.kind === 'rising' || lag !== null || (!check.isGauge && others?.haveRisen === true)) {
+  const isRiseExpected = !check.isGauge && others?.haveRisen === true && !hasNeverRisen(check)
+  if (usual.kind === 'rising' || lag !== null || isRiseExpected) {
     // The old version's pause counts too, so that each step of a rollout does not repeat the wait.
     const waitedMs = others?.standStill === true ? Math.max(ageMs, wholePauseMs(check)) : ageMs
     return ageMs >= Math.max(graceMs, startGraceMs) && waitedMs >= waitMs(check, others, settings)

@@ -4,6 +4,7 @@ import type { RisePace } from '../../../records/node-pace.ts'
 import type { AnalysisSettings } from '../../plan/analysis-settings.ts'
 import { samplesOf } from '../baseline.ts'
 import type { Canary } from '../driver.ts'
+import { hasMoved } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { spanOf, type DeclaredReading } from './readings.ts'
 import { usualProgress } from './usual-progress.ts'
@@ -36,8 +37,8 @@ export function slowestRises(
 
 function awaitedRises(check: ProgressCheck | undefined): Pick<RisePace, 'awaited' | 'fromMs'> {
   if (check?.state !== 'pending') return { awaited: 0, fromMs: 0 }
-  const { catchUpMs } = check
-  return { awaited: catchUpMs === null ? 2 : 1, fromMs: Math.round(catchUpMs ?? 0) }
+  if (!hasMoved(check)) return { awaited: 2, fromMs: 0 }
+  return { awaited: 1, fromMs: Math.round(check.catchUpMs ?? 0) }
 }
 
 /**

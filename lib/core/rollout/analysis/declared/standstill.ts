@@ -54,17 +54,39 @@ export function followStandstill(
   )
 }
 
+export function beginningOf(
+  { stoodBeforeUpgrades, hasRisen }: ProgressFacts,
+  { isOutageFix }: AnalysisContext
+): StandstillFacts['began'] {
+  if (stoodBeforeUpgrades) return 'before-upgrades'
+  return isOutageFix && !hasRisen ? 'at-planned-switch' : 'since-upgrades'
+}
+
+/** A duty rises too seldom to show that the chain had stopped, which its height shows within minutes. */
+export function withEarlierStandstill(
+  check: ProgressCheck,
+  all: readonly ProgressCheck[]
+): ProgressCheck {
+  const hadStoppedToo = (other: ProgressCheck): boolean =>
+    other.stoodBeforeUpgrades &&
+    other.isPauseShared &&
+    wholePauseMs(other) <= wholePauseMs(check) + check.spanMs
+  return !check.hasRisen && all.some(hadStoppedToo)
+    ? { ...check, stoodBeforeUpgrades: true }
+    : check
+}
+
 function standstillFacts(
   facts: ProgressFacts,
   limitMs: number,
-  { isCompleted, isOutageFix, widenAgeMs, canRollBack }: AnalysisContext
+  context: AnalysisContext
 ): StandstillFacts {
-  const { stoodBeforeUpgrades, lastStop, hasRisen, pauseMs, graceMs } = facts
+  const { isCompleted, widenAgeMs, canRollBack } = context
+  const { lastStop, hasRisen, pauseMs, graceMs } = facts
   const wholeMs = wholePauseMs(facts)
-  const cause = isOutageFix && !hasRisen ? 'at-planned-switch' : 'since-upgrades'
   const untested = canRollBack ? 'untested' : 'untestable'
   return {
-    began: stoodBeforeUpgrades ? 'before-upgrades' : cause,
+    began: beginningOf(facts, context),
     rollout: isCompleted ? 'completed' : widenAgeMs <= wholeMs ? 'widened' : 'open',
     isLasting: wholeMs >= limitMs && pauseMs >= graceMs,
     oldVersion: lastStop?.hasEnded === false && !hasRisen ? 'stands-still' : untested

@@ -6,7 +6,7 @@ import type { Analysis } from '../analysis.ts'
 import { figure } from '../resources.ts'
 import { peerSignal, type DeclaredChecks } from './checks.ts'
 import type { PeerCheck } from './peer-test.ts'
-import { wholePauseMs } from './progress-facts.ts'
+import { hasMoved, hasNeverRisen, wholePauseMs } from './progress-facts.ts'
 import type { ProgressCheck } from './progress-verdict.ts'
 import { recentValue, type ReadingCheck } from './readings.ts'
 
@@ -51,9 +51,16 @@ export function standstillHold({
   declared,
   state
 }: Pick<Analysis, 'declared' | 'state'>): string | null {
-  const check = declared?.progress.find(({ name }) => name === declared.standstill)
-  if (check === undefined || state === 'failed' || state === 'inconclusive') return null
-  return `metric ${check.name} has stood still on most nodes since the upgrades began`
+  if (declared === null || state === 'failed' || state === 'inconclusive') return null
+  const check = declared.progress.find(({ name }) => name === declared.standstill)
+  if (check) return `metric ${check.name} has stood still on most nodes since the upgrades began`
+  const overdue = declared.progress.find(({ isOverdue }) => isOverdue)
+  return overdue ? `metric ${overdue.name} has yet to rise on the new version` : null
+}
+
+function overdueText(check: ProgressCheck): string {
+  const rise = hasMoved(check) ? 'has not kept rising' : 'has not risen'
+  return `metric ${check.name} ${rise} in the ${describePause(check.ageMs)} since the upgrade`
 }
 
 /** What the node lists as a problem, although it keeps the version. */
@@ -67,13 +74,16 @@ export function declaredProblem({
   if (declared === null || signal !== null) return null
   if (declared.unconfirmed !== null) return { state: 'unconfirmed', text: declared.unconfirmed }
   const shared = declared.progress.find(({ state }) => state === 'shared')
-  return shared ? { state: 'standstill', text: standstillText(shared) } : null
+  if (shared) return { state: 'standstill', text: standstillText(shared) }
+  const overdue = declared.progress.find(({ isOverdue }) => isOverdue)
+  return overdue ? { state: 'standstill', text: overdueText(overdue) } : null
 }
 
 function progressGap(check: ProgressCheck): readonly string[] {
   const { name, basis, state, lag, hasRisen, hadStopped } = check
   if (state === 'shared') return [standstillText(check)]
   if (state !== 'unknown' || hasRisen) return []
+  if (hasNeverRisen(check) && lag === null) return [`metric ${name} has never risen on this node`]
   if (hadStopped) return [`metric ${name} had already stopped on the old version`]
   if (lag !== null) return [`metric ${name} is behind other nodes`]
   const guess = ` and may be a level, so the release is not measured by this reading (${progressHint})`
@@ -112,11 +122,14 @@ export function declaredGaps(declared: DeclaredChecks | null): readonly string[]
   ]
 }
 
-function describeWait({ name, lag, usual, spanMs }: ProgressCheck): string {
-  if (lag !== null) return `waiting for metric ${name} to catch up`
+function describeWait(check: ProgressCheck): string {
+  const { name, lag, usual, spanMs, ageMs, isOverdue } = check
+  if (isOverdue) return `${overdueText(check)}, and the rollout waits for it`
+  const waited = ageMs < 2 * MINUTE ? '' : ` (${describePause(ageMs)} so far)`
+  if (lag !== null) return `waiting for metric ${name} to catch up${waited}`
   const isSlow = usual.kind === 'rising' && usual.gapMs >= spanMs
   const pace = isSlow ? `, as it does about every ${describePause(usual.gapMs)}` : ''
-  return `waiting for metric ${name} to rise${pace}`
+  return `waiting for metric ${name} to rise${pace}${waited}`
 }
 
 /** The checks that are under way or rest on a guess, and a pass of `verify.peer`. */

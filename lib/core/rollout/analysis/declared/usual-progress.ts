@@ -38,7 +38,7 @@ const settledMs = 30 * MINUTE
 /** A gauge that has hardly moved in a record of this length is a level. */
 const constantMs = 3 * HOUR
 /** A pause is unusual only beyond this multiple of the longest one. */
-const pauseSlack = 3
+export const pauseSlack = 3
 const minRegularBlocks = 8
 /** A reading that has risen in each block of its history is progress, if that has so many blocks. */
 const minRisingBlocks = 6
@@ -132,6 +132,11 @@ export function standstillMs({
 }): number {
   if (usual.kind !== 'rising') return Infinity
   return Math.max(graceMs, pauseLimitMs(usual, falseAlarmOneIn.firstRise))
+}
+
+/** The old version has had no pause of nearly this length. Unlike the limits below, it allows nothing for a short record. */
+export function longPauseMs({ longestPauseMs, gapMs }: UsualProgress): number {
+  return pauseSlack * Math.max(longestPauseMs, gapMs)
 }
 
 /** The usual gaps do not explain a pause of this length, although a restart or an earlier outage may. */
