@@ -80,7 +80,7 @@ export async function updateOnce(
   const record = (result: object): boolean =>
     io.atExit.write(store.path(resultFile), `${JSON.stringify({ time, ...result, problem })}\n`)
   try {
-    await store.locked(() => settleRuns(store, options))
+    await store.locked(() => settleRuns(io, store, options))
     record(await coordinator.update({ downloadMs }))
     await store.cleanUp()
   } catch (error) {

@@ -27,8 +27,13 @@ export interface UpdaterIo {
    * the earlier listener with this key.
    */
   onExit(key: string, listener: (end: ProcessEnd) => void): void
-  /** Calls `listener` if the process is told to stop. Returns a function that ends the watch. */
-  onInterrupt(listener: () => void): () => void
+  /**
+   * Calls `listener` if the process is told to stop, by a signal that the app handles or, with
+   * `always`, by any. Returns a function that ends the watch.
+   */
+  onInterrupt(listener: () => void, always: boolean): () => void
+  /** When the machine was started, in unix ms. */
+  bootedMs(): number
   link(link: string, target: string): Promise<void>
   openSession(deps: SessionDeps): Promise<OnlineSession>
   /** Starts a process that looks for an update and outlives this one. Never throws. */

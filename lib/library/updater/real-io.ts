@@ -2,6 +2,7 @@
 import type * as childProcess from 'node:child_process'
 import { createRequire } from 'node:module'
 import { appendFileSync, fstatSync, renameSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import { uptime } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { noop } from '../../core/base/noop.ts'
 import type { Clock } from '../../core/base/ports.ts'
@@ -10,6 +11,7 @@ import { realClock } from '../../host/system/clock.ts'
 import { isElectron } from '../../host/system/packaged-host.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
 import type { ProcessEnd, UpdaterIo } from './io.ts'
+import { watchStopSignals } from './stop-signals.ts'
 import type { UpdaterOptions } from './types.ts'
 import { updateLink } from './updater.ts'
 
@@ -17,7 +19,6 @@ import { updateLink } from './updater.ts'
 export const optionsVariable = 'UPSWELL_UPDATER_OPTIONS'
 /** Bounds a file that nothing empties while the program is offline. */
 const appendedBytesMax = 1 << 20
-const stopSignals = ['SIGINT', 'SIGTERM', ...(process.platform === 'win32' ? [] : ['SIGHUP'])]
 
 const idleClock = realClock()
 const clock: Clock = {
@@ -49,7 +50,8 @@ export const realIo: UpdaterIo = {
     }
   },
   onExit,
-  onInterrupt,
+  onInterrupt: watchStopSignals,
+  bootedMs: () => Date.now() - uptime() * 1_000,
   link: updateLink,
   async openSession(deps) {
     // The network stack is slow to load, and most starts do not wait for it.
@@ -109,20 +111,6 @@ function mayBeClosed(fd: number): boolean {
   } catch {
     return true
   }
-}
-
-/** A signal that the app does not handle itself is raised again, so that it still ends the process. */
-function onInterrupt(listener: () => void): () => void {
-  const stop = (): void => {
-    for (const signal of stopSignals) process.off(signal, onSignal)
-  }
-  const onSignal = (signal: NodeJS.Signals): void => {
-    stop()
-    listener()
-    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
-  }
-  for (const signal of stopSignals) process.prependListener(signal as NodeJS.Signals, onSignal)
-  return stop
 }
 
 function updateDetached(all: UpdaterOptions): void {

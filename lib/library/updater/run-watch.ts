@@ -2,7 +2,14 @@ import { noop } from '../../core/base/noop.ts'
 import { CheckSchedule } from './detached.ts'
 import type { ProcessEnd, SessionDeps } from './io.ts'
 import { RunRecord, startUpMs } from './runs.ts'
-import { afterRun, isFailing, isLastChance, type RunEnd, type UpdaterState } from './state.ts'
+import {
+  afterRun,
+  isFailing,
+  isOnTrial,
+  isSuspect,
+  type RunEnd,
+  type UpdaterState
+} from './state.ts'
 
 type Deps = Pick<SessionDeps, 'io' | 'store' | 'options'>
 
@@ -15,6 +22,10 @@ export class RunWatch {
   #isConfirmed = false
   #isClosed = false
   #hasCrashed = false
+  #isTrial = false
+  #isLate = false
+  /** A signal has told the process to stop, within the last minute. */
+  #isStopping = false
   #stopTimer: () => void = noop
   #stopSignals: () => void = noop
 
@@ -51,20 +62,52 @@ export class RunWatch {
     this.#run = { record, state }
     this.#isConfirmed = false
     this.#hasCrashed = false
+    this.#isTrial = isOnTrial(state)
+    this.#isLate = false
+    this.#isStopping = false
     io.onExit(store.path(), (end) => this.#onExit(end))
-    // A listener delays Ctrl-C in a busy program, so there is one only when the answer matters.
-    if (isLastChance(state)) this.#stopSignals = io.onInterrupt(() => record.mark('interrupted'))
+    this.#watchSignals()
     this.#stopTimer = io.idleClock.after(startUpMs, () => {
       record.mark('late')
-      this.#stopSignals()
+      this.#isLate = true
+      this.#watchSignals()
       void this.#checkWhileRunning()
     })
     // The last run was killed or failed, and this one may not live to start a check either.
-    if (state.streak !== undefined) this.#schedule?.checkIfDue(state.current?.id ?? null, false)
+    if (state.streak !== undefined || isSuspect(state))
+      this.#schedule?.checkIfDue(state.current?.id ?? null, false)
   }
 
   confirm(): void {
     this.#isConfirmed = true
+  }
+
+  /** Call once the confirmation is stored. */
+  endTrial(): void {
+    this.#isTrial = false
+    this.#watchSignals()
+  }
+
+  /** A listener delays Ctrl-C in a busy program, so it is forced only when the answer matters. */
+  #watchSignals(): void {
+    if (this.#run === null || this.#isStopping || this.#isClosed || this.#hasCrashed) return
+    const { record, state } = this.#run
+    const { io } = this.#deps
+    const matters = this.#isTrial
+      ? this.#schedule === null || isSuspect(state)
+      : (state.streak?.crashes ?? 0) > 0
+    const onSignal = (): void => {
+      record.mark('interrupted')
+      this.#isStopping = true
+      this.#stopSignals()
+      // The app may take the signal for something else, such as a reload.
+      this.#stopSignals = io.idleClock.after(startUpMs, () => {
+        this.#isStopping = false
+        this.#watchSignals()
+      })
+    }
+    this.#stopSignals()
+    this.#stopSignals = io.onInterrupt(onSignal, matters && !this.#isLate)
   }
 
   close(): void {
@@ -76,15 +119,18 @@ export class RunWatch {
   #onExit(cause: ProcessEnd): void {
     this.#beforeExit()
     // Closed output neither fails a trial nor confirms it, as `ok` would for a detached program.
-    const harmless = this.#schedule === null ? 'ok' : 'interrupted'
+    const harmless = this.#schedule === null ? 'ok' : 'unread'
     const end = cause === 'closed-output' ? harmless : cause
     if (!this.#isClosed) this.#end(end)
-    // A program may close the updater long before it crashes.
-    else if (end === 'crash') this.#end(end)
+    // A program may close the updater long before it crashes, or as the first step of a clean quit.
+    else if (end === 'crash' || (end === 'ok' && this.#isStopping && this.#schedule === null))
+      this.#end(end)
   }
 
-  #end(end: RunEnd): void {
+  #end(cause: RunEnd): void {
     if (this.#run === null || this.#hasCrashed) return
+    // Many programs answer a signal with an error code, or even with an exception.
+    const end = this.#isStopping && cause !== 'ok' ? 'interrupted' : cause
     this.#hasCrashed = end === 'crash'
     const { record, state } = this.#run
     this.#stop()

@@ -71,6 +71,7 @@ async function endedRuns(store: VersionStore): Promise<readonly string[]> {
 
 /** Applies the runs that have ended to the stored state, and returns it. Call with the store locked. */
 export async function settleRuns(
+  io: UpdaterIo,
   store: VersionStore,
   options: Pick<UpdaterOptions, 'bundled' | 'background'>
 ): Promise<UpdaterState> {
@@ -84,17 +85,21 @@ export async function settleRuns(
   }
   const isDetached = options.background === 'detached'
   let state = before
+  const judge = (end: RunEnd, atMs: number): void => {
+    const result = afterRun(state, end, { isDetached, atMs })
+    state = result.failure === null ? result.state : fail(result.state, result.failure)
+  }
   for (const name of isTrialUnderWay ? [] : names) {
     const [, , version, suffix] = name.split(/[-.]/)
     if (suffix === 'discarded' || version !== (state.current?.id ?? bundledName)) continue
-    const end = runEnds.find((known) => known === suffix) ?? 'killed'
     // The name starts with the time.
-    const result = afterRun(state, end, { isDetached, atMs: Number.parseInt(name, 10) || 0 })
-    state = result.failure === null ? result.state : fail(result.state, result.failure)
+    const atMs = Number.parseInt(name, 10) || 0
+    const end = runEnds.find((known) => known === suffix)
+    // Some shutdowns send no signal.
+    judge(end ?? (isOnTrial(state) && atMs < io.bootedMs() ? 'interrupted' : 'killed'), atMs)
   }
-  // No record excuses the end of the trial: an earlier Upswell ran it, or the power was cut.
-  if (state.current !== null && isOnTrial(state) && state.starts > 0 && !isTrialUnderWay)
-    state = fail(state, { release: state.current.id, cause: 'crash' })
+  // A power cut can also lose the record of the run.
+  if (isOnTrial(state) && state.starts > 0 && !isTrialUnderWay) judge('interrupted', 0)
   await store.write(before, state)
   for (const name of names) await store.disk.remove(store.path(folder, name))
   return state

@@ -14,6 +14,8 @@ export interface StoredVersion {
   readonly channel?: string | undefined
   /** A run of it has ended well. */
   readonly hasRun?: boolean | undefined
+  /** The starts of its trial that were interrupted. */
+  readonly interruptions?: number | undefined
   /** At the last check, the version before it was below a floor or could not read its data. */
   readonly isReturnBarred?: boolean | undefined
 }
@@ -34,7 +36,8 @@ export interface Failure extends FailureDraft {
  * - `error`: another exit code, as after a mistyped command.
  * - `unconfirmed`: `close` without `confirm`.
  * - `crash`: an uncaught exception.
- * - `interrupted`: a signal to stop, such as Ctrl-C.
+ * - `interrupted`: a signal to stop, such as Ctrl-C, or a shutdown.
+ * - `unread`: the reader of a detached program's output has left.
  * - `killed` and `late`: the process vanished, during its first minute or after it.
  */
 export const runEnds = [
@@ -43,6 +46,7 @@ export const runEnds = [
   'unconfirmed',
   'crash',
   'interrupted',
+  'unread',
   'killed',
   'late'
 ] as const
@@ -59,7 +63,7 @@ export interface UpdaterState {
   /** Starts of a trial whose end has not been judged yet. */
   readonly starts: number
   /** The last runs of `current` that ended badly, and the crashes among them. Absent for none. */
-  readonly streak?: { readonly bad: number; readonly crashes: number } | undefined
+  readonly streak?: json.Infer<typeof streakFormat> | undefined
   /** The label of the bundled version at the last start, which tells when an installer has run. */
   readonly bundled?: string | undefined
   /** Oldest first. */
@@ -82,9 +86,16 @@ const version = json.nullable(
     notes: ['notes', json.optional(json.string)],
     channel: ['channel', json.optional(json.string)],
     hasRun: ['hasRun', json.optional(json.boolean)],
+    interruptions: ['interruptions', json.optional(json.count)],
     isReturnBarred: ['isReturnBarred', json.optional(json.boolean)]
   })
 )
+const streakFormat = json.struct({
+  bad: json.count,
+  crashes: json.count,
+  /** Its only run has vanished while nothing listened for signals, so it may have been a quit. */
+  isUnexplained: json.optional(json.boolean)
+})
 const failureFormat = json.object<Failure>({
   id: ['id', json.string],
   release: ['release', json.id],
@@ -103,7 +114,7 @@ export const stateFormat = json.object<UpdaterState>(
     previous: ['previous', version],
     staged: ['staged', version],
     starts: ['starts', json.count],
-    streak: ['streak', json.optional(json.struct({ bad: json.count, crashes: json.count }))],
+    streak: ['streak', json.optional(streakFormat)],
     bundled: ['bundled', json.optional(json.string)],
     failures: ['failures', json.array(failureFormat)],
     rollback: ['rollback', json.nullable(rollbackFormat)]
@@ -134,25 +145,40 @@ export function afterStart(state: UpdaterState): UpdaterState {
   return { ...state, ...started, current: staged, previous, staged: null }
 }
 
+interface Judged {
+  readonly state: UpdaterState
+  readonly failure: FailureDraft | null
+}
+
 /** Judges the end of a run of the current version that began at `atMs`. */
 export function afterRun(
   before: UpdaterState,
   end: RunEnd,
   { isDetached, atMs }: { readonly isDetached: boolean; readonly atMs: number }
-): { readonly state: UpdaterState; readonly failure: FailureDraft | null } {
-  const { current, streak: { bad = 0, crashes = 0 } = {} } = before
+): Judged {
+  const { current, streak: earlier } = before
   const isTrial = isOnTrial(before)
   const state = { ...before, starts: 0 }
   const failure = current && ({ release: current.id, cause: 'crash' } as const)
-  // A detached program often exits or is interrupted before it gets to `confirm`.
+  const isQuit = end === 'interrupted' || end === 'late'
+  if (isTrial && isQuit) return afterInterruption(state)
+  // A detached program often exits before it gets to `confirm`.
   const isExcused = isDetached ? end !== 'crash' && end !== 'unconfirmed' : end === 'ok'
   if (isTrial && !isExcused) return { state, failure }
-  if (end === 'ok' || end === 'late' || end === 'interrupted') {
+  if (end === 'ok' || end === 'unread' || isQuit) {
     const hasWorked = !isTrial || (isDetached && end === 'ok')
     const proven = current && { ...current, confirmedMs: current.confirmedMs ?? atMs, hasRun: true }
     const after = { ...state, current: hasWorked ? proven : current, streak: undefined }
     return { state: after, failure: null }
   }
+  if (end === 'killed' && !isSuspect(before))
+    return {
+      state: { ...state, streak: { bad: 1, crashes: 1, isUnexplained: true } },
+      failure: null
+    }
+  // An unexplained end counts as a crash only if the next run vanishes too.
+  const isForgiven = earlier?.isUnexplained === true && end !== 'killed'
+  const { bad = 0, crashes = 0 } = isForgiven ? {} : (earlier ?? {})
   // Until a version has worked once, an error exit is as likely a fault as a mistyped command.
   const isCrash = end === 'crash' || end === 'killed' || isTrial
   const streak = { bad: bad + 1, crashes: crashes + (isCrash ? 1 : 0) }
@@ -160,9 +186,20 @@ export function afterRun(
   return { state: { ...state, streak }, failure: hasFailed ? failure : null }
 }
 
-/** Whether one more crash would fail the current version. */
-export function isLastChance({ streak }: UpdaterState): boolean {
-  return (streak?.crashes ?? 0) % streakMax === streakMax - 1
+/** The trial goes on, unless the user or the machine has ended too many starts, as they would a hang. */
+function afterInterruption(before: UpdaterState): Judged {
+  const { current, streak } = before
+  if (current === null) return { state: before, failure: null }
+  const interruptions = (current.interruptions ?? 0) + (streak?.isUnexplained === true ? 2 : 1)
+  const state = { ...before, current: { ...current, interruptions }, starts: 0, streak: undefined }
+  const hasFailed = interruptions >= streakMax
+  return { state, failure: hasFailed ? { release: current.id, cause: 'crash' } : null }
+}
+
+/** Whether the last runs may have crashed, so that the next one must tell a quit from a kill. */
+export function isSuspect(state: UpdaterState): boolean {
+  const wasInterrupted = isOnTrial(state) && state.current?.interruptions !== undefined
+  return wasInterrupted || (state.streak?.crashes ?? 0) > 0
 }
 
 /** Whether so many runs have ended badly that the app may never get to look for a fix. */
@@ -218,7 +255,11 @@ export function withoutOlder(
 export function afterConfirm(state: UpdaterState, id: string | null, nowMs: number): UpdaterState {
   const { current } = state
   if ((current?.id ?? null) !== id) return state
-  const confirmed = current && { ...current, confirmedMs: current.confirmedMs ?? nowMs }
+  const confirmed = current && {
+    ...current,
+    confirmedMs: current.confirmedMs ?? nowMs,
+    interruptions: undefined
+  }
   return { ...state, current: confirmed, starts: 0 }
 }
 
@@ -246,7 +287,7 @@ export function afterFailure(
   const { ground } = findGround({ to: 'previous', isBarred, isAppDown: !isRegression })
   if (ground === null) return failed
   return afterRollback(
-    { ...failed, current: { ...current, confirmedMs: null }, starts: 0 },
+    { ...failed, current: { ...current, confirmedMs: null, interruptions: undefined }, starts: 0 },
     hasBundled
   )
 }
@@ -264,5 +305,8 @@ export function needsRepair(state: UpdaterState): boolean {
   const { current, staged, starts, failures, streak } = state
   if (staged !== null) return false
   const hasFailed = isOnTrial(state) && failures.some(({ release }) => release === current?.id)
-  return (hasFailed && starts === 0) || (streak?.crashes ?? 0) >= streakMax - 1
+  return (
+    (hasFailed && starts === 0 && current?.interruptions === undefined) ||
+    (streak?.crashes ?? 0) >= streakMax - 1
+  )
 }

@@ -98,7 +98,7 @@ export class AppUpdater implements Updater {
   async #start(): Promise<void> {
     const store = this.#store
     const obstacle = await store.locked(async () => {
-      const settled = await settleRuns(store, this.#options)
+      const settled = await settleRuns(this.#io, store, this.#options)
       const state = afterInstaller(settled, this.#options)
       await store.write(settled, state)
       this.#warnOfDowngrade(settled.bundled, state)
@@ -170,6 +170,7 @@ export class AppUpdater implements Updater {
     try {
       const nowMs = this.#io.clock.wallMs()
       this.#observe(await this.#store.change((state) => afterConfirm(state, id, nowMs)))
+      this.#run.endTrial()
       await this.#store.cleanUp()
     } catch (error) {
       if (!isFolderProblem(error)) throw error
@@ -194,7 +195,7 @@ export class AppUpdater implements Updater {
     const store = this.#store
     try {
       return await store.locked(
-        async () => await this.#select(await settleRuns(store, this.#options))
+        async () => await this.#select(await settleRuns(this.#io, store, this.#options))
       )
     } catch (error) {
       if (isFolderProblem(error)) this.#switchErrors.add(error)

@@ -30,6 +30,7 @@ export interface Machine {
   readonly random: Random
   isOnline: boolean
   isFull: boolean
+  bootedMs?: number
 }
 
 export class SimulatedProcess {
@@ -45,6 +46,7 @@ export class SimulatedProcess {
   changesLeft = Infinity
   readonly #machine: Machine
   readonly #disk: Disk
+  readonly #watchers = new Set<{ readonly listener: () => void; readonly always: boolean }>()
   #onExit: (end: ProcessEnd) => void = noop
   #onKill: () => void = noop
 
@@ -75,7 +77,12 @@ export class SimulatedProcess {
       idleClock: clock,
       atExit: this.#atExit(),
       onExit: (_, listener) => (this.#onExit = listener),
-      onInterrupt: () => noop,
+      onInterrupt: (listener, always) => {
+        const watcher = { listener, always }
+        this.#watchers.add(watcher)
+        return () => void this.#watchers.delete(watcher)
+      },
+      bootedMs: () => machine.bootedMs ?? 0,
       link: async () => {},
       openSession: (deps) => Session.open(deps, node),
       updateDetached: (options) => void this.detached.push(options)
@@ -85,6 +92,14 @@ export class SimulatedProcess {
   exit(end: ProcessEnd): void {
     if (this.isAlive) this.#onExit(end)
     this.kill()
+  }
+
+  /** Sends a signal to stop. An app that handles it exits with `end`. */
+  signal(end?: ProcessEnd): void {
+    for (const { listener, always } of Array.from(this.#watchers))
+      if (always || end !== undefined) listener()
+    if (end === undefined) this.kill()
+    else this.exit(end)
   }
 
   kill(): void {

@@ -1,0 +1,62 @@
+/** Hears the signals that tell a process to stop, and leaves their effect to the app. */
+
+type Signal = NodeJS.Signals
+
+const stopSignals = ['SIGINT', 'SIGTERM', ...(process.platform === 'win32' ? [] : ['SIGHUP'])]
+/** Tells the listeners of other copies of the library from those of the app. */
+const mark = Symbol.for('upswell.stop-signals')
+const watchers = new Set<{ readonly listener: () => void; readonly always: boolean }>()
+let isInstalled = false
+let isChanging = false
+
+/**
+ * Any listener keeps a signal from ending a busy program at once. So unless `always` is set, this
+ * listens only for the signals that the app handles too. Returns a function that ends the watch.
+ */
+export function watchStopSignals(listener: () => void, always: boolean): () => void {
+  const watcher = { listener, always }
+  watchers.add(watcher)
+  if (!isInstalled) {
+    isInstalled = true
+    process.on('newListener', (name: string) => {
+      if (!isChanging && stopSignals.includes(name)) queueMicrotask(update)
+    })
+    process.on('removeListener', (name: string) => {
+      if (!isChanging && stopSignals.includes(name)) updateSignal(name as Signal)
+    })
+  }
+  update()
+  return () => {
+    // A signal that has arrived would be lost with the listener, so the event loop polls once more.
+    if (watchers.delete(watcher)) setImmediate(() => setImmediate(update))
+  }
+}
+
+/** Runs first and removes itself, since some handlers act only if there is no other. */
+const onSignal = Object.assign(
+  (signal: Signal): void => {
+    setListener(signal, false)
+    for (const { listener } of Array.from(watchers)) listener()
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
+  },
+  { [mark]: true }
+)
+
+function update(): void {
+  for (const signal of stopSignals) updateSignal(signal as Signal)
+}
+
+function updateSignal(signal: Signal): void {
+  const all = process.listeners(signal)
+  const [own, app] = [all.indexOf(onSignal), all.findIndex((other) => !(mark in other))]
+  const isWanted = [...watchers].some(({ always }) => always || app >= 0)
+  const isFirst = own >= 0 && (app < 0 || own < app)
+  if (isWanted ? !isFirst : own >= 0) setListener(signal, isWanted)
+}
+
+function setListener(signal: Signal, isWanted: boolean): void {
+  isChanging = true
+  process.off(signal, onSignal)
+  if (isWanted) process.prependListener(signal, onSignal)
+  isChanging = false
+}
