@@ -8,6 +8,7 @@ const stateNames: Readonly<Record<string, string>> = {
   filling: 'rolling out',
   baking: 'observing',
   hold: 'blocked',
+  planned: 'waiting for its planned switch',
   'pending-halt': 'halting'
 }
 

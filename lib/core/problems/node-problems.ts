@@ -86,12 +86,18 @@ const healthTexts = new Map([
 ])
 
 function noApp(subject: Subject): Finding | null {
-  const { release, state, reason, faults: { app } = {} } = subject.node
+  const { release, state, reason, faults: { app, plannedSwitch } = {} } = subject.node
   if (release === null) return noRelease(subject)
   const isOverdue = app !== undefined && (app.forMs >= graceMs || app.health === 'failing')
   const isReported = state === 'down' || (state === 'unhealthy' && !runsRegression(subject.node))
   if (!isOverdue && !isReported) return null
   const label = labelOf(subject.channel, release)
+  if (plannedSwitch?.state === 'due') {
+    const next = labelOf(subject.channel, plannedSwitch.release)
+    const text = `${label} has stopped for the planned switch, and ${next} starts by itself`
+    const remedies = [explainWait(subject)]
+    return { kind: 'no-app', severity: 'warning', release, text, figure: seconds(app), remedies }
+  }
   const health = healthTexts.get(app?.health ?? '') ?? 'is not running'
   const cause = isReported && reason ? `${label}: ${describeReason(reason)}` : `${label} ${health}`
   return {

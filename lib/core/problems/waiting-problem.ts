@@ -1,6 +1,6 @@
 /** A node that keeps its app running, because a stop would leave too few members of its group available. */
 import { SECOND } from '../base/units.ts'
-import { describeStopWait } from '../cutover/guard/wait-text.ts'
+import { describeStopWait, isBusy } from '../cutover/guard/wait-text.ts'
 import { groupSince } from '../records/frames/group.ts'
 import { roughly } from './fault-text.ts'
 import { onNode, type Subject } from './remedies.ts'
@@ -9,8 +9,10 @@ import type { Problem } from './types.ts'
 import { leavesMajority } from '../cutover/guard/majority.ts'
 
 export function stopWait(subject: Subject): Omit<Problem, 'channel' | 'node'> | null {
-  const { waiting } = subject.node.faults ?? {}
+  const { waiting, plannedSwitch, app } = subject.node.faults ?? {}
   if (waiting === undefined || waiting.cause === 'busy') return null
+  // At a block height every member's app stops, and they wait a minute for each other.
+  if (plannedSwitch && (isBusy(waiting) || (plannedSwitch.state === 'due' && app))) return null
   const figure = { value: Math.round(waiting.forMs / SECOND), unit: 'seconds' } as const
   const common = { kind: 'waiting', severity: 'warning', release: null, figure } as const
   if (waiting.cause === 'long-busy') {

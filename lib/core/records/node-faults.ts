@@ -83,6 +83,12 @@ export type NodeFaults = {
     /** By short key. The state is `down`, `silent`, `outdated`, `restarting` or `next`. */
     readonly members: readonly { readonly key: string; readonly state: string }[]
   }
+  /** No fault: under `hooks.idleWhileFailing`, the hook chooses when this release starts. */
+  readonly plannedSwitch?: {
+    readonly release: string
+    /** `held`, or `due` from the hook's consent until the switch. */
+    readonly state: string
+  }
   /** The node has not passed as a canary, because members that were healthy before it have failed. */
   readonly canary?: {
     readonly forMs: number

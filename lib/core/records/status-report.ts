@@ -210,6 +210,7 @@ const faultFields: { readonly [Name in keyof Faults]: readonly [number, Codec<Fa
   behind: [143, struct({ forMs: uint })],
   regression: [144, struct({ state: clipped(16), attempt: uint, finding: clipped(96) })],
   waiting: [152, struct({ cause: clipped(16), forMs: uint, members: awaitedMembers })],
+  plannedSwitch: [237, struct({ release: clipped(52), state: clipped(16) })],
   canary: [171, struct({ forMs: uint, members: awaitedMembers })],
   finding: [173, struct({ state: clipped(16), text: clipped(160) })],
   command: [174, struct({ release: clipped(52), state: clipped(16), forMs: uint })],

@@ -1,4 +1,5 @@
 import { OtaError } from '../../core/base/errors.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import type { ControlApi } from '../../net/control/api.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import { nameNodes } from '../../core/problems/name-nodes.ts'
@@ -147,6 +148,7 @@ export function createControlHandlers(
       return {
         ...status,
         ...audienceOf(deps),
+        ...(isSwitchPlanned(deps, status) && { isSwitchPlanned: true as const }),
         problems: mistake === null ? problems : [...problems, mistakeProblem(mistake)],
         refusedReleases: refusedReleases([why, behind ? await node.why(behind.release) : why]),
         ...(mistake && { configMistake: mistake }),
@@ -245,6 +247,19 @@ async function explain(
 function namesOf({ gossip }: ControlDeps): ReadonlyMap<string, string> {
   const known = gossip.names?.list() ?? []
   return new Map(known.map(({ key, report }) => [toShortZ32(key), report.name]))
+}
+
+/** A member reports at least every ten minutes. */
+const reportAgeMaxMs = 15 * MINUTE
+
+function isSwitchPlanned({ gossip, pool }: ControlDeps, { rollout }: StatusView): boolean {
+  return (gossip.names?.list() ?? []).some(
+    ({ key, ageMs, report }) =>
+      rollout !== null &&
+      report.faults?.plannedSwitch?.release === rollout.release &&
+      ageMs < reportAgeMaxMs &&
+      pool.memberOf(key) !== null
+  )
 }
 
 function withNames(view: WhyView, deps: ControlDeps): WhyView {

@@ -497,6 +497,7 @@ export class Node extends Resource {
       unfit: [...this.#operator.unfit, ...this.#eras.unfit],
       isConverted: this.#controller.isConverted,
       eras: this.#eras.view,
+      plannedSwitch: this.#stops?.fault.plannedSwitch,
       analysis: this.#controller.analysis.view,
       decision: this.#controller.decision,
       launcher: await deployer.view(),

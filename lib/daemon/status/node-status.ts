@@ -17,6 +17,8 @@ export interface NodeStatus extends StatusView {
   readonly problems?: readonly Problem[]
   /** The releases that this status mentions, and that `ota-node apply` would refuse. Older daemons omit it. */
   readonly refusedReleases?: readonly string[]
+  /** Set while another member's hook holds the release of `rollout` for a planned switch. */
+  readonly isSwitchPlanned?: true
   /** Set in a public or open network, whose operators have no keys. */
   readonly isPublic?: true
   /** Set while the configuration has a mistake, and the node keeps its previous settings. */

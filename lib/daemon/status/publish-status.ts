@@ -7,7 +7,7 @@ import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { withRouteAliases } from '../../net/gossip/status/route-names.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
-import { busyText, isBusy } from '../../core/cutover/guard/wait-text.ts'
+import { busyText, describePlannedSwitch, isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { hasMembershipEnded } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
@@ -249,7 +249,8 @@ function withArgumentsNote(reason: StatusReason): StatusReason {
 
 function busyState({ faults, undo }: StatusView): ReportedState | null {
   if (!isBusy(faults?.waiting)) return null
-  return { state: undo ? 'rolling-back' : 'waiting', reason: statusReason('busy', busyText) }
+  const text = faults?.plannedSwitch ? describePlannedSwitch(faults.plannedSwitch) : busyText
+  return { state: undo ? 'rolling-back' : 'waiting', reason: statusReason('busy', text) }
 }
 
 function activeState(status: StatusView): ReportedState | null {

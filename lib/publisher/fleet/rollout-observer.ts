@@ -7,6 +7,7 @@ import type {
   Freshness
 } from '../../core/evidence/roles/types.ts'
 import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
+import { isBusy } from '../../core/cutover/guard/wait-text.ts'
 import { releaseFacts, type ChannelFacts } from '../../core/problems/facts.ts'
 import { listProblems } from '../../core/problems/list-problems.ts'
 import { ROLE } from '../../core/records/authority/roles.ts'
@@ -44,6 +45,7 @@ import { combineChecks, combineRates } from './node-rows.ts'
 import {
   adoption,
   asLastReported,
+  awaitedMembers,
   countedNodes,
   failedNodes,
   countNotServing,
@@ -451,8 +453,13 @@ function describeProgress(
   const { troubled, rolledBack } = troubleWith(observed)
   const delay = delayOf(observed, state)
   const clauses = summarizeRollout(observed, state)
-  // Nobody can say when a rollout goes on that waits for an outage or a canary's second attempt.
-  const isWaiting = delay === 'outage' || (rolledBack.length > 0 && (view.small || view.good === 0))
+  const isRetried = rolledBack.length > 0 && (view.small || view.good === 0)
+  // Nobody can say when a rollout goes on that waits for one of these.
+  const isWaiting =
+    delay === 'outage' || delay === 'planned' || isRetried || awaitedMembers(observed) !== null
+  const awaitsHooks = observed.nodes.some(
+    (node) => node.target === release && isBusy(node.faults?.waiting)
+  )
   return {
     channel: known.body.channel,
     release,
@@ -482,6 +489,7 @@ function describeProgress(
     troubled,
     isBlamed: isBlamed(observed),
     ...(delay !== null && { delay }),
+    ...(awaitsHooks && { awaitsHooks }),
     rates
   }
 }

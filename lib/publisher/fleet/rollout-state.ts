@@ -12,6 +12,8 @@ import { describeAwaitedNodes } from '../../core/rollout/state/node-names.ts'
 import { describeReason } from '../../core/records/describe-reason.ts'
 import { analysisCodes } from '../../core/records/status-report.ts'
 import { describeRates } from './node-rows.ts'
+import { awaitsPlannedSwitch, describePlannedWait } from './planned-switch.ts'
+import { countGroups } from '../members/count-groups.ts'
 import { undecidedMembers } from './undecided-members.ts'
 import type { Clause, NodeList, NodeRow, RolloutSummary } from './types.ts'
 
@@ -93,8 +95,9 @@ export function isBlamed(rollout: ObservedRollout): boolean {
 export function delayOf(
   rollout: ObservedRollout,
   state: RolloutState
-): 'outage' | 'retrying' | null {
+): NonNullable<RolloutSummary['delay']> | null {
   if (!['filling', 'baking', 'hold', 'failing'].includes(state) || rollout.isSuspended) return null
+  if (state !== 'failing' && awaitsPlannedSwitch(rollout)) return 'planned'
   if (hasOutage(rollout)) return 'outage'
   const { problems = [], release } = rollout
   const hasLeft = state === 'failing' || troubleWith(rollout).rolledBack.length > 0
@@ -168,6 +171,7 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
 export function rolloutState(rollout: ObservedRollout): RolloutState {
   const state = reportedState(rollout)
   if (isBlocked(rollout) && state !== 'completed' && state !== 'unknown') return 'stalled'
+  if (state === 'stalled' && awaitsPlannedSwitch(rollout)) return 'hold'
   if (state !== 'filling' && state !== 'baking') return state
   const { view, release, isSuspended = false } = rollout
   const failed = failedNodes(rollout)
@@ -175,6 +179,15 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
     failed.length === 0 ? view.failures > 0 : failed.some((node) => !isUnable(node, release))
   if (hasFailed && view.good === 0) return 'failing'
   return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
+}
+
+/** Completes "waits for", if too many members are unavailable for another one to take the release. */
+export function awaitedMembers({ nodes, release, scale }: ObservedRollout): string | null {
+  const blocked = (scale > 1 ? [] : countGroups(nodes)).find(
+    ({ awaited, available }) =>
+      awaited !== null && available.some((node) => node.release !== release)
+  )
+  return blocked?.awaited ?? null
 }
 
 function isBlocked({ rivals = [], outcome }: ObservedRollout): boolean {
@@ -354,6 +367,10 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const delay = delayOf(rollout, state)
   if (delay === 'outage')
     return verdict(`${label} waits for an outage to end, and ${runs} on ${share}`)
+  if (delay === 'planned') {
+    const text = `${label} waits for its planned switch, and ${runs} on ${share}`
+    return verdict(text, describePlannedWait(rollout))
+  }
   const activity = delay === 'retrying' && !isTriedAgain(rollout) ? 'undecided' : (delay ?? state)
   return [
     ...verdict(`${label} ${activities[activity]} and ${runs} on ${share}`),
@@ -387,7 +404,9 @@ function delayClauses(
   const own = clauses(remedy !== null || hasResourceHold ? 'advice' : 'note', reasons.join('; '))
   if (own.length > 0 && (rollout.isSuspended === true || state === 'failing')) return own
   const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
-  const obstacle = held ?? describeRetry(rollout)
+  const members = awaitedMembers(rollout)
+  const limited = members && `under handover.maxUnavailable, it waits for ${members}`
+  const obstacle = held ?? describeRetry(rollout) ?? limited
   if (obstacle !== null || awaitedNodes === undefined)
     return [...own, ...clauses('note', obstacle ?? awaited)]
   const isTurn = awaitedNodes.action === 'upgrade' || awaitedNodes.action === 'report'

@@ -152,8 +152,10 @@ export type RolloutSummary = {
   readonly troubled?: number
   /** Whether the fleet or a node has found the release itself at fault. */
   readonly isBlamed?: boolean
-  /** Set while an open rollout waits for an outage to end, or for another attempt that works so far. */
-  readonly delay?: 'outage' | 'retrying'
+  /** Set while an open rollout waits for an outage to end, for another attempt that works so far, or for a planned switch. */
+  readonly delay?: 'outage' | 'retrying' | 'planned'
+  /** Set while the hooks of a node keep it from starting the release. */
+  readonly awaitsHooks?: true
   readonly rates: Comparison | null
 }
 

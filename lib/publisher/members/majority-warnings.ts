@@ -1,6 +1,7 @@
 /** Warns of groups whose `handover.maxUnavailable` leaves no majority running. */
 import { equal } from '../../core/base/bytes.ts'
 import { escapeText, listFirst, pluralize } from '../../core/base/format-text.ts'
+import { countsIn } from '../../core/cutover/guard/group-count.ts'
 import { leavesMajority, majorityWarning } from '../../core/cutover/guard/majority.ts'
 import type { NodeGroup } from '../../core/records/node-group.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
@@ -70,7 +71,7 @@ function groupsOf(nodes: readonly Member[]): readonly Group[] {
     const name = `${channel}/${group?.id}`
     if (group === undefined || groups.has(name)) continue
     const includes = (node: Member): boolean =>
-      node.channel === channel && (group.id === '' || (node.group?.id || group.id) === group.id)
+      node.channel === channel && countsIn(group.id || null, node.group?.id || null)
     groups.set(name, { group, includes })
   }
   return [...groups.values()]

@@ -100,6 +100,7 @@ export interface ReleaseReview extends EarlierReleases {
   /** The rules that set the rollout's pace. By default, those among members. */
   readonly network?: NetworkRules
   readonly followers?: FollowerReview
+  readonly groups?: GroupReview
   readonly release: Release
   /** Null if there is no source or its recipe is not cached. */
   readonly recipe: Recipe | null
@@ -396,6 +397,14 @@ function baselinePolicy(policy: Policy): Policy {
     gate: { ...defaultPolicy.gate, riskPerStagePpm },
     targeting
   }
+}
+
+export interface GroupReview {
+  /** The size of each group under `handover.maxUnavailable`. */
+  readonly lines: readonly string[]
+  /** Whether the members of a group cannot stop now. */
+  readonly isBlocked: boolean
+  readonly warnings: readonly string[]
 }
 
 export interface FollowerReview {

@@ -109,6 +109,7 @@ export class Cluster {
     return {
       timeoutMs: 10 * MINUTE,
       isAskedWhileFailing: this.#terms.asksWhileFailing === true,
+      hasIdleRefused: true,
       ask: async ({ reason }) => {
         const answer = memberApp(server).busySinceMs === null ? 'agreed' : 'busy'
         memberApp(server).wasBusy ||= answer === 'busy'

@@ -64,6 +64,7 @@ export const slowFiles: readonly string[] = [
   // histories/clusters, deploy/operator-hooks and node/wrong-clocks.
   'test/e2e/histories/busy-hook.test.ts',
   'test/e2e/histories/cluster-pace.test.ts',
+  'test/e2e/histories/cluster-views.test.ts',
   'test/e2e/histories/wrong-clock.test.ts',
   // histories/estimates and histories/pace.
   'test/e2e/histories/estimates-seeded.test.ts',

@@ -5,7 +5,7 @@ import type { ReleaseView, RolloutStatus } from '../../../daemon/node/views/view
 import { isStartingLate } from '../../../daemon/status/app-state.ts'
 import { stateName } from '../../shared/success-text.ts'
 import { noPreviousText } from './alarms.ts'
-import { holdText, statusRows } from './status.ts'
+import { awaitsPlannedSwitch, holdText, statusRows } from './status.ts'
 
 const upgradeSteps: Readonly<Record<string, string>> = {
   admitted: 'downloading the next release',
@@ -53,7 +53,7 @@ export function formatPlainStatus(view: NodeStatus, nowMs: number): readonly str
     state: stateText(view),
     next: releaseText(next),
     rollback: `${releaseText(previous)}, only with --accept-loss`,
-    rollout: rollout === null ? '' : rolloutText(rollout, view.worst === 'PAUSED')
+    rollout: rollout === null ? '' : rolloutText(rollout, view)
   }
   const quarantine = view.quarantine.filter(({ release }) =>
     [rollout?.release ?? release, running?.release ?? release, next?.release].includes(release)
@@ -86,7 +86,9 @@ function stateText(view: NodeStatus): string {
   return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')
 }
 
-function rolloutText(rollout: RolloutStatus, isPaused: boolean): string {
+function rolloutText(rollout: RolloutStatus, view: NodeStatus): string {
+  if (awaitsPlannedSwitch(view)) return `${escapeText(rollout.label)} ${stateName('planned')}`
+  const isPaused = view.worst === 'PAUSED'
   const { label, phase, aborted, treated, good, rejected = 0, retrying = 0 } = rollout
   const failed = rollout.failed - rejected
   const isActive = phase === 'filling' || phase === 'baking'

@@ -1,6 +1,6 @@
 import { describeChecks } from '../../../core/records/process-checks.ts'
 import { checksOf } from '../../../core/rollout/analysis/coverage.ts'
-import { busyText, isBusy } from '../../../core/cutover/guard/wait-text.ts'
+import { busyText, describePlannedSwitch, isBusy } from '../../../core/cutover/guard/wait-text.ts'
 import { DAY } from '../../../core/base/units.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
 import type {
@@ -19,7 +19,7 @@ import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/status/self-update-view.ts'
 import { probeFault, unreachableText } from '../../../core/records/node-faults.ts'
 import { problemRows } from '../../shared/problem-rows.ts'
-import { successText } from '../../shared/success-text.ts'
+import { stateName, successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
@@ -43,7 +43,7 @@ export function statusRows(view: NodeStatus, nowMs: number): Row[] {
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
-  if (isBusy(view.faults?.waiting)) rows.push(['', busyText])
+  rows.push(...hookRows(view))
   if (view.undo) rows.push(['', pendingRollbackText(view.undo, nowMs)])
   if (view.next !== null) rows.push(['next', formatRelease(view.next)])
   if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])
@@ -143,9 +143,28 @@ function isOvercome(
   return isHealthy && kind === 'start-timeout'
 }
 
-function rolloutRows({ rollout, peers }: StatusView): Row[] {
+function hookRows({ faults }: NodeStatus): Row[] {
+  if (faults?.plannedSwitch) return [['', describePlannedSwitch(faults.plannedSwitch)]]
+  return isBusy(faults?.waiting) ? [['', busyText]] : []
+}
+
+/** The rollout looks stalled while every member waits for its hook. */
+export function awaitsPlannedSwitch(view: NodeStatus): boolean {
+  const { rollout, faults, isSwitchPlanned, worst } = view
+  if (rollout === null || rollout.aborted || rollout.failed > 0 || worst === 'PAUSED') return false
+  const isOwn = faults?.plannedSwitch?.release === rollout.release
+  return rollout.phase === 'stalled'
+    ? isOwn || isSwitchPlanned === true
+    : isOwn && rollout.phase === 'filling'
+}
+
+function rolloutRows(view: NodeStatus): Row[] {
+  const { rollout, peers } = view
   if (rollout === null) return []
-  const { label, phase, aborted, treated, failed, controls, reasons } = rollout
+  const { label, aborted, treated, failed, controls } = rollout
+  const { phase, reasons } = awaitsPlannedSwitch(view)
+    ? { phase: stateName('planned'), reasons: [] }
+    : rollout
   const counts = `${treated} canary, ${successText(rollout)}, ${failed} failed, ${controls} baseline`
   const age = peers === 0 ? ['these counts date from the last connection to a peer'] : []
   return [

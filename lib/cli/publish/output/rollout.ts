@@ -27,6 +27,7 @@ export function rolloutData(row: ChannelStatus) {
     running,
     state: row.state,
     summary: row.summary,
+    delay: row.progress.delay,
     leftMs: row.progress.leftMs,
     awaited: row.progress.awaited,
     processes: row.progress.processes,
@@ -102,7 +103,13 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
     ...blockerLines(context, row)
   ]
   if (state === 'unknown') return [`${title}  unknown`, ...details]
-  const parts = [title, pluralize(nodes, 'node'), `${running} running it`, state]
+  const isPlanned = row.progress.delay === 'planned'
+  const parts = [
+    title,
+    pluralize(nodes, 'node'),
+    `${running} running it`,
+    isPlanned ? 'planned' : state
+  ]
   if (view.phase === 'none') parts.push(planSummary(release.body.policy))
   else {
     const width = formatShare(view.widthPpm)
@@ -124,7 +131,8 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   if (row.attestNeed > 0) {
     parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
   }
-  const reasons = view.reasons.length === 0 ? '' : `  (${escapeText(view.reasons.join('; '))})`
+  const reasons =
+    isPlanned || view.reasons.length === 0 ? '' : `  (${escapeText(view.reasons.join('; '))})`
   return [parts.join('  ') + reasons, ...details]
 }
 

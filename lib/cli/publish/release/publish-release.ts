@@ -408,6 +408,10 @@ async function collectSignatures(
     draft: signed(),
     hasOlderNodes: () => (older === null ? null : older > 0),
     nodes: recentNodes(session, channel),
+    async countNodes() {
+      if (session.countedNodes.length === 0) await countChannel(context, session, channel)
+      return session.countedNodes
+    },
     followers: countFollowers(session, channel),
     statuses: session.peer.gossip?.names.list(),
     pool: session.peer.pool

@@ -36,7 +36,6 @@ import { continuityWarnings, nameOf, orderWarnings } from './succession.ts'
 import { sourceLines } from './source.ts'
 import { draftAge, extLines } from './trust.ts'
 import { planRules } from '../../../core/evidence/modes.ts'
-import { majorityWarning } from '../../../core/cutover/guard/majority.ts'
 
 /** Settings that have rows of their own. */
 const approvalSetting = /^(?:votes|attest|ext\b)/
@@ -126,7 +125,7 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
 }
 
 function planRows(review: ReleaseReview): readonly Row[] {
-  const { release, previous, last, artifacts, followers } = review
+  const { release, previous, last, artifacts, followers, groups } = review
   const { policy } = release
   const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
   const { preset, custom } = reviewPlan(policy, otaJsons[0] ?? null)
@@ -137,30 +136,22 @@ function planRows(review: ReleaseReview): readonly Row[] {
     : planSentence(policy, artifacts[0]?.pace, review.network)
   return [
     main('plan', `${preset}${custom.length > 0 ? ', modified' : ''}: ${sentence}`),
+    ...(groups?.isBlocked ? [main('', 'counted from when enough members are available')] : []),
     ...(artifacts[0]?.delays ?? []).map((line) => main('', escapeText(line))),
     ...changes.map((change) => detail('', changeText(formatPolicyChange(change)))),
+    ...(groups?.lines ?? []).map((line, i) => main(i === 0 ? 'group' : '', line)),
     ...(followers?.text ? [main('followers', followers.text)] : []),
     ...(followers?.warnings ?? []).map(warning),
     ...(planRules(policy).shortensTimers
       ? [warning('plan fast catches only failures that show within seconds')]
       : []),
     ...planOverrides(policy, otaJsons).map(warning),
-    ...majorityRows(release, otaJsons),
+    ...(groups?.warnings ?? []).map(warning),
     ...custom
       .filter(({ path }) => !approvalSetting.test(path))
       .map((change) => warning(`plan ${changeText(formatPolicyChange(change), 'instead of')}`)),
     ...(previous === null ? [] : droppedSettings(previous.body, custom, otaJsons[0] ?? null))
   ]
-}
-
-/** No group is larger than the channel. Only the nodes know the groups, so `status` checks those. */
-function majorityRows({ policy }: Release, otaJsons: readonly OtaJson[]): readonly Row[] {
-  const maxUnavailable = Math.max(
-    0,
-    ...otaJsons.map(({ handover }) => handover.maxUnavailable ?? 0)
-  )
-  const text = majorityWarning({ members: policy.plan.nodes, maxUnavailable })
-  return text === null ? [] : [warning(text)]
 }
 
 /** Forgetting `--plan FILE` drops its windows, selector and approvals. */

@@ -57,7 +57,7 @@ import {
   oneWayWarnings,
   type KnownFleet
 } from '../../../publisher/review/one-way.ts'
-import type { FollowerReview } from '../../../publisher/review/review.ts'
+import type { FollowerReview, GroupReview } from '../../../publisher/review/review.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -76,6 +76,8 @@ export interface ReviewInput extends LoadedDraft {
   readonly statuses?: KnownFleet['statuses']
   /** Absent if the nodes were not asked. */
   readonly nodes?: readonly NodeRow[]
+  /** Set if `nodes` does not show which of them answer. */
+  readonly countNodes?: () => Promise<readonly NodeRow[]>
   /** The fleet's evidence, if peers have supplied it. */
   readonly pool?: PoolView
 }
@@ -194,6 +196,21 @@ async function describeBrokenMembers(
   return brokenMemberLines({ trustState, pool, nowMs, nodes, statuses }, release)
 }
 
+async function describeGroups(
+  { nodes: known = [], countNodes, pool, trustState }: ReviewInput,
+  { release, artifacts }: ReleaseReview,
+  hasMembers: boolean
+): Promise<GroupReview> {
+  const otaJsons = artifacts.flatMap(({ otaJson }) => otaJson ?? [])
+  const hasLimit =
+    otaJsons.some(({ handover }) => handover.maxUnavailable !== undefined) ||
+    known.some(({ group }) => group !== undefined)
+  const nodes = hasLimit && countNodes ? await countNodes() : known
+  const { reviewGroups } = await import('../../../publisher/review/group-review.ts')
+  const fleet = trustState && pool ? { network: trustState.network, nodes, pool } : null
+  return reviewGroups({ release, otaJsons, hasMembers, fleet })
+}
+
 async function showRelease(
   { out, dryRun }: CommandContext,
   input: ReviewInput,
@@ -223,7 +240,8 @@ async function showRelease(
     ...review,
     areNodesNewEnough: !mayLeaveNodes(review, hasOlderNodes),
     network,
-    followers
+    followers,
+    groups: await describeGroups(input, review, network.knowsMembers)
   }
   return {
     data: { ...releaseData(draft, review), ...followerData(followers) },

@@ -1,6 +1,7 @@
 /** The one guard that decides whether the app may be stopped now. See spec/clusters.md. */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { AppState } from './app-state.ts'
+import { defaultLimit, hasDefaultLimit, hasRoom } from './group-count.ts'
 import { isGroupDown, viewGroup } from './group-view.ts'
 import type { Answer, Inquiry } from './inquiry.ts'
 import type { StopRule } from './outage.ts'
@@ -19,11 +20,6 @@ export const guardTimes = {
   /** Without `maxUnavailable`, a member's last answer stands this long after it falls silent. */
   rememberMs: MINUTE
 } as const
-
-/** Smaller channels have no majority that a single stop would leave. */
-const defaultMembersMin = 3
-/** Every member answers every request, which larger channels cannot afford by default. */
-const defaultMembersMax = 250
 
 export interface StopFacts {
   /** On the steady clock. */
@@ -109,11 +105,6 @@ function waitForEveryMember(facts: StopFacts, others: readonly string[]): StopWa
   return { cause: members.length > 0 ? 'turn' : 'asking', members }
 }
 
-/** The most members of a channel that Upswell stops at once by default: fewer than half. */
-function defaultLimit(members: number): number {
-  return Math.max(1, Math.ceil(members / 2) - 1)
-}
-
 /** Every member that has not just said that it is available counts as unavailable. */
 function waitForLimit(facts: StopFacts, others: readonly string[], limit: number): StopWait | null {
   const { inquiry, nowMs } = facts
@@ -121,12 +112,12 @@ function waitForLimit(facts: StopFacts, others: readonly string[], limit: number
     const answer = inquiry.answers.get(key)
     return answer?.state !== 'available' || !isCurrent(facts, answer)
   })
-  if (missing.length < limit)
+  if (hasRoom(missing.length, limit))
     return nowMs < inquiry.sinceMs + guardTimes.gatherMs ? { cause: 'asking', members: [] } : null
   const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
   const lost = members.filter(({ state }) => state !== 'restarting' && state !== 'next')
-  if (lost.length >= limit) return { cause: 'unavailable', members: lost }
-  return { cause: members.length >= limit ? 'turn' : 'asking', members }
+  if (!hasRoom(lost.length, limit)) return { cause: 'unavailable', members: lost }
+  return { cause: hasRoom(members.length, limit) ? 'asking' : 'turn', members }
 }
 
 /**
@@ -136,7 +127,7 @@ function waitForLimit(facts: StopFacts, others: readonly string[], limit: number
 function waitByDefault(facts: StopFacts, others: readonly string[]): StopWait | null {
   const { inquiry, nowMs } = facts
   const size = others.length + 1
-  if (size < defaultMembersMin || size > defaultMembersMax) return null
+  if (!hasDefaultLimit(size)) return null
   const heard = others.filter(
     (key) => nowMs < (inquiry.answers.get(key)?.to.atMs ?? -Infinity) + guardTimes.rememberMs
   )
@@ -147,7 +138,7 @@ function waitByDefault(facts: StopFacts, others: readonly string[]): StopWait | 
     const answer = inquiry.answers.get(key)
     return (answer?.state !== 'available' && answer?.state !== 'down') || !isCurrent(facts, answer)
   })
-  if (missing.length < defaultLimit(counted.length + 1)) return null
+  if (hasRoom(missing.length, defaultLimit(counted.length + 1))) return null
   const members = missing.flatMap((key) => describeMember(facts, key) ?? [])
   return { cause: members.length > 0 ? 'turn' : 'asking', members }
 }

@@ -17,6 +17,12 @@ const stateTexts = new Map([
 
 export const busyText = 'busy: a hook has asked to wait'
 
+export function describePlannedSwitch({ state }: { readonly state: string }): string {
+  return state === 'due'
+    ? 'the planned switch is due, and follows as soon as the other members allow it'
+    : `${busyText} for a planned switch`
+}
+
 /** Follows a refusal of the guard. */
 export function overrideText(command: 'rollback' | 'restart' | 'apply --now'): string {
   return `to stop the app anyway, at the risk of an outage, run on this server: ota-node ${command} --force`

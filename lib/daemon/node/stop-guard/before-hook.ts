@@ -3,6 +3,8 @@ import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { outageTimes } from '../../../core/cutover/guard/outage.ts'
+import type { NodeFaults } from '../../../core/records/node-faults.ts'
 import type { HookState } from '../../../core/cutover/guard/stop-guard.ts'
 import type { HookAnswer, StopRequest } from '../../../core/cutover/guard/stop-request.ts'
 
@@ -24,6 +26,8 @@ export interface HookPort {
   readonly deferredRelease?: string | null
   /** `hooks.idleWhileFailing`. */
   readonly isAskedWhileFailing?: boolean
+  /** Whether the last `busy` was the exit code of a `hooks.idle` that has run to its end. */
+  readonly hasIdleRefused?: boolean
   ask(request: StopRequest, signal: AbortSignal): Promise<HookAnswer>
 }
 
@@ -59,6 +63,8 @@ export class BeforeHook {
   #isRunning = false
   #last: Answered | null = null
   #heldRelease: string | null = null
+  /** `dueMs`: when the hook first agreed to the release that it had held. */
+  #planned: { readonly release: string; readonly dueMs: number | null } | null = null
   #busySinceMs: number | null = null
   #cancelTimer = noop
 
@@ -81,6 +87,26 @@ export class BeforeHook {
   /** Whether a binding hook has chosen the moment for this release, as at a block height. */
   hasHeld(release: string): boolean {
     return this.#heldRelease === release
+  }
+
+  /** A switch that takes longer than an outage may last no longer counts as planned. */
+  get plannedSwitch(): NodeFaults['plannedSwitch'] {
+    if (this.#planned === null) return undefined
+    const { release, dueMs } = this.#planned
+    if (dueMs === null) return this.busy === null ? undefined : { release, state: 'held' }
+    const isLate = this.#clock.steadyMs() >= dueMs + outageTimes.lastingMs
+    return isLate ? undefined : { release, state: 'due' }
+  }
+
+  #notePlan(request: StopRequest, answer: HookAnswer): void {
+    if (!this.binds(request)) return
+    const { release } = request
+    if (answer === 'agreed' && this.#planned?.release === release)
+      this.#planned = { release, dueMs: this.#planned.dueMs ?? this.#clock.steadyMs() }
+    else {
+      const isHeld = answer === 'busy' && this.#port.hasIdleRefused === true
+      this.#planned = isHeld ? { release, dueMs: null } : null
+    }
   }
 
   get #retryMs(): number {
@@ -134,6 +160,7 @@ export class BeforeHook {
       this.#last = isEarly && answer !== 'busy' ? null : { request, answer, startMs, endMs }
       if (answer === 'busy' && this.#busySinceMs === null) this.#listener.onBusy()
       if (answer === 'busy' && this.binds(request)) this.#heldRelease = request.release
+      this.#notePlan(request, answer)
       this.#busySinceMs = answer === 'busy' ? (this.#busySinceMs ?? startMs) : null
       this.#cancelTimer()
       const dueMs = answer === 'busy' ? startMs + this.#retryMs : endMs + times.agreedMs
@@ -143,7 +170,7 @@ export class BeforeHook {
 
   /** Call it when a stop begins, which uses up the answer. */
   onStop(): void {
-    this.#last = this.#busySinceMs = null
+    this.#last = this.#busySinceMs = this.#planned = null
   }
 
   #run(task: (signal: AbortSignal) => Promise<void>): void {

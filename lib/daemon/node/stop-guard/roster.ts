@@ -4,11 +4,11 @@
  */
 import { fromHex, fromText, toHex, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { attempt, isOtaError, orNull } from '../../../core/base/errors.ts'
+import { countsIn, groupId } from '../../../core/cutover/guard/group-count.ts'
 import { noRelease } from '../../../core/evidence/census/census-set.ts'
 import { networkRules } from '../../../core/evidence/modes.ts'
 import { decodeMembership } from '../../../core/records/authority/membership.ts'
 import * as json from '../../../core/records/json-format.ts'
-import { hash } from '../../../core/trust/hash.ts'
 import { checkMembershipTerms } from '../../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../../core/trust/state/derive-state.ts'
 import type { NodeDeps, NodeOptions, NodePorts } from '../dependencies.ts'
@@ -80,9 +80,7 @@ export class Roster {
 
   /** The stored members that are in the group, or may be. */
   mayBeIn({ groupBy, group }: GroupName): readonly string[] {
-    return [...this.#entries.keys()].filter(
-      (key) => group === null || (this.groupOf(key, groupBy) ?? group) === group
-    )
+    return [...this.#entries.keys()].filter((key) => countsIn(group, this.groupOf(key, groupBy)))
   }
 
   /** Null if the member lacks the label, and undefined if its group is unknown. */
@@ -100,10 +98,7 @@ export class Roster {
     own: Readonly<Record<string, string>>
   ): string | null {
     const { services, options } = this.#deps
-    const labels = { ...own, ...services.pool.memberOf(key)?.labels }
-    if (groupBy === null || !Object.hasOwn(labels, groupBy)) return null
-    // Requests pass peers that may not read labels.
-    return toHex(hash([options.network, fromText(`${groupBy}=${labels[groupBy]}`)]).subarray(0, 8))
+    return groupId(options.network, groupBy, { ...own, ...services.pool.memberOf(key)?.labels })
   }
 
   /** Stores a member, with the group that it has stated. Without `name`, its group is unknown. */

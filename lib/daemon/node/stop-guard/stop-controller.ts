@@ -269,8 +269,14 @@ export class StopController {
     return true
   }
 
+  get fault(): Pick<NodeFaults, 'waiting' | 'plannedSwitch'> {
+    const { plannedSwitch } = this.#hook
+    const isIncoming = plannedSwitch?.release === this.#deps.state().op?.release
+    return { ...this.#waitFault(), ...(isIncoming && plannedSwitch && { plannedSwitch }) }
+  }
+
   /** A wait for other members' turns is no fault, unless it takes unusually long. */
-  get fault(): Pick<NodeFaults, 'waiting'> {
+  #waitFault(): Pick<NodeFaults, 'waiting'> {
     const [wait, busy] = [this.wait, this.#hook.busy]
     if (busy !== null && wait?.cause !== 'unavailable') {
       const cause = busy.isStuck ? 'long-busy' : 'busy'

@@ -34,6 +34,8 @@ export interface NodeSnapshot {
   /** Descriptions of disk space shortfalls, by release id. */
   readonly shortfalls: ReadonlyMap<string, string>
   readonly analysis?: AnalysisView | null
+  /** Set while the node's hook chooses when this release starts. */
+  readonly plannedSwitch?: { readonly release: string; readonly state: string } | undefined
   readonly eras?: readonly EraView[]
   /** Digest of the live state generation, if it was read. */
   readonly stateDigest?: string | null

@@ -5,6 +5,7 @@ import { analysisRows } from '../../../core/blame/analysis-rows.ts'
 import { describeGround } from '../../../core/grounds/grounds.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
 import { reasonCode, describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
+import { describePlannedSwitch } from '../../../core/cutover/guard/wait-text.ts'
 import type { Op } from '../../../core/cutover/state.ts'
 import {
   runAuthorityChecks,
@@ -53,7 +54,9 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   const stopWait = conditions.find((one) => one.id === 'group' && one.ok === false)
   // After its checks, the upgrade can only be waiting for the stop guard.
   const isChecked = state.op?.state === 'checked' || state.op?.turn === 'upgrade'
-  const progress = (isChecked ? stopWait?.text : null) ?? progressText(snapshot, release)
+  const { plannedSwitch } = snapshot
+  const planned = plannedSwitch?.release === release ? describePlannedSwitch(plannedSwitch) : null
+  const progress = planned ?? (isChecked ? stopWait?.text : null) ?? progressText(snapshot, release)
   const queued = requested === null ? queuedView(snapshot) : null
   const reason = isRunning ? runningText(label, conditions) : (progress ?? first?.text ?? label)
   const mayRetry = mayRequestRetry(state, release)

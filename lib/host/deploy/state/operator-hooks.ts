@@ -37,6 +37,7 @@ export class OperatorHooks {
   /** Applies unless `hooks.beforeWhen` is set. */
   #homeMoment: HookMoment = 'either'
   #deferredRelease: string | null = null
+  #hasIdleRefused = false
 
   constructor(deps: OperatorHooksDeps) {
     this.#deps = deps
@@ -59,6 +60,11 @@ export class OperatorHooks {
     return idle !== null && idleWhileFailing
   }
 
+  /** Whether `hooks.idle` has last refused by its exit code, and so was neither missing nor hung. */
+  get hasIdleRefused(): boolean {
+    return this.#hasIdleRefused
+  }
+
   /** The release for which `hooks.before` has last exited with a retry code. */
   get deferredRelease(): string | null {
     return this.#deferredRelease
@@ -70,7 +76,10 @@ export class OperatorHooks {
     const change = this.#changeOf(request)
     const tree = this.#deps.home.tree(release)
     const idle = await callLocalHook(this.#deps, 'idle', { ...change, tree }, signal)
-    if (idle.tag === 'retry' || idle.tag === 'failed' || signal.aborted) return 'busy'
+    const isBusy = idle.tag === 'retry' || idle.tag === 'failed'
+    this.#hasIdleRefused =
+      isBusy && !idle.isTimeout && (idle.exitCode ?? Infinity) < abnormalExitMin
+    if (isBusy || signal.aborted) return 'busy'
     if (reason !== 'upgrade' || (isCheckOnly && this.#deferredRelease !== release)) return 'agreed'
     const { local, state, log } = this.#deps
     const { op: upgrade } = state()

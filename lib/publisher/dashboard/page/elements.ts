@@ -8,7 +8,16 @@ type Tone = (typeof tones)[number]
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
   bad: ['halted', 'aborted', 'rejected', 'failed', 'failing', 'down', 'unhealthy', 'pending-halt'],
   warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back', 'outage', 'retrying'],
-  busy: ['filling', 'baking', 'shadow', 'installing', 'downloading', 'upgrading', 'trial'],
+  busy: [
+    'filling',
+    'baking',
+    'shadow',
+    'installing',
+    'downloading',
+    'upgrading',
+    'trial',
+    'planned'
+  ],
   idle: [],
   good: ['completed', 'running', 'in service']
 }
@@ -16,6 +25,7 @@ const stateNames = new Map([
   ['filling', 'rolling out'],
   ['baking', 'observing'],
   ['hold', 'blocked'],
+  ['planned', 'planned switch'],
   ['pending-halt', 'halting'],
   ['rolling-back', 'rolling back']
 ])

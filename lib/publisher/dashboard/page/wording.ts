@@ -28,8 +28,13 @@ export function distinctProblems(problems: readonly Problem[]): readonly Problem
 }
 
 /** How to end a rollout that does not advance. Only a release that has been blamed needs a fix. */
-export function endingAdvice(state: string, { isBlamed }: RolloutSummary): string | null {
+export function endingAdvice(
+  state: string,
+  { isBlamed, awaitsHooks }: RolloutSummary
+): string | null {
   if (!['halted', 'stalled', 'failing'].includes(state)) return null
+  // Older nodes do not say that a wait is for a block height, where an abort would stop the chain.
+  if (state === 'stalled' && awaitsHooks === true && isBlamed !== true) return null
   return isBlamed === true ? 'publish a fix, or run' : 'to end this rollout, run'
 }
 

@@ -99,6 +99,7 @@ test('any exit of `hooks.idle` but 0 delays every stop, and `hooks.before` does 
     const { hooks, events, runs } = await setup(t, 'exit 0', { idle, ...limitFor(idle) })
     for (const request of [upgrade, migration, restart, rollback])
       t.is(await hooks.ask(request, signal), 'busy', idle)
+    t.is(hooks.hasIdleRefused, idle.startsWith('exit'), 'only a hook that works plans a switch')
     t.alike([events, runs().filter((line) => line.startsWith('before'))], [[], []])
   }
   const { hooks, runs } = await setup(t, 'exit 0', { idle: 'exit 0' })

@@ -32,12 +32,14 @@ function transmit(sent: StatusReport): StatusReport {
   return withRouteNames(received, received.routeNames)
 }
 
+type ScreenWorld = Pick<WordsWorld, 'nodes' | 'isPrivate' | 'network' | 'team'>
+
 export class Screens {
-  readonly #world: WordsWorld
+  readonly #world: ScreenWorld
   readonly #reports = new Map<Server, { readonly report: StatusReport; readonly atMs: number }>()
   #observer: RolloutObserver | null = null
 
-  constructor(world: WordsWorld) {
+  constructor(world: ScreenWorld) {
     this.#world = world
   }
 
@@ -49,6 +51,11 @@ export class Screens {
       ageMs: nowMs - atMs,
       report
     }))
+  }
+
+  /** The publisher's view as of the last `read`. */
+  get observer(): RolloutObserver {
+    return this.#observer!
   }
 
   async read(): Promise<readonly Screen[]> {
@@ -64,7 +71,7 @@ export class Screens {
     const node = server.node!
     const [status, why] = [await node.status(), await node.why(null)]
     const own = buildFleetReport({ status, why, name: server.name, failures: [] })
-    const sent = { ...own, pace: node.pace, sharesFailures: isPrivate }
+    const sent = { ...own, pace: node.pace, group: node.group, sharesFailures: isPrivate }
     const report = transmit(isPrivate ? withRouteAliases(sent, server.key!, String) : sent)
     this.#reports.set(server, { report, atMs: network.nowMs })
     const fleet = { trustState: authority.trustState, pool, nowMs: clock.wallMs() }

@@ -1,0 +1,39 @@
+/** Recognises a rollout that the nodes' hooks hold on purpose, as for a switch at a block height. */
+import { listFirst } from '../../core/base/format-text.ts'
+import type { RolloutView } from '../../core/rollout/state/decision.ts'
+import type { NodeRow } from './types.ts'
+
+const namedMax = 3
+
+interface Rollout {
+  readonly release: string
+  readonly outcome: string | null
+  readonly view: RolloutView
+  readonly nodes: readonly NodeRow[]
+  readonly rivals?: readonly string[]
+  readonly isSuspended?: boolean
+}
+
+/** Whether nothing else happens in the rollout, and nothing else is wrong with it. */
+export function awaitsPlannedSwitch(rollout: Rollout): boolean {
+  const { release, outcome, view, rivals = [], isSuspended = false } = rollout
+  const hasFailed = view.failures > 0 || view.phase === 'hold' || view.phase === 'pending-halt'
+  if (outcome !== null || isSuspended || hasFailed || rivals.length > 0) return false
+  const online = rollout.nodes.filter(({ state }) => state !== 'offline')
+  const others = online.filter((node) => node.release !== release)
+  const planned = plannedNodes(rollout).length
+  if (others.length === online.length) return planned > 0
+  return planned > 0 && planned === others.length && view.canaries <= view.good
+}
+
+export function describePlannedWait(rollout: Rollout): string {
+  const held = plannedNodes(rollout).filter(({ faults }) => faults?.plannedSwitch?.state === 'held')
+  const names = held.map(({ name }) => name)
+  return held.length === 0
+    ? 'the hooks have agreed, and the nodes switch by themselves'
+    : `hooks.idle holds it on ${listFirst(names, namedMax)} until its time, such as a block height`
+}
+
+function plannedNodes({ nodes, release }: Rollout): readonly NodeRow[] {
+  return nodes.filter(({ faults }) => faults?.plannedSwitch?.release === release)
+}
