@@ -87,6 +87,13 @@ export const release4ee948f: Release = {
   fixtures: '4ee948f/'
 }
 
+const release9132329: Release = {
+  ...releaseB684761,
+  name: '9132329',
+  commit: '9132329bef587dc1daceb5abb16e0fe97bc11492',
+  fixtures: '9132329/'
+}
+
 export const releases: readonly Release[] = [
   release253e776,
   releaseB684761,
@@ -96,7 +103,8 @@ export const releases: readonly Release[] = [
   release9c5d646,
   releaseE329ef2,
   releaseBe7a161,
-  release4ee948f
+  release4ee948f,
+  release9132329
 ]
 
 /** The releases that have everything in `features.ts`. */
