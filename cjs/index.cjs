@@ -1,1 +1,1 @@
-module.exports = require('../dist/lib/index.js')
+module.exports = require('../dist/lib/bundle.js')

@@ -1,7 +1,8 @@
 /** Bundles `subscribe` and the updater for Bare, with the adapters of `lib/library/bare`. */
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { build, type OutputFile, type Plugin } from 'esbuild'
+import type { Plugin } from 'esbuild'
+import { buildWithLicences, type Bundle } from './licences.ts'
 
 const dist = join(import.meta.dirname, '..')
 const adapterFolder = join(dist, 'lib/library/bare')
@@ -46,26 +47,17 @@ const bareModules: Plugin = {
   }
 }
 
-/** `licenceOf` returns the notice of a package whose code is in the bundle. */
-export async function bundleForBare(
-  licenceOf: (name: string) => string
-): Promise<readonly OutputFile[]> {
-  const { outputFiles } = await build({
-    absWorkingDir: dist,
+export async function bundleForBare(): Promise<readonly Bundle[]> {
+  return await buildWithLicences({
     entryPoints: [join(adapterFolder, 'index.js')],
     outfile: join(adapterFolder, 'bundle.cjs'),
-    bundle: true,
     format: 'cjs',
-    platform: 'node',
     // Bare's packages are CommonJS, and `import()` would not find all of their exports.
     supported: { 'dynamic-import': false },
     inject: [join(adapterFolder, 'globals.js')],
     loader: { '.wasm': 'binary' },
     // Only the features that are refused on Bare look for files beside their module.
     define: { 'import.meta.url': '""' },
-    banner: { js: `/*!\n${included.map(licenceOf).join('\n\n')}\n*/` },
-    plugins: [bareModules],
-    write: false
+    plugins: [bareModules]
   })
-  return outputFiles
 }

@@ -2,10 +2,12 @@
  * Bundles each program from `dist/lib`, for `lib/cli/load-program.ts`. A bundle is one file rather
  * than chunks, so that a running program cannot load part of a newer version after an upgrade.
  */
-import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 import { bundleForBare } from './bundle-bare.ts'
+import { bundleForNode } from './bundle-library.ts'
+import { requiredPackages } from './bundle-packages.ts'
 
 const dist = join(import.meta.dirname, '..')
 const outdir = join(dist, 'bin')
@@ -34,24 +36,6 @@ const moduleLocations: Plugin = {
   }
 }
 
-/**
- * Leaves packages out, so that the installed versions are the ones that run. An `import` would load
- * them all at start-up, native addons included, so each is required when its importer loads.
- */
-const lazyPackages: Plugin = {
-  name: 'lazy-packages',
-  setup(bundler) {
-    bundler.onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
-      kind === 'import-statement' && !esmOnly.has(path)
-        ? { path, namespace: 'package' }
-        : { path, external: true }
-    )
-    bundler.onLoad({ filter: /^/, namespace: 'package' }, ({ path }) => ({
-      contents: `module.exports = require('${path}')`
-    }))
-  }
-}
-
 const { outputFiles } = await build({
   absWorkingDir: dist,
   entryPoints: {
@@ -65,54 +49,12 @@ const { outputFiles } = await build({
   format: 'esm',
   platform: 'node',
   banner: { js: banner },
-  plugins: [moduleLocations, lazyPackages],
+  plugins: [moduleLocations, requiredPackages({ imported: esmOnly })],
   // Not linked, because Node would then read the map at every start.
   sourcemap: 'external',
   sourcesContent: false,
   write: false
 })
-
-/**
- * A short-lived program loads the updater at every start, and each file costs it milliseconds. The
- * network stack stays outside, and so does the error class, which both must share.
- */
-const updaterParts: Plugin = {
-  name: 'updater-parts',
-  setup(bundler) {
-    bundler.onResolve({ filter: /\/errors\.js$/ }, () => ({
-      path: '../../core/base/errors.js',
-      external: true
-    }))
-    bundler.onResolve({ filter: /^\.\/session\.js$/ }, ({ path }) => ({ path, external: true }))
-    // An `import` of one of Node's modules would also load all of its lazy parts.
-    bundler.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: 'builtin' }))
-    bundler.onLoad({ filter: /^/, namespace: 'builtin' }, ({ path }) => ({
-      contents:
-        path === 'node:perf_hooks'
-          ? 'export const performance = { now: () => globalThis.performance.now() }'
-          : `module.exports = process.getBuiltinModule('${path}')`
-    }))
-  }
-}
-
-const updater = await build({
-  absWorkingDir: dist,
-  entryPoints: ['./lib/library/updater/index.js'],
-  outfile: join(dist, 'lib/library/updater/bundle.js'),
-  bundle: true,
-  format: 'esm',
-  platform: 'node',
-  banner: { js: `/*!\n${['b4a', 'valibot', 'z32'].map(licenceOf).join('\n\n')}\n*/` },
-  plugins: [updaterParts],
-  write: false
-})
-
-/** The licence of a package whose code is in a bundle of the library. */
-function licenceOf(name: string): string {
-  const folder = join(dist, '../node_modules', name)
-  const file = readdirSync(folder).find((entry) => /^license/i.test(entry)) ?? ''
-  return `Includes ${name}:\n${readFileSync(join(folder, file), 'utf8')}`
-}
 
 /**
  * V8 keeps a bundle's text in memory, and one character outside Latin-1 doubles its size there.
@@ -125,11 +67,13 @@ function toAscii(code: string): string {
   )
 }
 
-const programs = outputFiles.map(({ path, text }) => ({ path, contents: toAscii(text) }))
-const libraries = [...updater.outputFiles, ...(await bundleForBare(licenceOf))]
-for (const { path, contents } of [...programs, ...libraries]) {
+for (const { path, text } of [
+  ...outputFiles,
+  ...(await bundleForNode()),
+  ...(await bundleForBare())
+]) {
   // Programs may be starting from this folder.
-  writeFileSync(`${path}.${process.pid}`, contents)
+  writeFileSync(`${path}.${process.pid}`, toAscii(text))
   renameSync(`${path}.${process.pid}`, path)
 }
 

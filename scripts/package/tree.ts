@@ -58,6 +58,8 @@ export function addProgram(tree: string): void {
     if (/\.bundle\.mjs(?:\.map)?$/.test(name))
       copy(join(repository, 'dist/bin', name), join(tree, 'dist/bin', name))
   }
+  for (const name of ['bundle.js', 'library/network.bundle.js', 'library/updater/bundle.js'])
+    copy(join(repository, 'dist/lib', name), join(tree, 'dist/lib', name))
   // Messages refer to pages of the manual.
   const manual = ['docs', 'spec'].flatMap((folder) =>
     listFiles(join(repository, folder)).map((name) => join(folder, name))

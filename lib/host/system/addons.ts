@@ -1,6 +1,6 @@
 /** Loads native addons, and explains why a runtime or a bundle cannot. */
 import { createRequire } from 'node:module'
-import { errorMessage, OtaError } from '../../core/base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 
 /** The native half of `fs-native-extensions`, whose version is pinned. */
 export interface LockAddon {
@@ -36,6 +36,7 @@ export function loadLockAddon(): LockAddon {
 }
 
 export function addonError(cause: unknown): OtaError {
+  if (isOtaError(cause, 'HOST_UNSUPPORTED')) return cause
   // oxlint-disable-next-line messages/no-matching -- The message is Node's.
   const [detail] = errorMessage(cause).split('\n')
   return new OtaError('HOST_UNSUPPORTED', `Upswell cannot load its native addons: ${detail}`, {

@@ -1,38 +1,13 @@
 // Follows the guide's commands for shipping one platform, and runs the result.
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { readExamples } from '../../support/docs/markdown-examples.ts'
 import { bare, runScript, skipWithoutBare } from '../../support/library/bare.ts'
+import { installPackage } from '../../support/library/install-package.ts'
 import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
 import { socketTimeout } from '../../support/library/subscription-helpers.ts'
 import { appOptions, publishVersion } from '../../support/library/updater-helpers.ts'
-
-type Dependencies = Record<string, string> | undefined
-interface Manifest {
-  readonly files: string[]
-  readonly dependencies: Dependencies
-  readonly optionalDependencies: Dependencies
-}
-
-const manifestOf = (folder: string) =>
-  JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
-
-/** Copies what `npm install` puts into an app that depends on Upswell and `others`. */
-function install(app: string, others: readonly string[]): void {
-  for (const path of ['package.json', 'README.md', 'LICENSE', ...manifestOf('.').files])
-    cpSync(path, join(app, 'node_modules/upswell', path), { recursive: true })
-  const folders = new Set(['.', ...others.map((name) => join('node_modules', name))])
-  for (const folder of folders) {
-    const { dependencies, optionalDependencies } = manifestOf(folder)
-    for (const name of Object.keys({ ...dependencies, ...optionalDependencies })) {
-      const found = [folder, '.'].map((base) => join(base, 'node_modules', name)).find(existsSync)
-      if (found !== undefined) folders.add(found)
-    }
-    if (folder !== '.') cpSync(folder, join(app, folder), { recursive: true })
-  }
-}
 
 function guideCommands(isForBare: boolean): string {
   const blocks = readExamples('docs/library.md').filter((part) => part.tag === 'block')
@@ -46,7 +21,7 @@ for (const runtime of ['Node', 'Bare']) {
   test(`an app for ${runtime} ships in 60 MB, and updates itself`, socketTimeout, async (t) => {
     if (runtime === 'Bare' && skipWithoutBare(t)) return
     const [app, publisher] = [await t.tmp(), await LoopbackPublisher.create(t)]
-    install(app, runtime === 'Bare' ? ['bare-node-runtime'] : [])
+    installPackage(app)
     execFileSync('sh', ['-ec', guideCommands(runtime === 'Bare')], { cwd: app })
     const bytes = Number.parseInt(execFileSync('du', ['-sk', app], { encoding: 'utf8' }), 10) * 1024
     t.ok(bytes <= 60e6, `${Math.round(bytes / 1e6)} MB on disk`)

@@ -1,0 +1,6 @@
+/** `upswell` on Node. */
+import { warnOfCrashingAddon } from './host/system/crashing-addon.ts'
+
+export * from './index.ts'
+
+warnOfCrashingAddon()

@@ -1,0 +1,76 @@
+// Node 20 ends with SIGSEGV when it loads fs-native-extensions 1.6.0, and so does this stand-in.
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { runScript } from '../../support/library/bare.ts'
+import { installVersions, offlineOptions } from '../../support/library/installed-folder.ts'
+import { distPath, repoRoot } from '../../support/paths.ts'
+
+const chain = ['corestore', 'hypercore', 'hypercore-storage', 'device-file', 'fd-lock']
+const remedy = /fs-native-extensions 1\.6\.0.*npm install --save-exact fs-native-extensions@1\.5\.1/
+
+const inRepo = (name: string) => join(repoRoot, 'node_modules', name)
+const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path)
+
+/** Upswell has its pinned addon, and `hoisted` is the version that the project's corestore gets. */
+async function projectWith(t: TestContext, hoisted: string, nested: readonly string[] = []) {
+  const project = await t.tmp()
+  const inProject = (...path: string[]) => join(project, 'node_modules', ...path)
+  cpSync(distPath('lib'), inProject('upswell/dist/lib'), { recursive: true, filter })
+  cpSync('package.json', inProject('upswell/package.json'))
+  for (const folder of ['upswell/node_modules', 'fs-native-extensions'])
+    mkdirSync(inProject(folder))
+  for (const name of ['fs-native-extensions', ...nested])
+    symlinkSync(inRepo(name), inProject('upswell/node_modules', name))
+  for (const name of readdirSync('node_modules')) {
+    if (chain.includes(name)) cpSync(inRepo(name), inProject(name), { recursive: true })
+    else if (name !== 'fs-native-extensions') symlinkSync(inRepo(name), inProject(name))
+  }
+  const source =
+    hoisted === '1.6.0'
+      ? "process.kill(process.pid, 'SIGSEGV')"
+      : `module.exports = require(${JSON.stringify(inRepo('fs-native-extensions'))})`
+  writeFileSync(inProject('fs-native-extensions/index.js'), source)
+  writeFileSync(inProject('fs-native-extensions/package.json'), `{ "version": "${hoisted}" }`)
+  return async (code: string, node = '20.19.0') => {
+    const claim = `Object.defineProperty(process.versions, 'node', { value: '${node}' });`
+    return await runScript(project, claim + code, process.execPath)
+  }
+}
+
+test(
+  'a hoisted addon that would crash is named, with the remedy',
+  { timeout: 120_000 },
+  async (t) => {
+    const run = await projectWith(t, '1.6.0')
+    t.is((await run("await import('corestore')")).end, 'SIGSEGV', 'without Upswell')
+    for (const entry of ['upswell', 'upswell/publish']) {
+      const { end, stderr } = await run(`await import('${entry}'); await import('corestore')`)
+      t.is(end, 1, entry)
+      t.ok(remedy.test(stderr), entry)
+    }
+    const before = await run("await import('upswell/updater'); await import('corestore')")
+    t.ok(remedy.test(before.stderr), "the message comes before the app's own import")
+
+    const folder = await t.tmp()
+    installVersions(folder, 'confirmed')
+    const options = JSON.stringify({ ...offlineOptions, folder, background: false })
+    const { lines, end } = await run(`const { openUpdater } = await import('upswell/updater')
+    const updater = await openUpdater(${options})
+    await updater.confirm()
+    await updater.check().catch((error) => console.log(error.code, error.message))`)
+    t.is(end, 0, 'the installed version still starts')
+    t.ok(lines[0]?.startsWith('HOST_UNSUPPORTED') === true && remedy.test(lines[0]), lines[0])
+  }
+)
+
+test('nothing is refused where the addon cannot crash', { timeout: 120_000 }, async (t) => {
+  const load = "await import('upswell/updater'); await import('upswell')"
+  const other = await (await projectWith(t, '1.5.0'))(load)
+  t.alike([other.end, other.stderr], [0, ''], 'another version')
+  const run = await projectWith(t, '1.6.0', chain)
+  const unused = await run(load)
+  t.ok(unused.end === 0 && remedy.test(unused.stderr), "only the app's own corestore would crash")
+  const newer = await run(load, '22.12.0')
+  t.alike([newer.end, newer.stderr], [0, ''], 'another Node')
+})
