@@ -44,6 +44,11 @@ export interface Pack {
   readonly blocks: () => AsyncIterable<Bytes>
 }
 
+interface ReadablePack extends Pack {
+  /** One of `blocks`, or null beyond the last. */
+  readonly block: (index: number) => Promise<Bytes | null>
+}
+
 export interface PackOptions {
   readonly encode?: Compressor
   readonly cache?: WorkCache
@@ -103,7 +108,7 @@ export async function packManifest(
   tree: { readonly folder: string; readonly platform: string; readonly manifest: Manifest },
   cache: PackCache,
   options: Omit<PackOptions, 'cache' | 'known'>
-): Promise<Pack> {
+): Promise<ReadablePack> {
   const { folder, platform, manifest } = tree
   const { encode = compress } = options
   const manifestBytes = encodeManifest(manifest, platform)
@@ -115,7 +120,8 @@ export async function packManifest(
   })
   const head = encodeHead({ raw: manifestBytes.byteLength, packed }, chunks, order)
   const hasher = new CoreHasher()
-  for (const block of headBlocks(head)) hasher.push(block)
+  const first = headBlocks(head)
+  for (const block of first) hasher.push(block)
   for (const { leaf, size } of leaves) hasher.pushLeaf(leaf, size)
   const core = hasher.core()
   await cache.putCore(core, head, leaves)
@@ -128,11 +134,12 @@ export async function packManifest(
     head,
     chunks,
     order,
-    blockSizes: [
-      ...headBlocks(head).map((block) => block.byteLength),
-      ...leaves.map(({ size }) => size)
-    ],
-    blocks: () => generateBlocks(source, head, leaves)
+    blockSizes: [...first.map((block) => block.byteLength), ...leaves.map(({ size }) => size)],
+    blocks: () => generateBlocks(source, head, leaves),
+    async block(index) {
+      const leaf = leaves[index - first.length]
+      return first[index] ?? (leaf === undefined ? null : (await blockOf(source, leaf, null)).bytes)
+    }
   }
 }
 

@@ -121,7 +121,7 @@ export function createNodeStore(
 /** Creates the gossip network without opening it. */
 export async function createNodeNetwork(
   context: DaemonContext,
-  options: Pick<GossipOptions, 'running' | 'retriesPorts' | 'servesBytes'>
+  options: Pick<GossipOptions, 'running' | 'retriesPorts' | 'servesBytes' | 'isSeeder'>
 ): Promise<GossipNetwork> {
   const { random, disk, log, home } = context
   const { swarm, channel } = context.config

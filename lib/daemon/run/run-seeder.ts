@@ -47,7 +47,8 @@ export async function runSeeder(
     const options = {
       evidencePath: join(home, 'evidence'),
       createStore: () => createNodeStore(context),
-      createGossip: () => createNodeNetwork(context, { running: () => null, retriesPorts })
+      createGossip: () =>
+        createNodeNetwork(context, { running: () => null, retriesPorts, isSeeder: true })
     }
     const { evidence, store, gossip } = await openReplica(context, options, own)
     const downloader = own(new ReleaseDownloader(context, store))

@@ -129,6 +129,7 @@ function refuseEncoder(): never {
   throw needsNode('seeding a whole release after a partial download')
 }
 
+export { deflateRawSync, inflateRawSync } from 'node:zlib'
 export {
   refuseEncoder as brotliCompress,
   refuseEncoder as brotliCompressSync,

@@ -10,6 +10,7 @@ import { Participant } from '../../net/replica/participant.ts'
 import { SearchTrigger } from '../../net/replica/search-trigger.ts'
 import type { RolloutMemory } from '../../core/rollout/state/memory.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
+import { ReleaseFolders, type Seeding } from './release-folders.ts'
 import { SubscriptionStateFile } from './state-file.ts'
 import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import { Authority } from '../../core/authority/authority.ts'
@@ -61,13 +62,15 @@ export interface Components {
   readonly gossip: GossipNetwork
   readonly participant: Participant
   readonly search: SearchTrigger
+  readonly folders: ReleaseFolders
 }
 
 /** `own` registers a component for closing. The network is not joined yet. */
 export async function openComponents(
   io: SubscriptionIo,
   options: SubscribeOptions,
-  own: Own
+  own: Own,
+  seeding?: Seeding
 ): Promise<Components> {
   const { clock, random, disk, log } = io
   const { folder, network, running, invite, slot } = options
@@ -88,7 +91,8 @@ export async function openComponents(
   const replica = { ...io, authority, pool, identity, channel }
   const cipherOf: CipherLookup = async (core) =>
     identity.keyring.cipherOf(authority.trustState, core)
-  const shared = sharedStoreOptions(options, authority)
+  const folders = openFolders(io, options, { authority, memory }, seeding)
+  const shared = { ...sharedStoreOptions(options, authority), findFolders: folders.find }
   const storeOptions = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
   const runs = () => describeRunningRelease(authority.trustState, memory.value.running)
   const parts = {
@@ -100,7 +104,12 @@ export async function openComponents(
     },
     createStore: () => new ReleaseStore(clock, random, log, storeOptions),
     createGossip: async () =>
-      createNetwork(replica, { ...(await networkSettings(io, options)), running: runs }),
+      createNetwork(replica, {
+        ...(await networkSettings(io, options)),
+        running: runs,
+        servesBytes: seeding?.seeds !== false,
+        offeredTree: folders.offeredTree
+      }),
     ...io.network?.(replica)
   }
   const { evidence, store, gossip } = await openReplica(replica, parts, own)
@@ -122,7 +131,24 @@ export async function openComponents(
   })
   own(participant).republish()
   const search = new SearchTrigger(pool, gossip)
-  return { identity, memory, authority, pool, store, gossip, participant, search }
+  return { identity, memory, authority, pool, store, gossip, participant, search, folders }
+}
+
+function openFolders(
+  { disk, log }: SubscriptionIo,
+  options: SubscribeOptions,
+  { authority, memory }: Pick<Components, 'authority' | 'memory'>,
+  seeding: Seeding | undefined
+): ReleaseFolders {
+  return new ReleaseFolders({
+    disk,
+    log,
+    file: `${options.folder}/fetched.json`,
+    platform: platformOf(options),
+    seeding,
+    releases: () => admittedReleases(authority.trustState, options.channel ?? 'stable'),
+    running: () => memory.value.running
+  })
 }
 
 /** Beside an app's own replication, only the cores of this channel and platform are served. */

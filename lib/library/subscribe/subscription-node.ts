@@ -32,6 +32,8 @@ import {
 } from './decision-events.ts'
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
+import type { Seeding } from './release-folders.ts'
+import { isBare } from '../../host/system/packaged-host.ts'
 import { SubscriptionStatus, type RecordedMetrics } from './fleet-report.ts'
 import { findObstacle, isWithdrawn, type Decided } from './lost-turn.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
@@ -107,7 +109,7 @@ export class SubscriptionNode extends Resource {
   protected override async start(): Promise<void> {
     const own: Own = (child) => this.own(child)
     await this.#driver?.open?.()
-    this.#components = await openComponents(this.#io, this.#options, own)
+    this.#components = await openComponents(this.#io, this.#options, own, this.#driver)
     const { authority, memory } = this.#components
     this.nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
     this.own(this.#timer)
@@ -213,7 +215,7 @@ export class SubscriptionNode extends Resource {
     folder: string,
     options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
   ): Promise<void> {
-    const { authority, store, memory } = this.components
+    const { authority, store, memory, gossip, folders } = this.components
     const { trustState } = authority
     const halted = this.#latest?.decision.halted ?? []
     const known = requirePermitted(name, trustState, this.#admitted(), halted)
@@ -231,7 +233,8 @@ export class SubscriptionNode extends Resource {
     }
     try {
       const request = { ...options, release: name, artifact, folder, onProgress, validate }
-      await this.#fetcher.fetch(this.components, request)
+      const onStalled = (): void => gossip.findSource(artifact.tree.key)
+      await this.#fetcher.fetch(this.components, { ...request, onStalled })
     } catch (error) {
       if (isOtaError(error, 'NO_PEERS')) this.#sources.recordFailure(known.id)
       this.#decisionEvents.resetTurn(known.id)
@@ -239,9 +242,10 @@ export class SubscriptionNode extends Resource {
       throw error
     }
     this.#decisionEvents.unusedTurns.delete(name)
+    await folders.add(name, folder)
     this.#events.emit({ tag: 'fetched', release, folder })
-    if (this.#driver?.seeds === false) return
-    // Start seeding from the fetched files in the background.
+    if (this.#driver?.seeds === false || isBare()) return
+    // Seeders and peers before 0.33.0 need the signed core, for which Bare has no encoder.
     store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
   }
 
@@ -385,11 +389,9 @@ export interface SubscriptionNodeDeps {
 }
 
 /** A caller that times the node's decisions itself. */
-export interface SubscriptionDriver extends RecordedMetrics {
+export interface SubscriptionDriver extends RecordedMetrics, Seeding {
   /** Called before the node opens. */
   open?(): Promise<void>
-  /** Whether fetched releases are prepared for seeding. */
-  readonly seeds: boolean
   /** The app starts a fetched release without another decision, and `onDecisionDue` makes one. */
   readonly installsAtOnce?: boolean
   /** The driver should call `reconcile` soon. */

@@ -30,6 +30,7 @@ import { canReturn } from '../subscribe/can-return.ts'
 import { MetricMonitor } from '../subscribe/metrics/monitor.ts'
 import { clearSpool, spooledWindows, takeExitWindows } from './metric-recorder.ts'
 import { applyVerdict, versionsOf } from './metric-verdict.ts'
+import { installedFolders } from './installed-folders.ts'
 import { staysOnline } from './options.ts'
 import { BundledVersion } from './bundled-version.ts'
 import { toCheckResult } from './check-result.ts'
@@ -98,6 +99,7 @@ export class Session extends Resource implements OnlineSession {
     )
     const driver = {
       seeds: staysOnline(options),
+      foldersOf: installedFolders.bind(null, deps),
       get recordsErrors() {
         return metrics.recordsErrors
       },

@@ -1,16 +1,12 @@
 import Hypercore, { type InnerCore, type Replicator } from 'hypercore'
+import type Mux from 'protomux'
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { CoreManager } from './core-manager.ts'
 
 const protocol = 'hypercore/alpha'
 
 /** The Protomux of a connection. */
-interface Mux {
-  pair(name: { protocol: string; id: Bytes }, notify: () => Promise<void>): void
-  unpair(name: { protocol: string; id: Bytes }): void
-}
-
-function muxOf(stream: object): Mux {
+export function muxOf(stream: object): Mux {
   // Cast: hypercore's streams are untyped.
   const opened = Hypercore.createProtocolStream(stream) as { noiseStream: { userData: Mux } }
   return opened.noiseStream.userData

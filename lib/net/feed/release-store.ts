@@ -7,13 +7,15 @@
  * - A static core never changes, and holds a release's files or patches. Its key is a hash of its
  *   content, so the signatures on the release cover every block.
  */
+import type { HypercorePeer } from 'hypercore'
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MIB, SECOND } from '../../core/base/units.ts'
-import type { Bytes } from '../../core/base/bytes.ts'
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Clock, Random, Log } from '../../core/base/ports.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
+import { inlineTreeWorker } from '../../core/artifact/tree-worker.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import type { PatchPack } from '../../core/artifact/patch/pack-patches.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
@@ -29,6 +31,7 @@ import {
 } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
+import { FolderExchange } from './folders/folder-exchange.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
 import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
 import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
@@ -44,6 +47,11 @@ type Recovery = 'reopen' | 'recreate'
 
 /** What replication needs to know about the peer on a stream. */
 interface StreamPeer {
+  /** The peer's swarm key, and the id of the network. Without them, only cores are exchanged. */
+  readonly key?: Bytes
+  readonly network?: Bytes
+  /** False for a peer that cannot be relied on for a copy, such as a short-lived program. */
+  readonly seeds?: boolean
   /** The peer runs an old release and is served after the others. */
   readonly isBehind: boolean
   /** This stream is the peer's data connection. Defaults to false. */
@@ -83,6 +91,7 @@ export class ReleaseStore extends Resource {
   readonly #options: StoreOptions
   readonly #streams = new Set<object>()
   readonly #peers = new WeakMap<object, StreamPeer>()
+  readonly #folders: FolderExchange
   #session: StoreSession | null = null
   #feedKeys: readonly Bytes[] = []
   /** A write failed, or may have failed, because the disk was full. */
@@ -109,6 +118,10 @@ export class ReleaseStore extends Resource {
         if (!this.#resetIfCorrupt(error)) log('store-error', { text: errorMessage(error) })
       }
     }
+    const { disk, work = inlineTreeWorker(disk), findFolders = async () => null } = options
+    const cipherOf = (core: CoreRef): Promise<CoreCipher | null> => this.cipherOf(core)
+    const deps = { clock, random, log, disk, work, cipherOf, folder: `${options.folder}/partial` }
+    this.#folders = new FolderExchange(deps, findFolders)
   }
 
   /**
@@ -130,6 +143,7 @@ export class ReleaseStore extends Resource {
         await this.#session?.close()
       }
     })
+    this.own(this.#folders)
     if (this.#isCache) this.#scheduleDiskCheck()
   }
 
@@ -278,12 +292,14 @@ export class ReleaseStore extends Resource {
     const detach = (): void => {
       closing.off('close', detach)
       closing.off('error', onError)
+      this.#folders.remove(stream)
       if (this.#streams.delete(stream)) this.#session?.detach(stream)
     }
     closing.once('close', detach)
     closing.once('error', onError)
     peer?.onDetach?.(detach)
     session?.replicate(stream, this.#isData(stream))
+    if (peer?.network !== undefined && peer.isData !== true) this.#folders.add(stream, peer.network)
   }
 
   /**
@@ -347,13 +363,15 @@ export class ReleaseStore extends Resource {
 
   /**
    * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
-   * chunks or the solid stream. No peer is asked if local data suffices.
+   * chunks or the solid stream, and else a peer's folder. No peer is asked if local data suffices.
    * Received blocks are kept after an error. Throws `NO_PEERS`,
    * `TIMEOUT`, `HELD` if the download budget is exhausted, `NO_KEY`, the errors of `unpackTree`, or
    * the abort reason.
    */
   async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    await this.#download(options, async (trees) => await trees.fetch(artifact, options))
+    await this.#folders.fetchTree(artifact, options, (attempt) =>
+      this.#download(attempt, async (trees) => await trees.fetch(artifact, attempt))
+    )
   }
 
   /**
@@ -387,7 +405,24 @@ export class ReleaseStore extends Resource {
    * watching and returns 0.
    */
   holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
-    if (this.#reopening !== null || this.#isDown) return 0
+    return new Set(this.#coreHolders(core).map((peer) => toHex(peer.remotePublicKey))).size
+  }
+
+  /**
+   * The swarm keys of the connected peers that seed a whole tree now, from its core or from a
+   * folder. The first call starts asking and returns none.
+   */
+  seeders(artifact: Artifact): readonly Bytes[] {
+    const streams = this.#coreHolders(artifact.tree).map(({ stream }): object => stream)
+    const keys = [...streams, ...this.#folders.holders(artifact)].flatMap((stream) => {
+      const { key, seeds = true } = this.#peers.get(unwrapNoise(stream)) ?? {}
+      return key !== undefined && seeds ? [key] : []
+    })
+    return [...new Map(keys.map((key) => [toHex(key), key])).values()]
+  }
+
+  #coreHolders(core: Pick<CoreRef, 'key' | 'blocks'>): readonly HypercorePeer[] {
+    if (this.#reopening !== null || this.#isDown) return []
     return this.#requireSession().trees.presence.holders(core)
   }
 

@@ -321,13 +321,12 @@ class CorePresence {
   }
 
   /**
-   * Number of distinct peers with a complete copy. The first call starts watching, as does the
+   * The channels of the peers with a complete copy. The first call starts watching, as does the
    * first one after the core was deleted or replaced.
    */
-  holders({ key, blocks }: Pick<CoreRef, 'key' | 'blocks'>): number {
+  holders({ key, blocks }: Pick<CoreRef, 'key' | 'blocks'>): readonly HypercorePeer[] {
     if (!this.#watched.has(toHex(key))) void this.#watch(key)
-    const peers = completePeers(this.#watched.get(toHex(key))?.peers ?? [], blocks)
-    return new Set(peers.map((peer) => toHex(peer.remotePublicKey))).size
+    return completePeers(this.#watched.get(toHex(key))?.peers ?? [], blocks)
   }
 
   /** See `ReleaseStore.waitForHolder`. */

@@ -10,6 +10,7 @@ import { closeStore, CoreManager } from './core-manager.ts'
 import { isHostFault } from './store-corruption.ts'
 import { translateStoreError } from './store-errors.ts'
 import { FeedSet, type FeedListeners } from './signer-feeds/feed-set.ts'
+import type { FolderLookup } from './folders/folder-server.ts'
 import type { MirrorSet } from './mirror/mirror-set.ts'
 import { OwnCoreReplication } from './own-core-replication.ts'
 import type { SeedingPolicy } from './seeding-policy.ts'
@@ -58,6 +59,8 @@ export interface StoreOptions {
    * that may be served. Nothing else but the feeds is then replicated.
    */
   readonly ownCores?: () => readonly Bytes[]
+  /** Finds the installed folders that are served besides the cores. By default there are none. */
+  readonly findFolders?: FolderLookup
 }
 
 export interface StoreSessionDeps extends FeedListeners {

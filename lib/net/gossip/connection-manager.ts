@@ -11,12 +11,7 @@ import {
   type Hello
 } from '../../core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
-import {
-  BYE,
-  decodeBye,
-  encodeExchange,
-  exchangeMax
-} from '../../core/records/frames/connection.ts'
+import { BYE, decodeBye, encodeExchange } from '../../core/records/frames/connection.ts'
 import { ChannelOpener } from './channel-opener.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
@@ -31,6 +26,7 @@ import {
 } from './admission/inbound-limits.ts'
 import { outboundLimit, pickPeerToRotate } from './admission/peer-rotation.ts'
 import { explainRefusal, type NoPeersCause } from './discovery/no-peers.ts'
+import { keysToPassOn } from './discovery/peer-exchange.ts'
 import { RedialDelays } from './admission/redial-delays.ts'
 import type { GossipContext } from './context.ts'
 import {
@@ -403,8 +399,8 @@ export class ConnectionManager {
 
   /** Suggests other peers, reports that this node is full, and disconnects. */
   #refuse(peer: Peer, delayS: number): void {
-    const others = sampleItems(this.#context.random, this.#othersThan(peer), exchangeMax)
-    peer.send(FRAME.exchange, encodeExchange(others.map(({ key }) => key)))
+    const keys = keysToPassOn(this.#context.random, this.#othersThan(peer))
+    peer.send(FRAME.exchange, encodeExchange(keys))
     this.#events.refusing(peer)
     this.#disconnect(peer, BYE.full, delayS, 5 * flushDelayMs)
   }

@@ -40,7 +40,7 @@ import { ConnectionManager } from './connection-manager.ts'
 import { LookupRetry, SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
-import { toPeerView } from './peer-view.ts'
+import { toPeerView, toStreamInfo, type StreamInfo } from './peer-view.ts'
 import {
   scaleInterval,
   createTrafficCounters,
@@ -77,19 +77,6 @@ const usualLosses = { burst: 2, perSecond: 1 / 120 }
 const frequentTypes: ReadonlySet<number> = new Set([32, 34, 37])
 
 export type GossipChange = 'peers' | 'evidence'
-
-interface StreamInfo {
-  readonly key: Bytes
-  readonly outbound: boolean
-  /** Whether the peer currently reports a release older than the newest completed one. */
-  readonly isBehind: boolean
-  /** True for a data connection, false for a swarm connection. */
-  readonly isData: boolean
-  /** Returns the peer's data connection, or null. Starts one if possible. */
-  data(): object | null
-  /** Calls `fn` if replication must end although the connection stays open. */
-  onDetach(fn: () => void): void
-}
 
 type StreamListener = (stream: object, info: StreamInfo) => void
 
@@ -308,6 +295,11 @@ export class GossipNetwork extends Resource {
     else this.#search.stop()
   }
 
+  /** Looks for a peer that has the files of the tree with this core key. Call it repeatedly. */
+  findSource(tree: Bytes): void {
+    this.#swarm.findSource?.(tree)
+  }
+
   /** The current search step, 1 to 6, or 0 if no search is running. */
   get searchStep(): number {
     return this.#search.step
@@ -398,8 +390,12 @@ export class GossipNetwork extends Resource {
 
   #createSwarm(peers: readonly StaticPeer[]): SwarmAdapter {
     const [options, { clock, random }] = [this.#options, this.#context]
-    const share = (stream: Connection): void => this.#connections.accept(stream)
-    if (options.swarm !== undefined) return new SharedSwarm(options.network, options.swarm, share)
+    if (options.swarm !== undefined) {
+      return new SharedSwarm(this.#context, options, {
+        onConnection: (stream) => this.#connections.accept(stream),
+        gossiping: () => this.#connections.peers.flatMap(({ ready, key }) => (ready ? [key] : []))
+      })
+    }
     const accept = (stream: Connection): void => {
       this.#connections.accept(stream)
       stream.on('close', () => this.#tcp.connectionClosed(stream.remotePublicKey))
@@ -453,6 +449,7 @@ export class GossipNetwork extends Resource {
     const penalize = (peer: Peer, reason: string): void => this.#connections.penalize(peer, reason)
     const peers = (): readonly Peer[] => this.#connections.peers
     const opened = (stream: object, peer: Peer): void => this.#onStream(stream, peer, true)
+    const dials = options.bootstrap !== 'none' && options.swarm === undefined
     const broadcast = new Broadcast(context, penalize)
     return {
       statements: new StatementSync(context, penalize),
@@ -464,7 +461,7 @@ export class GossipNetwork extends Resource {
       antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
       versions: new VersionExchange(context, options),
       data: new DataConnections(context, options, { pair: () => swarm.pair, opened }),
-      exchange: new PeerExchange(context, swarm, { peers, dials: options.bootstrap !== 'none' }),
+      exchange: new PeerExchange(context, swarm, { peers, dials }),
       addresses: new AddressExchange(context, swarm, {
         peers,
         learns: learnsAddresses(options),
@@ -509,16 +506,8 @@ export class GossipNetwork extends Resource {
   }
 
   #describe(peer: Peer, isData: boolean): StreamInfo {
-    return {
-      key: peer.key,
-      outbound: peer.outbound,
-      get isBehind() {
-        return peer.isBehind
-      },
-      isData,
-      data: () => (isData ? null : this.#handlers.data.getOrDial(peer)),
-      onDetach: (fn) => void peer.detachListeners.push(fn)
-    }
+    const data = (): object | null => (isData ? null : this.#handlers.data.getOrDial(peer))
+    return toStreamInfo(peer, { network: this.#context.network, isData, data })
   }
 
   /** A beacon can reveal statements that this node lacks. The caller decides whether to search. */

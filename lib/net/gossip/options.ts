@@ -43,7 +43,7 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   readonly fleetSize?: () => number
   /** Whether to synchronise the memberships of departed nodes too, as older versions do. */
   readonly syncsDeparted?: boolean
-  /** Whether this node serves release data. Defaults to true. */
+  /** Whether peers may count on this node to serve release data. Defaults to true. */
   readonly servesBytes?: boolean
   /** Overrides the supported protocol versions, for tests. */
   readonly versions?: { readonly low: number; readonly high: number }
@@ -63,6 +63,8 @@ export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   readonly dataPort?: number | 'any' | 'off'
   /** A hyperswarm shared with the app and left open. `port`, `host` and `peers` do not apply. */
   readonly swarm?: object
+  /** On a shared swarm, the key of the tree core whose files this node offers, if any. */
+  readonly offeredTree?: () => Bytes | null
 }
 
 /** Whether the node finds peers through the addresses that other peers pass on. */

@@ -225,6 +225,7 @@ export class PublisherPeer extends Resource {
           endpoint?.port ?? temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
         keyPair: endpoint?.keyPair ?? null,
         feedPairs: pairs,
+        isSeeder: this.#store !== null,
         rendezvous: false
       }
     )

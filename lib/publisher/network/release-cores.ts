@@ -135,7 +135,7 @@ export async function isTreeAvailable(
 }
 
 /**
- * Returns the minimum peer count over tree cores and over patch cores (null if none), and the least
+ * Returns the minimum peer count over trees and over patch cores (null if none), and the least
  * replicated platform.
  */
 export function countCoreCopies(
@@ -143,7 +143,7 @@ export function countCoreCopies(
   artifacts: readonly Artifact[]
 ): { readonly trees: number; readonly patches: number | null; readonly rarest: string | null } {
   const holders = (core: CoreRef): number => peer.store.holders(core)
-  const trees = artifacts.map(({ tree }) => holders(tree))
+  const trees = artifacts.map((artifact) => peer.store.seeders(artifact).length)
   const min = trees.length === 0 ? 0 : Math.min(...trees)
   const patches = artifacts.flatMap(({ patch }) => (patch === null ? [] : [holders(patch)]))
   return {

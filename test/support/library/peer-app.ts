@@ -1,11 +1,12 @@
 /** A peer-to-peer app that shares its swarm with Upswell, on connections that a test controls. */
 import { EventEmitter } from 'node:events'
+import { Readable } from 'node:stream'
 import SecretStream from '@hyperswarm/secret-stream'
 import Corestore from 'corestore'
 import HyperDHT from 'hyperdht'
 import type { Connection } from 'hyperswarm'
 import Protomux, { type Encoding, type Message } from 'protomux'
-import { alloc, fromText, toHex, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { alloc, fromText, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
 import { keyPairFromSeed } from '../../../lib/core/trust/keys.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
@@ -21,7 +22,9 @@ type Stream = SecretStream &
 /** Has Hyperswarm's interface, but finds no peer by itself. */
 export class ManualSwarm extends EventEmitter {
   readonly connections = new Set<Connection>()
-  readonly explicitPeers = new Set<{ publicKey: Bytes }>()
+  readonly maxPeers = 64
+  readonly peers = new Map()
+  readonly dht = { lookup: () => Readable.from([]) }
   readonly keyPair: { publicKey: Bytes; secretKey: Bytes }
 
   constructor() {
@@ -38,16 +41,6 @@ export class ManualSwarm extends EventEmitter {
 
   join(): object {
     return { refresh: async () => {}, flushed: async () => {}, destroy: async () => {} }
-  }
-
-  joinPeer(publicKey: Bytes): void {
-    this.leavePeer(publicKey)
-    this.explicitPeers.add({ publicKey })
-  }
-
-  leavePeer(key: Bytes): void {
-    for (const peer of this.explicitPeers)
-      if (toHex(peer.publicKey) === toHex(key)) this.explicitPeers.delete(peer)
   }
 }
 

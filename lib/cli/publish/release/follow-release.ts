@@ -46,6 +46,7 @@ import { timeLeftText } from '../output/plan.ts'
 import { ProblemPrinter } from '../output/problem-printer.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
 import { expectsFailureReports, firstFailurePrinter } from './first-failure.ts'
+import { copyLines, fewestCopies, findCopies, type PlatformCopies } from './release-copies.ts'
 import { trustFacts } from '../../../core/problems/facts.ts'
 
 const POLL_MS = SECOND / 2
@@ -229,8 +230,8 @@ function isFailure({ result }: RolloutVerdict): boolean {
 }
 
 /**
- * Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. Returns null if
- * the release turns out to share its number.
+ * Waits for `--seeds` copies, or for a halt. Counting needs the store, which it gives up when asked.
+ * Returns null if the release turns out to share its number.
  */
 async function seedUntilCopied(
   context: CommandContext,
@@ -243,16 +244,24 @@ async function seedUntilCopied(
   const { clock } = publisher
   const draft = draftFromStatement(watcher.release.statement)
   const need = flags.count('seeds', 1, 64) ?? 1
-  let have = 0
-  const isDone = (): boolean => have >= need || clock.steadyMs() >= endMs || watcher.find() !== null
+  let holders: readonly PlatformCopies[] = []
+  let halt = null as RolloutVerdict | null
+  let lastMs = endMs
+  const isDone = (): boolean =>
+    fewestCopies(holders) >= need || clock.steadyMs() >= lastMs || watcher.find() !== null
   const count = async (): Promise<void> => {
+    const earliestMs = clock.steadyMs() + CONNECT_MS
     do {
       await sleep(clock, POLL_MS, signal)
       signal.throwIfAborted()
-      have = countCoreCopies(peer, releaseOf(draft).artifacts).trees
-      out.progress('waiting for copies', `${have} of ${need}`)
+      const list = observer.nodes.read()
+      holders = findCopies(peer, releaseOf(draft).artifacts, list)
+      out.progress('waiting for copies', `${fewestCopies(holders)} of ${need}`)
+      halt = findHalt(observer, watcher.release, list)
+      // Peers that already have it must get the time to connect and say so.
+      lastMs = halt === null ? endMs : Math.min(endMs, earliestMs)
     } while (!isDone() && !(await isLockWanted(publisher, 'store')))
-    if (have >= need) await watcher.confirm()
+    if (fewestCopies(holders) >= need) await watcher.confirm()
   }
   while (!isDone()) {
     await session.withStore('online', count)
@@ -260,11 +269,18 @@ async function seedUntilCopied(
   }
   if (watcher.find() !== null) return null
   const { release } = watcher
-  if (session.isSeeder && !observer.isFirst(release))
+  if (halt === null && session.isSeeder && !observer.isFirst(release))
     await warnIfOnlyPeer(context, session, release.body, observer.nodes.read())
+  const have = fewestCopies(holders)
+  const counted = { ...data, copies: have, holders }
+  for (const line of copyLines(holders)) out.note(line)
   if (have >= need) {
     out.note(`${pluralize(have, 'peer')} with a full copy`)
-    return { data: { ...data, copies: have } }
+    return { data: counted }
+  }
+  if (halt !== null) {
+    const { result, summary, message } = halt
+    return { data: { ...counted, result, summary }, code: 'HALTED', message }
   }
   throw new OtaError(
     'NOT_SEEDED',
@@ -274,6 +290,16 @@ async function seedUntilCopied(
       facts: { have, need }
     }
   )
+}
+
+function findHalt(
+  observer: RolloutObserver,
+  release: KnownRelease,
+  list: NodeList
+): RolloutVerdict | null {
+  const status = observer.poll(list).find(({ channel }) => channel === release.body.channel)
+  const verdict = rolloutVerdict(release, status, observer.outcomeOf(release))
+  return verdict?.result === 'halted' || verdict?.result === 'aborted' ? verdict : null
 }
 
 /**

@@ -5,13 +5,16 @@ import { id, name, u32, u8, uint } from '../codec/primitives.ts'
 
 /** Bits of `roles` in HELLO. */
 export const HELLO_ROLE = {
+  /** The sender keeps serving the releases that it has. A short-lived program does not. */
   servesBytes: 1,
   catchingUp: 2,
   /** Also set without a certificate, to ask for that of a peer that dialled. */
   certified: 4,
   keepsKey: 8,
   /** The receiver has refused the sender before, and the sender has found too few other peers. */
-  needsPeer: 16
+  needsPeer: 16,
+  /** The sender is on an app's swarm and cannot refuse a connection, so do not pass its key on. */
+  sharesSwarm: 32
 } as const
 
 /** Bits of `features` in HELLO: optional capabilities beyond the protocol version. */

@@ -10,6 +10,8 @@ export interface FetchCoreOptions {
   readonly onProgress?: (progress: DownloadProgress) => void
   /** A peer was dropped: `SLOW_PEER`, or `HASH_MISMATCH` for invalid blocks. */
   readonly onAlarm?: (alarm: PeerAlarm) => void
+  /** Called repeatedly while no connected peer offers what the download waits for. */
+  readonly onStalled?: () => void
 }
 
 /** The options of one attempt at a download. */
@@ -34,12 +36,12 @@ export class ActiveDownloads {
   async open(
     ref: CoreRef,
     progress: ProgressTracker,
-    { onAlarm, signal, onEvicted }: AttemptOptions
+    { onAlarm, signal, onEvicted, onStalled }: AttemptOptions
   ): Promise<CoreDownload> {
     const deps = { ...this.#deps, cooldowns: this.#cooldowns, onAlarm }
     const onBytes = (bytes: number): void => progress.add(bytes)
     const core = await deps.cores.openActive(ref.key)
-    const download = new CoreDownload(deps, core, { ref, signal, onEvicted, onBytes })
+    const download = new CoreDownload(deps, core, { ref, signal, onEvicted, onBytes, onStalled })
     this.#running.add(download)
     if (this.#stopError !== null) download.stop(this.#stopError)
     return download

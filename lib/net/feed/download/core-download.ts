@@ -19,6 +19,8 @@ const pollIntervalMs = 250
 const routeStallMs = 15 * SECOND
 /** Shorter stall timeout once all peers were tried and none advertises a missing block. */
 const unavailableStallMs = 2 * SECOND
+/** Longer than that, so that the other routes of the cores are tried before `onStalled` is called. */
+const sourcelessMs = 5 * SECOND
 
 export interface CoreDownloadDeps extends Omit<PeerSelectorDeps, 'onBroken'> {
   /** The download fails if no block arrives for this long. Received blocks are kept. */
@@ -34,6 +36,7 @@ export interface CoreDownloadOptions {
   readonly onBytes: (bytes: number) => void
   /** The core was deleted or replaced during the download. */
   readonly onEvicted: () => void
+  readonly onStalled?: (() => void) | undefined
 }
 
 /** Progress on the currently requested blocks. */
@@ -241,6 +244,15 @@ export class CoreDownload {
     this.#pollMirrors()
     this.#expireWaiters(this.#deps.clock.steadyMs())
     this.#options.onBytes(0)
+    if (this.#lacksSource(this.#deps.clock.steadyMs())) this.#options.onStalled?.()
+  }
+
+  #lacksSource(nowMs: number): boolean {
+    const late = [...this.#waiters].filter(
+      ({ sinceMs }) => nowMs - Math.max(sinceMs, this.#lastBlockMs) >= sourcelessMs
+    )
+    const blocks = new Set(late.map(({ index }) => index))
+    return this.#mirrorFallback?.isBusy !== true && this.#peerSelector.isUnavailable(blocks)
   }
 
   #pollMirrors(): void {

@@ -34,7 +34,7 @@ export class ProgressTracker {
   readonly #onProgress: (progress: DownloadProgress) => void
   readonly #rateMeter: RateMeter
   #route: DownloadProgress['route'] = 'index'
-  #download: CoreDownload | null = null
+  #download: Pick<CoreDownload, 'status'> | null = null
   #bytes = 0
   #reportedMs: number
 
@@ -50,7 +50,7 @@ export class ProgressTracker {
   }
 
   /** Switches to another route and core. */
-  setRoute(route: DownloadProgress['route'], download: CoreDownload): void {
+  setRoute(route: DownloadProgress['route'], download: Pick<CoreDownload, 'status'>): void {
     this.#route = route
     this.#download = download
   }

@@ -22,9 +22,9 @@ export class JoinedTopics {
       this.#joined.delete(name)
       discovery.destroy().catch(onError)
     }
-    for (const [name, { topic, announces }] of wanted) {
+    for (const [name, { topic, announces, looksUp = true }] of wanted) {
       if (this.#joined.has(name)) continue
-      const discovery = this.#swarm.join(topic, { server: announces, client: true })
+      const discovery = this.#swarm.join(topic, { server: announces, client: looksUp })
       this.#joined.set(name, { discovery, announces })
     }
   }

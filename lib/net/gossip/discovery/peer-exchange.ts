@@ -1,5 +1,7 @@
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import type { Random } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
+import { HELLO_ROLE } from '../../../core/records/frames/hello.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { encodeExchange, exchangeMax } from '../../../core/records/frames/connection.ts'
 import { TokenBucket } from '../../../core/base/token-bucket.ts'
@@ -21,8 +23,14 @@ type KeyDialler = Pick<SwarmAdapter, 'dial' | 'forget'>
 
 export interface PeerExchangeOptions {
   readonly peers: () => readonly Peer[]
-  /** False if peers cannot be dialled by key alone, as when there is no DHT. */
+  /** False if peers cannot be dialled by key alone, as when there is no DHT, or should not be. */
   readonly dials: boolean
+}
+
+/** Chooses the keys for one PX. */
+export function keysToPassOn(random: Random, peers: readonly Peer[]): readonly Bytes[] {
+  const open = peers.filter((peer) => !peer.hasRole(HELLO_ROLE.sharesSwarm))
+  return sampleItems(random, open, exchangeMax).map(({ key }) => key)
 }
 
 /** Exchanges peer keys, so that nodes that start together do not all depend on one peer. */
@@ -82,7 +90,7 @@ export class PeerExchange {
 
   #sendKeys(peer: Peer): void {
     const others = this.#options.peers().filter((other) => other.ready && other !== peer)
-    const keys = sampleItems(this.#context.random, others, exchangeMax).map(({ key }) => key)
+    const keys = keysToPassOn(this.#context.random, others)
     if (keys.length > 0) peer.send(FRAME.exchange, encodeExchange(keys))
   }
 

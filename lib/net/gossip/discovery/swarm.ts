@@ -8,7 +8,7 @@ import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { keyPairFromSeed, type KeyPair } from '../../../core/trust/keys.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
-import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
+import { discoveryTopic, sourceTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics, type OnError } from './joined-topics.ts'
 import { DelayingSwarm } from './delaying-swarm.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
@@ -51,6 +51,8 @@ export interface SwarmSettings {
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   /** Act as a persistent DHT node. Requires a fixed, reachable port. */
   readonly rendezvous: boolean
+  /** Announce that this node has the files of releases, for installations that find no source. */
+  readonly isSeeder?: boolean
   /** Relay connections for peers that cannot reach each other. Requires a reachable port. */
   readonly relay?: boolean
   /** Relays as `HOST:PORT#KEY`, used until a direct connection succeeds. */
@@ -111,6 +113,8 @@ export interface SwarmAdapter {
   requestKey(peer: StaticPeer): Promise<Bytes | null>
   /** Stops redialling a key, unless it belongs to a static peer. */
   forget(key: Bytes): void
+  /** Dials a peer that has the files of a tree. Only a shared swarm has too few peers without that. */
+  findSource?(tree: Bytes): void
   /** Whether this node dials a key of its own accord: it is configured, or a lookup returned it. */
   wouldDial?(key: Bytes): boolean
   /** Whether a first lookup or a dial is under way, or a configured peer is not connected. */
@@ -421,9 +425,10 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   #join({ topics }: SwarmInstance, onError: OnError): void {
-    const { bootstrap, rendezvous } = this.#options
+    const { bootstrap, rendezvous, network, isSeeder = false } = this.#options
     if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
-    topics.update(this.#subscriptions, onError)
+    const seeders = { topic: sourceTopic(network, null), announces: true, looksUp: false }
+    topics.update([...this.#subscriptions, ...(isSeeder ? [seeders] : [])], onError)
   }
 
   /** Adds a static peer, retrying until its host name resolves. */

@@ -2,10 +2,12 @@
 import { fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { hash } from '../../../core/trust/hash.ts'
 
-/** A DHT topic to look up and, optionally, to announce on. */
+/** A DHT topic to look up, to announce on, or both. */
 export interface TopicSubscription {
   readonly topic: Bytes
   readonly announces: boolean
+  /** Defaults to true. */
+  readonly looksUp?: boolean
 }
 
 /** Limited because the records of a topic are stored on only twenty DHT nodes. */
@@ -15,6 +17,11 @@ const bitsMax = 16
 /** With 0 bits, the network-wide topic. Topics do not depend on time, so clock skew is harmless. */
 export function discoveryTopic(network: Bytes, bits = 0, shard = 0): Bytes {
   return hash([fromText('upswell/topic/1'), Uint8Array.of(bits, shard >> 8, shard & 255)], network)
+}
+
+/** The topic of the installations that offer a tree or, for null, of the seeders and publishers. */
+export function sourceTopic(network: Bytes, tree: Bytes | null): Bytes {
+  return hash([fromText('upswell/sources/1'), ...(tree === null ? [] : [tree])], network)
 }
 
 /** Log2 of the shard count for a fleet of `nodes`. Keeps `currentBits` while it is adequate. */

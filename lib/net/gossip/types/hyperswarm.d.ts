@@ -33,6 +33,11 @@ declare module 'hyperswarm' {
     readonly publicKey: Uint8Array
     /** Whether the retry timer holds it. */
     waiting: boolean
+    readonly banned: boolean
+    /** Whether it was passed to `joinPeer`. */
+    readonly explicit: boolean
+    /** The joined topics on which a lookup has returned it. */
+    readonly topics: readonly Uint8Array[]
   }
   export default class Hyperswarm {
     constructor(options: {
@@ -51,6 +56,15 @@ declare module 'hyperswarm' {
     /** The number of dials under way. */
     readonly connecting: number
     readonly destroyed: boolean
+    readonly suspended: boolean
+    readonly maxPeers: number
+    /** By hex key, the peers that are connected, being dialled, waiting for a dial or banned. */
+    readonly peers: ReadonlyMap<string, PeerInfo>
+    readonly dht: {
+      lookup(topic: Uint8Array): AsyncIterable<{
+        readonly peers: readonly { readonly publicKey: Uint8Array }[]
+      }> & { destroy(): void }
+    }
     /** `add` returns false once it has given up on the peer. */
     protected readonly _timer: { add(peer: PeerInfo): boolean }
     /** Makes every outbound connection. */
@@ -61,7 +75,9 @@ declare module 'hyperswarm' {
     protected _shouldRequeue(peer: PeerInfo): boolean
     protected _maybeDeletePeer(peer: PeerInfo): void
     on(event: 'connection', fn: (connection: Connection) => void): void
+    on(event: 'update', fn: () => void): void
     off(event: 'connection', fn: (connection: Connection) => void): void
+    off(event: 'update', fn: () => void): void
     join(
       topic: Uint8Array,
       options: { readonly server: boolean; readonly client: boolean }

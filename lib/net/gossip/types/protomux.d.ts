@@ -17,7 +17,8 @@ declare module 'protomux' {
     readonly closed: boolean
     readonly drained: boolean
     addMessage(options: {
-      readonly encoding: Encoding
+      /** By default, bytes pass through. */
+      readonly encoding?: Encoding
       readonly onmessage: (value: Uint8Array) => void
     }): Message
     open(handshake?: Uint8Array): void

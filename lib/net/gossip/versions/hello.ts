@@ -18,6 +18,7 @@ export function buildHello(
     (servesBytes === false ? 0 : HELLO_ROLE.servesBytes) |
     (context.catchingUp() || isBehindFleet(options) ? HELLO_ROLE.catchingUp : 0) |
     (membership !== null && nodePair !== null ? HELLO_ROLE.certified : 0) |
+    (options.swarm === undefined ? 0 : HELLO_ROLE.sharesSwarm) |
     (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
   return {
     ...(versions ?? wireVersions),

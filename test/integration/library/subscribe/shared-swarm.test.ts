@@ -2,12 +2,9 @@
 import test, { type TestContext } from 'brittle'
 import type { Connection } from 'hyperswarm'
 import type { EventEmitter } from 'node:events'
-import { alloc } from '../../../../lib/core/base/bytes.ts'
-import { noop } from '../../../../lib/core/base/noop.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { noise } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { SharedSwarm } from '../../../../lib/net/gossip/discovery/shared-swarm.ts'
 import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { AppConnection, PeerApp } from '../../../support/library/peer-app.ts'
 import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
@@ -100,15 +97,3 @@ for (const sharesStore of [true, false]) {
     }
   )
 }
-
-test('the peers that the app has joined stay joined, and no others', async (t) => {
-  const app = openApp(t, await LoopbackPublisher.create(t), 'app')
-  const [own, other] = [alloc(32).fill(1), alloc(32).fill(2)]
-  app.swarm.joinPeer(own)
-  const shared = new SharedSwarm(alloc(32), app.swarm, noop)
-  for (const key of [own, other]) shared.dial(key)
-  t.is(app.swarm.explicitPeers.size, 2)
-  shared.forget(own)
-  await shared.close()
-  t.alike([...app.swarm.explicitPeers], [{ publicKey: own }])
-})

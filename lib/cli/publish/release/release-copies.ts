@@ -1,0 +1,42 @@
+/** Says which peers have a release, for `release --seeds`. */
+import { equal } from '../../../core/base/bytes.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import type { Artifact } from '../../../core/records/authority/release.ts'
+import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { NodeList } from '../../../publisher/fleet/types.ts'
+import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+
+export type PlatformCopies = {
+  readonly platform: string
+  /** `key` is the swarm key. `name` is a member's name, and otherwise the start of that key. */
+  readonly peers: readonly { readonly key: string; readonly name: string }[]
+}
+
+/** For each platform, the connected peers that can serve all of its files now. */
+export function findCopies(
+  { store, gossip }: PublisherPeer,
+  artifacts: readonly Artifact[],
+  { nodes }: NodeList
+): readonly PlatformCopies[] {
+  const connected = gossip?.peers() ?? []
+  return artifacts.map((artifact) => ({
+    platform: artifact.platform,
+    peers: store.seeders(artifact).map((key) => {
+      const member = connected.find((peer) => equal(peer.key, key))?.member
+      const row = member && nodes.find((node) => node.key === toZ32(member))
+      return { key: toZ32(key), name: row?.name ?? `peer ${toShortZ32(key)}` }
+    })
+  }))
+}
+
+/** The number of copies of the platform that has the fewest. */
+export function fewestCopies(copies: readonly PlatformCopies[]): number {
+  return copies.length === 0 ? 0 : Math.min(...copies.map(({ peers }) => peers.length))
+}
+
+export function copyLines(copies: readonly PlatformCopies[]): readonly string[] {
+  return copies.map(({ platform, peers }) => {
+    const names = peers.map(({ name }) => escapeText(name)).join(', ')
+    return `full copies${copies.length > 1 ? ` for ${platform}` : ''}: ${names || 'none'}`
+  })
+}
