@@ -13,7 +13,7 @@ const chains = [
   [...toDeviceFile, 'fd-lock', addon.name]
 ]
 const problem = `${addon.name} ${addon.crashes}, which corestore loads, crashes Node 20`
-const remedy = `run "npm install --save-exact ${addon.name}@${addon.works}" and "npm dedupe" in your project, or use Node 22`
+const remedy = `run "npm install --save-exact ${addon.name}@${addon.works}" in your project, or use Node 22`
 
 const ownFolder = (): string => dirname(fileURLToPath(import.meta.url))
 
