@@ -1,6 +1,7 @@
 /** Generates the specification of the table of blame from its rows. */
 import { analysisRows, guessedSignals, measuredSignals } from '../lib/core/blame/analysis-rows.ts'
 import type { Decision, Fault } from '../lib/core/blame/blame.ts'
+import { machineRows } from '../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../lib/core/blame/other-rows.ts'
 import { processRows } from '../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../lib/core/blame/release-command-rows.ts'
@@ -70,6 +71,8 @@ export function blamePage(describe: Describe): Row {
     ),
     '## Processes',
     ...section(processRows, 'ProcessFacts', describe),
+    '### A machine that keeps going down',
+    ...section(machineRows, 'MachineFacts', describe),
     '## Measurements',
     `The analysis measures ${measuredSignals.map(code).join(', ')}. It only guesses from ${guessedSignals.map(code).join(', ')}, which an intended change can also cause.`,
     ...section(analysisRows, 'AnalysisFacts', describe),

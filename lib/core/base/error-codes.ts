@@ -84,6 +84,7 @@ export const EXIT = {
   QUARANTINED: 23, // See `quarantine ls`.
   NO_SPACE: 30, // Not enough disk space.
   NO_PERMISSION: 30, // Access to a file or port was denied.
+  DISK_MISSING: 30, // The disk of `persist/` is not mounted. The app starts once it is.
   LOCKED: 30, // Another process is using this home.
   STORE_MOVED: 30, // The core store was copied or moved. Using two copies would fork its feeds.
   JOURNAL_DAMAGED: 30, // The journal cannot be repaired. The app runs, but installs stop.

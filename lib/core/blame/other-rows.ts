@@ -82,8 +82,8 @@ export const trialExitRows: Rows<TrialExitFacts, 'restart' | 'hold' | 'roll-back
 ]
 
 export interface TrialStartFacts {
-  /** What ended the last run. `other`: nothing has run yet, or the machine went down. */
-  readonly after: 'planned-exit' | 'crash' | 'other'
+  /** What ended the last run. `boot`: the node was stopped or went down. `other`: nothing has run yet, or the node does not know. */
+  readonly after: 'planned-exit' | 'crash' | 'boot' | 'other'
   /** The release was installed while its group was down. */
   readonly isOutageFix: boolean
   /** The release has been started three times in this trial. */
@@ -97,6 +97,13 @@ export const trialStartRows: Rows<TrialStartFacts, 'start-uncounted' | 'roll-bac
     when: { after: 'planned-exit' },
     action: 'start-uncounted',
     explanation: 'The process exited as planned, so its next start does not count.'
+  },
+  {
+    name: 'start-after-boot',
+    when: { after: 'boot' },
+    action: 'start-uncounted',
+    explanation:
+      "The node counts the machine's unclean stops separately, so this start does not count."
   },
   {
     name: 'start-of-outage-fix',

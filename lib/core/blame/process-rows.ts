@@ -46,6 +46,8 @@ export interface ProcessFacts {
   readonly hasHostFault: boolean
   /** The process has just failed, and its failures began within ten minutes of the node's start. */
   readonly followsNodeStart: boolean
+  /** The release failed its trial within ten minutes of a boot, or the machine kept going down. */
+  readonly followsBoot: boolean
   /**
    * The other members under `maxUnavailable`. `healthy`: all pass their probes. `down`: some have
    * failed for far longer than a failover takes. `unknown`: neither, so far.
@@ -119,6 +121,22 @@ const withOldVersion: readonly ProcessRow[] = [
     fault: 'outage',
     explanation:
       'The previous version failed too, so the node assumes an outage and tries the release again.'
+  },
+  {
+    name: 'attempt-after-boot',
+    when: { oldVersion: 'works', followsBoot: true },
+    action: 'retry',
+    fault: 'unknown',
+    explanation:
+      'The release failed just after a boot, when a service may be late, so it gets another attempt.'
+  },
+  {
+    name: 'no-test-after-boot',
+    when: { oldVersion: 'untestable', followsBoot: true },
+    action: 'wait',
+    fault: 'unknown',
+    explanation:
+      'The release failed just after a boot, when a service may be late, so the node keeps restarting it and does not blame it.'
   },
   // An outage may have ended just before the test.
   {

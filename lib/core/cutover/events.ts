@@ -176,6 +176,8 @@ export type Event =
   | { readonly tag: 'worked-elsewhere'; readonly release: ReleaseName }
   /** The release's start converts the data, which its predecessor on this node then cannot read. */
   | { readonly tag: 'conversion'; readonly release: ReleaseName }
+  /** The node knows its floors and its group again, and can judge a machine that keeps going down. */
+  | { readonly tag: 'machine-test' }
   | GroupEvent
   | { readonly tag: 'tick' }
   /** A first install has missed its start timeout, but its process is working. */

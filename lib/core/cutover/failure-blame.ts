@@ -16,7 +16,7 @@ import { versionHealth } from './version-health.ts'
 import { lateFailureOf, type LateFailure } from './failure-state.ts'
 
 /** A failure that begins this soon after the daemon's start is attributed to the restart. */
-export const bootMs = 10 * MINUTE
+const bootMs = 10 * MINUTE
 /** The attempts of a release on one node, if each ends in an outage. */
 export const attemptsMax = 5
 /** A service that only restarts is back within this time. A crash loop spans at least two runs. */
@@ -28,6 +28,7 @@ const signals: Readonly<Partial<Record<Reason, ProcessFacts['signal']>>> = {
   exit: 'exit',
   watchdog: 'exit',
   'crash-loop': 'crash-loop',
+  'machine-down': 'crash-loop',
   health: 'probe',
   'start-timeout': 'probe',
   pause: 'probe'
@@ -61,7 +62,12 @@ export type Observation =
   /** A release that has converted the data is stuck. `isLasting`: it has had time to recover. */
   | { readonly tag: 'conversion-failed'; readonly op: Op; readonly isLasting: boolean }
   /** There is no version to roll back to. `isLasting`: the release has since had time to recover. */
-  | { readonly tag: 'rollback-impossible'; readonly op: Op; readonly isLasting: boolean }
+  | {
+      readonly tag: 'rollback-impossible'
+      readonly op: Op
+      readonly isLasting: boolean
+      readonly followsBoot?: boolean
+    }
 
 export function blameFailure(state: CutoverState, seen: Observation): ProcessRow {
   return findRow(processRows, processFacts(state, seen))
@@ -103,11 +109,24 @@ function processFacts(state: CutoverState, seen: Observation): ProcessFacts {
       : found?.facts.hasHostFault === true,
     followsNodeStart:
       late !== null && recoveredMs !== null && late.failure.sinceMs < recoveredMs + bootMs,
+    followsBoot: isAfterBoot(seen),
     group: groupOf(state),
     needsTurn: isInTrial && isRunning && state.group !== null,
     isOutageFix: runsOutageFix(state),
     canRollBack: canRollBack(state, seen)
   }
+}
+
+function isAfterBoot(seen: Observation): boolean {
+  if (seen.tag === 'old-version-observed') return seen.failure.followsBoot
+  return 'followsBoot' in seen
+    ? seen.followsBoot
+    : 'op' in seen && seen.op.reason === 'machine-down'
+}
+
+/** Whether the machine or its launcher has just started, and no upgrade has happened since. */
+export function followsBoot({ isRebooted, recoveredMs }: CutoverState, nowMs: number): boolean {
+  return isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
 }
 
 function canRollBack(state: CutoverState, seen: Observation): boolean {

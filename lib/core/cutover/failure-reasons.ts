@@ -29,6 +29,7 @@ const REASONS = {
     'the machine went down three times during its pre-install check',
     'CRASH_LOOP'
   ],
+  'machine-down': ['own', 'the machine kept going down while it ran', 'CRASH_LOOP'],
   regression: ['own', 'it repeatedly measured worse than the previous version', 'HEALTH_FAILED'],
   validation: ['own', 'its validation command failed', 'HEALTH_FAILED'],
   activate: ['own', 'its activate command failed', 'HEALTH_FAILED'],

@@ -44,6 +44,12 @@ export const emptyState: CutoverState = {
   lacksService: [],
   recoveredMs: null,
   isRebooted: false,
+  trialPausedMs: null,
+  trialGapMs: 0,
+  isStartAfterBoot: false,
+  uncleanStops: null,
+  machineTest: null,
+  isMachineTestDue: false,
   isDaemon: false,
   restartAt: null,
   fault: null

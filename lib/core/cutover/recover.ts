@@ -1,3 +1,4 @@
+import { SECOND } from '../base/units.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/current-pointer.ts'
 import { stopForDownMigration } from './edges/rollback.ts'
@@ -13,11 +14,17 @@ import {
 import { isRestartOp, isBefore, interruptedChecksMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { restartLiveSlot } from './edges/previous-version-test.ts'
-import { commit, finishCommit, onExitInTrial, staysWarm, startOnTrial } from './edges/trial.ts'
+import { finishCommit, onExitInTrial, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, SlotName, CutoverState } from './state.ts'
 import { isUp, otherSlot, StepBuilder, type Step, slotHolding } from './step-builder.ts'
 import { failedRollbackOf } from './failure-state.ts'
+import { recoverStops, testAfterChecks, type LastStop } from './edges/unclean-stops.ts'
+import type { RunRecord } from './run-record.ts'
 import { isCompleted } from './failure-blame.ts'
+import { followTrialClock } from './trial-clock.ts'
+
+/** How long a release that may take the machine down stays stopped, if the node makes no decision. */
+const machineTestWaitMs = 30 * SECOND
 
 /** The stored state and running processes found at daemon startup. */
 export interface RecoveryInput {
@@ -36,6 +43,8 @@ export interface RecoveryInput {
   readonly suspended?: readonly string[]
   /** The app is the daemon itself. */
   readonly isDaemon?: boolean
+  /** The last daemon's run record. Daemons before 0.33.0 keep none. */
+  readonly lastRun?: { readonly record: RunRecord; readonly isSameBoot: boolean } | undefined
 }
 
 /**
@@ -54,10 +63,20 @@ export function recover(input: RecoveryInput, nowMs: number): Step {
   step.set({ fault, suspended, isDaemon, slots, routed, pointer, live })
   if (fault !== null) step.set({ op: null, scheduledRollback: null })
   const { op } = step.state
-  if (op !== null) recoverOp(step, op, input.alive)
+  if (input.lastRun !== undefined && fault === null && !isDaemon)
+    recoverStops(step, input.lastRun.record, lastStop(input))
+  if (op !== null) recoverOp(step, op, input)
   keepRunning(step)
-  step.set({ recoveredMs: nowMs, isRebooted: !input.alive })
+  followTrialClock(step)
+  step.set({ recoveredMs: nowMs, isRebooted: lastStop(input) !== 'none' })
   return step.result(false)
+}
+
+/** Without a record, the node knows only whether its launcher is new. */
+function lastStop({ alive, lastRun }: RecoveryInput): LastStop {
+  if (alive && lastRun?.isSameBoot !== false) return 'none'
+  if (lastRun?.record.isOrderly === true) return 'orderly'
+  return lastRun?.isSameBoot === true ? 'killed' : 'unclean'
 }
 
 /**
@@ -98,7 +117,7 @@ function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): Sl
   return holder ?? routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
 }
 
-function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
+function recoverOp(step: StepBuilder, op: Op, input: RecoveryInput): void {
   const { release } = op
   const isEarly = isBefore(op.state, 'trial') && step.state.pointer?.op !== op.op
   if (isRestartOp(op) && isEarly) {
@@ -123,7 +142,7 @@ function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
       step.command({ tag: 'prepare', op: op.op, release, from: op.from })
       break
     case 'waiting':
-      if (op.turn !== 'no') backToWaiting(step, op, alive)
+      if (op.turn !== 'no') backToWaiting(step, op, input)
       // Clear any block: the missing check may be available after this restart.
       else step.set({ op: { ...op, deadline: null, reason: null } })
       break
@@ -131,16 +150,15 @@ function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
     case 'migrated':
     case 'shadow':
     case 'checked':
-      backToWaiting(step, op, alive)
+      backToWaiting(step, op, input)
       break
     case 'cutover':
       if (step.state.pointer?.op === op.op) enterTrial(step, op)
-      else backToWaiting(step, op, alive)
+      else backToWaiting(step, op, input)
       break
     case 'trial':
       if (op.starts > 0) step.set({ lastServed: release })
-      if (endsTrialAfterReboot(step, op, alive)) commit(step)
-      else resumeTrial(step, op)
+      resumeTrial(step, withServedTime(step, op, input))
       break
     case 'committed':
       recoverCommit(step, op)
@@ -180,21 +198,24 @@ function recoverStuck(step: StepBuilder, op: Op): void {
 }
 
 /** The pointer was not flipped: keeps the old version and waits for another turn. */
-function backToWaiting(step: StepBuilder, op: Op, alive: boolean): void {
+function backToWaiting(step: StepBuilder, op: Op, input: RecoveryInput): void {
   for (const name of ['a', 'b'] as const) {
     const slot = step.state.slots[name]
     if (slot?.release === op.release) step.end(name, false)
   }
   markIfReleased(step, op)
-  // A daemon crash is not the release's fault, but a host crash may be.
-  const checkAttempts = alive ? Math.max(0, op.checkAttempts - 1) : op.checkAttempts
+  // A daemon crash or a shutdown is not the release's fault, but a host crash may be.
+  const hasGoneDown = ['killed', 'unclean'].includes(lastStop(input))
+  const checkAttempts = hasGoneDown ? op.checkAttempts : Math.max(0, op.checkAttempts - 1)
   const gen = op.transition ? (op.from?.gen ?? op.gen) : op.gen
   const cleared = { next: null, reason: null, deadline: null }
   step.edge('recover', { ...op, ...cleared, state: 'waiting', turn: 'no', checkAttempts, gen })
   step.command({ tag: 'end-shadow', op: op.op })
   // Discard the unreferenced generation.
   if (op.state === 'cutover') step.command({ tag: 'discard', op: op.op })
-  if (checkAttempts >= interruptedChecksMax) step.drop('checksInterrupted', 'rehearsal-loop')
+  if (checkAttempts < interruptedChecksMax) return
+  if (op.from === null || step.state.isDaemon) step.drop('checksInterrupted', 'rehearsal-loop')
+  else testAfterChecks(step, op, input.lastRun?.record ?? null)
 }
 
 /** In an interrupted exclusive handover, the old process may have released its lock. */
@@ -229,12 +250,35 @@ function enterTrial(step: StepBuilder, op: Op): void {
   resumeTrial(step, trial)
 }
 
-/** After a reboot, a trial could only blame a completed release for a dependency that is late. */
-function endsTrialAfterReboot({ state }: StepBuilder, op: Op, alive: boolean): boolean {
-  return !alive && isCompleted(state) && !isRestartOp(op)
+/** Sets the deadline by the time that the release has served. Without a record, that is none. */
+function withServedTime(step: StepBuilder, op: Op, input: RecoveryInput): Op {
+  const { nowMs, state } = step
+  const [stop, record] = [lastStop(input), input.lastRun?.record]
+  const trial = record?.trial?.op === op.op ? { ...record.trial, atMs: record.atMs } : null
+  if (stop === 'none') {
+    if (trial === null || op.warm) return op
+    const endMs = Math.ceil((trial.isPaused ? nowMs : trial.atMs) + trial.leftMs)
+    const moved = { ...op, deadline: Math.max(op.deadline ?? 0, endMs) }
+    step.set({ op: moved })
+    return moved
+  }
+  // Runs that end with the machine must not add up to a passed trial.
+  const leastMs = state.uncleanStops?.longestMs ?? 0
+  const wholeMs = op.warmMs + op.observeMs
+  const leftMs = Math.min(wholeMs, Math.max(trial?.leftMs ?? wholeMs, leastMs))
+  const cold = { ...op, restarts: true, warm: false, deadline: Math.ceil(nowMs + leftMs) }
+  if (op.warm || !op.restarts) step.edge('endWarmPeriod', cold)
+  const isCountedElsewhere = stop === 'orderly' || !(isRestartOp(op) || state.isDaemon)
+  step.set({
+    op: cold,
+    trialGapMs: Math.max(0, nowMs - (trial?.atMs ?? nowMs)),
+    isStartAfterBoot: trial !== null && op.starts > 0 && isCountedElsewhere
+  })
+  return cold
 }
 
 function resumeTrial(step: StepBuilder, op: Op): void {
+  if (awaitsMachineTest(step)) return
   if (!op.restarts) {
     resendParams(step, op)
     return
@@ -242,7 +286,8 @@ function resumeTrial(step: StepBuilder, op: Op): void {
   const { live, slots } = step.state
   const current = slots[live]
   const warm = isWarm(step, op)
-  if (op.warm && !warm) step.edge('endWarmPeriod', { ...op, warm: false })
+  const deadline = Math.max(op.deadline ?? 0, step.nowMs) + op.observeMs
+  if (op.warm && !warm) step.edge('endWarmPeriod', { ...op, warm: false, deadline })
   if (current === null || current.release !== op.release || current.status === 'down') {
     const isOver = current !== null && current.release === op.release
     // The start was journaled but never happened, so the release has not failed.
@@ -260,6 +305,14 @@ function resumeTrial(step: StepBuilder, op: Op): void {
   }
   step.command({ tag: 'keep', slot: otherSlot(live), restart: false })
   if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: live, to: otherSlot(live) })
+}
+
+/** The node must know its floors before it rolls back, so the release's start waits for that. */
+function awaitsMachineTest(step: StepBuilder): boolean {
+  const { isMachineTestDue, op, slots, live } = step.state
+  if (!isMachineTestDue || op?.state === 'stuck' || slots[live] !== null) return false
+  step.set({ restartAt: step.nowMs + machineTestWaitMs })
+  return true
 }
 
 function recoverCommit(step: StepBuilder, op: Op): void {
@@ -308,7 +361,7 @@ function keepRunning(step: StepBuilder): void {
   const other = slots[otherSlot(live)]
   const isInTest = slot === null && other !== null && other.release === pointer.prev?.release
   if (isInTest && isCompleted(step.state) && step.state.slots[otherSlot(live)] !== null) return
-  ensureServing(step)
+  if (!awaitsMachineTest(step)) ensureServing(step)
   if (slot !== null && slot.status !== 'down') {
     if (fault === null) step.command({ tag: 'keep', slot: live, restart: true })
   }

@@ -12,7 +12,7 @@ export function shiftCutoverTimes(
   const { op, gap, scheduledRollback, gcAt, quarantine, slots, fault } = before
   const shiftSlot = (slot: Slot | null) => slot && { ...slot, exits: slot.exits.map(shift) }
   const state = {
-    ...mapTimes(before, shift, ['restartAt', 'gcAt', 'recoveredMs']),
+    ...mapTimes(before, shift, ['restartAt', 'gcAt', 'recoveredMs', 'trialPausedMs']),
     op: mapTimes(op, shift, ['deadline']),
     gap: mapTimes(gap, shift, ['endMs']),
     scheduledRollback: mapTimes(scheduledRollback, shift, ['atMs']),

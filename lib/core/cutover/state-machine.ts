@@ -46,6 +46,8 @@ import { dropPrevious, tick } from './edges/deadlines.ts'
 import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
 import type { UnquarantineLine } from '../records/journal-line.ts'
 import { onProcessFinding } from './edges/process-finding.ts'
+import { followTrialClock } from './trial-clock.ts'
+import { onMachineTest } from './edges/unclean-stops.ts'
 import { trackHealth } from './health-period.ts'
 import { endRequestedWaits, endWaitsFor, endWaitsOnAbort } from './edges/end-waits.ts'
 import { watchOldVersion } from './edges/suspected-failure.ts'
@@ -58,8 +60,10 @@ import { watchOldVersion } from './edges/suspected-failure.ts'
 export function step(state: CutoverState, event: Event, nowMs: number): Step {
   const builder = new StepBuilder(state, nowMs)
   trackHealth(builder)
+  followTrialClock(builder)
   if (!handle(builder, event)) return { ...builder.result(true), state }
   trackHealth(builder)
+  followTrialClock(builder)
   followLateWait(builder)
   watchOldVersion(builder)
   endRequestedWaits(builder)
@@ -76,6 +80,7 @@ function handle(builder: StepBuilder, event: Event): boolean {
   if (event.tag === 'traffic') return onTraffic(builder, event)
   if (event.tag === 'process-finding') return onProcessFinding(builder, event)
   if (event.tag === 'analysis') return onAnalysis(builder, event)
+  if (event.tag === 'machine-test') return onMachineTest(builder)
   if (event.tag === 'replaced') return onReplaced(builder, event.release)
   return event.tag === 'forget' ? forget(builder) : dispatch(builder, event)
 }
@@ -95,6 +100,7 @@ type DispatchedEvent = Exclude<
       | 'forget'
       | 'analysis'
       | 'replaced'
+      | 'machine-test'
       | 'reconfigured'
       | 'apply-settings'
       | 'process-finding'

@@ -200,6 +200,8 @@ export interface FailedAttempt {
   readonly isRollbackOver: boolean
   /** A person has asked for the release during its rollback, so no wait follows that. */
   readonly isRequested?: boolean
+  /** It failed just after a boot, so it does not count as a first failure. */
+  readonly followsBoot: boolean
   /** The attempts that have failed in this way. */
   readonly attempts: number
   /** How long the old version must work. */
@@ -208,6 +210,22 @@ export interface FailedAttempt {
   readonly ageMs: number
   /** The results of the pre-install check, for the report. */
   readonly verdicts: Verdicts | null
+}
+
+/** The machine has gone down uncleanly so often in a row, each time soon after the release's start. */
+export interface UncleanStops {
+  readonly release: ReleaseName
+  readonly count: number
+  /** None of those runs was longer. */
+  readonly longestMs: number
+}
+
+/** The tests of the old version after the machine has kept going down with `release`. */
+export interface MachineTest extends Omit<UncleanStops, 'count'> {
+  /** How many more of the finished tests the old version has passed than failed. */
+  readonly lead: number
+  /** The machine has gone down during the present test. */
+  readonly hasGoneDown: boolean
 }
 
 /** For how long the installed version has been working or not. */
@@ -287,6 +305,17 @@ export interface CutoverState {
   readonly recoveredMs: number | null
   /** That daemon is the first of its launcher. Not journaled. */
   readonly isRebooted: boolean
+  /** The trial's deadline is as of this time; null while the release serves. Not journaled. */
+  readonly trialPausedMs: number | null
+  /** For how long the trial had been interrupted at this daemon's start. Not journaled. */
+  readonly trialGapMs: number
+  /** The trial's next start follows a stop of the machine, and does not count. Not journaled. */
+  readonly isStartAfterBoot: boolean
+  /** The run record stores this and `machineTest`. */
+  readonly uncleanStops: UncleanStops | null
+  readonly machineTest: MachineTest | null
+  /** The stop before this boot has to be judged. Not journaled. */
+  readonly isMachineTestDue: boolean
   /** The app is the daemon itself, which the launcher does not restart for ever. Not journaled. */
   readonly isDaemon: boolean
   /** The limits of a late first install. Not journaled. */

@@ -1,4 +1,4 @@
-/** The faults of a machine that leave its app running: a wrong clock, and optional parts. */
+/** The faults of a machine: a wrong clock, a missing disk, and optional parts. */
 import { formatDuration } from '../base/quantities.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import { probeFault, type PartFault } from '../records/node-faults.ts'
@@ -27,6 +27,8 @@ export function clockFault(subject: Subject): Finding | null {
 
 export function partsFault(subject: Subject): Finding | null {
   const { parts: all = [], disk } = subject.node.faults ?? {}
+  const persist = all.find(({ part }) => part === 'persist')
+  if (persist !== undefined) return missingDisk(subject, persist)
   const probe = probeFault(all)
   if (probe !== undefined) return otherInstance(subject, probe)
   // A fault of the disk explains that of the cache, and is listed itself.
@@ -43,6 +45,18 @@ export function partsFault(subject: Subject): Finding | null {
       ...(parts.some(({ code }) => code === 'EADDRINUSE') ? [ports] : []),
       onNode(subject, 'to find the cause', { kind: 'node-doctor' })
     ]
+  }
+}
+
+function missingDisk(subject: Subject, fault: PartFault): Finding {
+  const purpose = 'if the disk cannot be mounted, to see how to accept the loss'
+  return {
+    kind: 'parts',
+    severity: 'critical',
+    release: null,
+    text: `${describePart(fault)}; the app starts only once that disk is mounted`,
+    figure: null,
+    remedies: [onNode(subject, purpose, { kind: 'node-status' })]
   }
 }
 
@@ -69,6 +83,7 @@ export function describePart({ part, number, code }: PartFault): string {
     return `cannot probe its app, because another instance of the program answers on port ${number}`
   if (part === 'tcp' || part === 'udp')
     return `cannot accept peers on ${part.toUpperCase()} port ${number} (${code})`
+  if (part === 'persist') return 'lacks the disk of its folder persist/'
   if (part === 'cache') return `cannot open its cache, so it downloads no release (${code})`
   return part === 'mirror' ? `cannot use its mirror ${number} (${code})` : `${part} fails (${code})`
 }

@@ -3,7 +3,13 @@
 /** What anybody can run on a node's own machine. */
 type OperatorAction =
   | { readonly kind: 'node-why' | 'node-doctor' | 'node-unhold' | 'node-rollback' | 'node-version' }
-  | { readonly kind: 'node-config-show' | 'node-config-check' | 'node-choose-processes' }
+  | {
+      readonly kind:
+        | 'node-status'
+        | 'node-config-show'
+        | 'node-config-check'
+        | 'node-choose-processes'
+    }
   | { readonly kind: 'restart-service' | 'set-clock' | 'list-ports' }
   | { readonly kind: 'node-logs'; readonly process?: string }
   | { readonly kind: 'node-apply'; readonly release: string }
@@ -59,6 +65,7 @@ function processFlag(name: string | undefined): readonly string[] {
 const fixedCommands = {
   'node-why': onNode('why'),
   'node-doctor': onNode('doctor'),
+  'node-status': onNode('status'),
   'node-unhold': onNode('unhold'),
   'node-rollback': onNode('rollback'),
   'node-version': onNode('--version'),

@@ -127,7 +127,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ...faultDeps(context, deployer, processes, () => node.runs()),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       checkDisk: createDiskCheck(context),
-      partFaults: () => [...deployer.probeFaults, ...partFaults(context, store, gossip)],
+      partFaults: () => [...deployer.probeFaults, ...partFaults(context, store, gossip, deployer)],
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,
@@ -282,15 +282,22 @@ function followWithdrawals(
 function partFaults(
   { mirrors }: DaemonContext,
   { openError }: ReleaseStore,
-  { ports }: GossipNetwork
+  { ports }: GossipNetwork,
+  { persistDisk }: Deployer
 ): readonly PartFault[] {
+  const disk =
+    persistDisk.fault === null ? [] : [{ part: 'persist', number: 0, code: 'DISK_MISSING' }]
   const cache = openError === null ? [] : [{ part: 'cache', number: 0, code: openError.code }]
-  return [...cache, ...ports.faults, ...mirrors.faults]
+  return [...disk, ...cache, ...ports.faults, ...mirrors.faults]
 }
 
-function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): readonly Code[] {
+function hostAlarms(
+  { repair, folders, persistDisk }: Deployer,
+  { status }: GossipNetwork
+): readonly Code[] {
   const codes: Code[] = repair.trees?.isPending === true ? ['BAD_TREE'] : []
   if (folders.written.paths.length > 0) codes.push('NOT_PERSISTED')
+  if (persistDisk.fault !== null) codes.push('DISK_MISSING')
   return status.hasClone ? [...codes, 'SLOT_CLASH'] : codes
 }
 

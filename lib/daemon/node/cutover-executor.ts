@@ -125,6 +125,14 @@ export class CutoverExecutor {
     await queue.add(async () => {
       const state = { ...deployer.recovered.state, migration: this.#persisted.migration }
       await this.#execute({ ...deployer.recovered, state }, nowMs())
+      // The node's reports go by the age of its upgrade, which is the time that the release has served.
+      const later = (ms: number): number => Math.min(ms + state.trialGapMs, Math.max(ms, nowMs()))
+      const { ownUpgrade } = this.#persisted
+      if (state.trialGapMs > 0 && ownUpgrade?.release === state.pointer?.release)
+        await this.persist({
+          ...this.#persisted,
+          ownUpgrade: mapTimes(ownUpgrade, later, ['startedMs'])
+        })
       await stops?.recover(this)
     })
     deployer.onEvent((event) => this.push(event))

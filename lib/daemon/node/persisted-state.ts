@@ -235,7 +235,7 @@ function withRecent(
   return Object.fromEntries([...others, [release, value] as const].slice(-releasesKept))
 }
 
-const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']
+const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop', 'machine-down']
 const HEALTH_FAILURES: readonly Reason[] = [
   'health',
   'regression',

@@ -1,4 +1,5 @@
 /** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
+import type { UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
@@ -73,6 +74,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly kills?: readonly Kill[]
   /** Present if `hooks.before` has run, an app serves again, and no hook has followed. */
   readonly unfollowedHook?: UnfollowedHook
+  /** Present while the machine has recently gone down soon after the app's start. */
+  readonly uncleanStops?: UncleanStopsView
   /** About the running app, such as a private port that other machines can reach. Absent if none. */
   readonly warnings?: readonly string[]
 }
@@ -107,6 +110,8 @@ export async function readDeploymentView(
   const { phase } = folders.command
   const unenforced = isIsolated && spec !== null ? limitsWarning(spec.limits) : null
   const warnings = [...(running === null ? [] : deployer.warningsOf(running)), ...folders.warnings]
+  const { uncleanStops, persistDisk } = deployer
+  if (persistDisk.fault !== null) warnings.push(persistDisk.fault)
   if (unenforced !== null) warnings.push(`${unenforced.text}; ${unenforced.remedy}`)
   if (spec !== null && (await ignoresArguments(disk, spec, home.tree(spec.release))))
     warnings.push(ignoredArgumentsText)
@@ -117,6 +122,7 @@ export async function readDeploymentView(
     ...(unfollowed && { unfollowedHook: unfollowed }),
     ...(spec?.args && hasProgram(spec) && { ownArguments: spec.args.length }),
     ...(isIsolated && { isolation }),
+    ...(uncleanStops && { uncleanStops }),
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),

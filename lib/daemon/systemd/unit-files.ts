@@ -5,7 +5,7 @@
 import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../core/base/errors.ts'
 import { isRestrictionLine, restrictionLines, type Restriction } from './restricted-service.ts'
-import { quoteArg, quotePath } from './unit-syntax.ts'
+import { mountUnit, quoteArg, quotePath } from './unit-syntax.ts'
 
 export interface UnitOptions {
   /** The instance name in `ota-node@NAME.service`. */
@@ -21,6 +21,8 @@ export interface UnitOptions {
   readonly log: 'journal' | 'json'
   /** Those of `databaseUnits` that the node is ordered after; all by default. */
   readonly after?: readonly string[]
+  /** The mount point of `persist/`, if it has its own. */
+  readonly persistMount?: string | null
 }
 
 export type SeederOptions = Omit<UnitOptions, 'sockets' | 'log' | 'after'>
@@ -114,7 +116,7 @@ const versionLines = [
   /^Type=(?:exec|notify)$/,
   /^TimeoutStopSec=(?:60|3700)$/,
   /^(?:NotifyAccess=all|TimeoutStartSec=infinity|SuccessExitStatus=130 143)$/,
-  /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*)$/,
+  /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*|After=\S+\.mount)$/,
   /^(?:SyslogIdentifier=ota-node@\S+|ExecReload=.*USR2.*|Environment=OTA_NODE_LOG=journal)$/
 ]
 
@@ -157,7 +159,7 @@ function socketFile(name: string, listen: string): string {
 }
 
 function unitSection(unit: UnitOptions, role: string): string[] {
-  const { name, home, config, program, after = databaseUnits } = unit
+  const { name, home, config, program, after = databaseUnits, persistMount = null } = unit
   const mounted = config === null ? [home] : [home, config]
   return [
     '# Written by `ota-node install`. Changes belong into a drop-in:',
@@ -168,6 +170,8 @@ function unitSection(unit: UnitOptions, role: string): string[] {
     'After=network-online.target',
     ...orderLines(after),
     `RequiresMountsFor=${mounted.map(quotePath).join(' ')}`,
+    // Only an order: without the disk, the node must run in order to report that and to wait for it.
+    ...(persistMount === null ? [] : [`After=${mountUnit(persistMount)}`]),
     // Removing the package leaves the unit.
     `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',

@@ -16,6 +16,19 @@ export function quoteMount(path: string): string {
   return quoted.includes(':') && !quoted.startsWith('"') ? `"${quoted}"` : quoted
 }
 
+/** The name of a mount point's unit, as `systemd-escape --path --suffix=mount` prints it. */
+export function mountUnit(path: string): string {
+  const name = path
+    .slice(1)
+    .replaceAll(/^\.|[^\w:./]/gu, escapeBytes)
+    .replaceAll('/', '-')
+  return `${name || '-'}.mount`
+}
+
+function escapeBytes(text: string): string {
+  return Buffer.from(text).toString('hex').replaceAll(/../g, '\\x$&')
+}
+
 function quote(safe: string): string {
   if (/^[\w@%+=:,./$-]+$/.test(safe)) return safe
   return `"${safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`

@@ -32,6 +32,7 @@ import { Home } from './home/home.ts'
 import { JournalFile, type Notes } from './home/journal-file.ts'
 import { applyOwnership } from './home/ownership.ts'
 import { releasesOfCommands } from './home/running-commands.ts'
+import { openRunFile, type RunFile } from './home/run-file.ts'
 import { TemporaryFiles } from './home/temporary-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
@@ -52,9 +53,11 @@ import { SlotDispatcher } from './slot-dispatcher.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { OperatorHooks } from './state/operator-hooks.ts'
+import { PersistDiskMonitor } from './trees/persist-disk-monitor.ts'
 import { SettingsHandover } from './settings-handover.ts'
 import type { AssignedVariables } from './spec/channel-variables.ts'
 import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
+import { uncleanStopsView, type UncleanStopsView } from '../../core/cutover/edges/unclean-stops.ts'
 import { isRestartOp } from '../../core/cutover/edges/operation.ts'
 
 /**
@@ -75,6 +78,7 @@ export class Deployer extends Resource {
   readonly settings: SettingsHandover
   readonly hooks: OperatorHooks
   readonly furtherProcesses: ProcessMonitor
+  readonly persistDisk: PersistDiskMonitor
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -84,6 +88,7 @@ export class Deployer extends Resource {
   readonly #hostFaults: HostFaultMonitor
   readonly #slots: SlotDispatcher
   #journal: JournalFile | null = null
+  #run: RunFile | null = null
   #client: LauncherClient | null = null
   #renews = false
   #isLauncherOld = false
@@ -113,8 +118,10 @@ export class Deployer extends Resource {
     this.mask = new OutputMask({ clock, disk, home: options.home })
     const launcher = { renews: () => this.#renews, isLauncherOld: () => this.#isLauncherOld }
     const variablesOf = (release: string) => options.variables?.for(release, this.#state) ?? []
+    const findMissingDisk = async (release: string) => await this.persistDisk.faultOf(release)
     const own = {
       ...launcher,
+      findMissingDisk,
       runsProcesses: () => this.#runsProcesses,
       knowsStopSettings: () => this.#knowsStopSettings,
       hooks: () => this.hooks,
@@ -141,7 +148,9 @@ export class Deployer extends Resource {
     this.#slots = new SlotDispatcher({ ...parts, services: this.services, supervise })
     const emit = (event: Event): void =>
       this.#listener === null ? void this.#undelivered.push(event) : this.#listener(event)
-    this.#hostFaults = new HostFaultMonitor({ ...parts, emit })
+    this.#hostFaults = new HostFaultMonitor({ ...parts, emit, findMissingDisk })
+    const usesPersist = async (release: string) => await this.#files.persistent.isUsedBy(release)
+    this.persistDisk = new PersistDiskMonitor({ ...parts, usesPersist })
     const isMemoryLow = async () => await this.isMemoryLow()
     this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
     this.furtherProcesses = this.own(new ProcessMonitor(parts))
@@ -170,6 +179,11 @@ export class Deployer extends Resource {
   get passingForMs(): number | null {
     const { live } = this.#state ?? this.recovered.state
     return this.#processes?.passingForMs(live) ?? null
+  }
+
+  /** How often the machine has gone down uncleanly; null if that is of no concern. */
+  get uncleanStops(): UncleanStopsView | null {
+    return uncleanStopsView(this.#state ?? this.recovered.state, this.#clock.wallMs())
   }
 
   /** The notes persisted by other modules. */
@@ -204,6 +218,7 @@ export class Deployer extends Resource {
     const journal = this.#requireJournal()
     await journal.append(lines, notes)
     this.#state = state
+    await this.#run?.follow(state)
     this.#crash.passed(lines)
     this.settings.onStep(lines, state)
     this.hooks.final.check()
@@ -359,11 +374,8 @@ export class Deployer extends Resource {
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
     this.own(this.services)
-    const recovery = await recoverHome({ ...this.#parts(), slots: this.#slots }, journal, view)
-    this.recoveredMs = recovery.atMs
-    this.#recovered = recovery.step
-    this.own(this.#hostFaults).watch()
-    const { op } = this.#recovered.state
+    await this.#recover(journal, view)
+    const { op } = this.recovered.state
     // A staged release or an interrupted first install has a run spec with the earlier settings.
     const isUnstarted = op?.state === 'waiting' || (op?.from === null && !isRunning)
     if (isUnstarted && op.gen !== null) await this.#files.reapplyConfig(op.release)
@@ -378,6 +390,17 @@ export class Deployer extends Resource {
     this.#hostFaults.checkSettings()
     if (!this.#isLauncherOld) this.#hostFaults.onCurrentLauncher()
     this.furtherProcesses.watch()
+  }
+
+  async #recover(journal: JournalFile, view: LauncherView): Promise<void> {
+    const ports = { clock: this.#clock, disk: this.#disk, home: this.home.path }
+    this.#run = this.own(await openRunFile(ports, view.daemonStarts > 1))
+    const found = { slots: this.#slots, lastRun: this.#run.last }
+    const recovery = await recoverHome({ ...this.#parts(), ...found }, journal, view)
+    this.recoveredMs = recovery.atMs
+    this.#recovered = recovery.step
+    this.own(this.#hostFaults).watch()
+    this.own(this.persistDisk).open()
   }
 
   /** An older launcher lacks some of these. */
@@ -462,10 +485,7 @@ export class Deployer extends Resource {
       case 'takeover':
       case 'resume':
       case 'update-params':
-        return async () => {
-          if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
-          await this.#slots.perform(command)
-        }
+        return async () => await this.#performOnSlot(command)
       case 'snapshot':
       case 'rehearse':
       case 'shadow':
@@ -482,6 +502,12 @@ export class Deployer extends Resource {
       default:
         return unreachable(command)
     }
+  }
+
+  async #performOnSlot(command: ProcessCommand): Promise<void> {
+    if (await this.persistDisk.defers(command, () => this.#performOnSlot(command))) return
+    if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
+    await this.#slots.perform(command)
   }
 
   /** Starts in queue order without blocking later commands. */

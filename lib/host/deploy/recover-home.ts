@@ -19,6 +19,7 @@ import type { Home } from './home/home.ts'
 
 interface RecoveryDeps extends HomeContext, Pick<DeployerOptions, 'suspended'> {
   readonly slots: SlotDispatcher
+  readonly lastRun: RecoveryInput['lastRun']
 }
 
 /** Derives the cutover's first step from the journal, the pointer and what is still running. */
@@ -43,7 +44,8 @@ export async function recoverHome(
     routed,
     alive: view.daemonStarts > 1,
     isDaemon: Object.values(view.slots).some((slot) => slot?.pid === process.pid),
-    suspended
+    suspended,
+    lastRun: deps.lastRun
   }
   return { step: recover(found, atMs), atMs }
 }

@@ -18,10 +18,13 @@ import {
   execErrno
 } from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
+import { isDiskMissing, readDiskRecord } from '../system/persist-disk.ts'
 import { newProcessTag } from '../system/process-tag.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import type { ContainerOrder, LaunchConfig, SpawnOrder } from './types.ts'
 import type { Confine } from './start-process.ts'
+
+const missingDiskErrno = 'ENODEV'
 
 /** Starts apps with minimal privileges and tracks their cgroups and containers. */
 export class Confinement {
@@ -48,13 +51,17 @@ export class Confinement {
     await this.#tryToRemove(removeAbandoned(this.#home, ['a', 'b']))
   }
 
-  /** Returns a function that confines a command, or an errno if the program is missing. */
+  /** Returns a function that confines a command, or an errno if the program or its disk is missing. */
   async confine(slot: string, order: SpawnOrder): Promise<Confine | string> {
     const support = this.#support
     if (support === null) throw new Error('confinement is not initialized')
     const { container } = order
     if (container !== undefined) return this.#contain(slot, { ...order, container }, support)
     this.#containers.delete(slot)
+    // The launcher also starts and restarts processes without the daemon.
+    const disk = readDiskRecord(this.#home)
+    if (disk?.releases.includes(order.release) && (await isDiskMissing(this.#home, disk)))
+      return missingDiskErrno
     const [program = ''] = order.argv
     const path = order.env['PATH'] ?? ''
     const errno = await execErrno(program, { cwd: order.cwd, path })

@@ -105,7 +105,7 @@ function isCopyOf(original: string, folder: string): boolean {
   return isCopy
 }
 
-function bootId(): string | null {
+export function bootId(): string | null {
   return readProc('sys/kernel/random/boot_id').trim() || null
 }
 

@@ -1,5 +1,6 @@
 /** All parts of the table of blame, and the relations between their rows. */
 import { analysisRows } from '../../../lib/core/blame/analysis-rows.ts'
+import { machineRows } from '../../../lib/core/blame/machine-rows.ts'
 import * as otherRows from '../../../lib/core/blame/other-rows.ts'
 import { processRows } from '../../../lib/core/blame/process-rows.ts'
 import { releaseCommandRows } from '../../../lib/core/blame/release-command-rows.ts'
@@ -17,6 +18,7 @@ export interface Row {
 
 export const tables: readonly (readonly Row[])[] = [
   processRows,
+  machineRows,
   analysisRows,
   standstillRows,
   standstillTestRows,

@@ -8,6 +8,7 @@ import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import type { AppMeasurement, Measurements } from '../../../lib/core/records/measurement.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { route } from '../core/analysis.ts'
+import { RunKeeper } from '../core/cutover/run-keeper.ts'
 import { FakeDeployer } from '../daemon/fake-deployer.ts'
 import type { Flaw } from './hardships.ts'
 import type { Host, Network } from './network.ts'
@@ -47,6 +48,7 @@ export class App extends FakeDeployer {
   readonly refused = new Set<string>()
   /** How often a process has become healthy. */
   healthyStarts = 0
+  readonly runs = new RunKeeper()
   readonly #server: Host
   readonly #world: AppWorld
   #clock: Clock | null = null
@@ -71,7 +73,14 @@ export class App extends FakeDeployer {
     this.recover(alive)
     const { lines, pointer, slots, routed } = this
     const found = { lines, fault: null, pointer, slots: { ...slots }, routed, alive }
-    this.recovered = recover(found, clock.wallMs())
+    this.recovered = recover({ ...found, lastRun: this.runs.open(clock, alive) }, clock.wallMs())
+  }
+
+  override async append(...args: Parameters<FakeDeployer['append']>): Promise<void> {
+    const [, state] = args
+    // A note comes with a replayed state, which has no processes.
+    if (state !== this.state) this.runs.follow(state)
+    await super.append(...args)
   }
 
   override perform(command: Command): boolean {

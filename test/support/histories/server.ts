@@ -150,6 +150,7 @@ export class NodeHost extends AppHost {
       await leaving
     }
     this.departure = { atMs: this.network.nowMs, isOrderly }
+    this.app.runs.stop(isOrderly)
     this.node = null
     this.kill()
   }

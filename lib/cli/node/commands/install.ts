@@ -14,6 +14,7 @@ import {
 } from '../../../daemon/systemd/unit-files.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
+import { persistMountOrNull } from '../../../host/system/persist-disk.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { formatConfigError, validateConfig } from '../../../host/config/read-config.ts'
 import { installedServices, unitFolder } from '../../../daemon/systemd/installed-services.ts'
@@ -53,6 +54,7 @@ export async function install(context: CommandContext): Promise<CommandResult> {
       context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
     program: ownProgram,
     after: await databasesBefore({ name, folder, allowActivate: config.app.allowActivate }),
+    persistMount: await persistMountOrNull(resolveHome(context)),
     // A program may be reading the JSON events of an existing service.
     log: existing === null ? 'journal' : logFormatOf(existing),
     sockets: context.flags.has('socket') ? await resolveSockets(config) : []

@@ -5,6 +5,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { formatTable } from '../../../core/base/format-text.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { validateConfig } from '../../../host/config/read-config.ts'
+import { persistMountOrNull } from '../../../host/system/persist-disk.ts'
 import { checkSlot } from '../../../daemon/doctor/network-checks.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
@@ -64,7 +65,8 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   const plan = await planHome(context, disk, { request, user })
   const { allowActivate = [] } = plan
   const after = await databasesBefore({ name, folder: unitFolder, allowActivate })
-  const unit = seeder?.unit ?? serviceUnit({ ...options, sockets: [], log: 'journal', after })
+  const order = { after, persistMount: await persistMountOrNull(options.home) }
+  const unit = seeder?.unit ?? serviceUnit({ ...options, sockets: [], log: 'journal', ...order })
   const data = { service: name, unit: unit.file, home: plan.home, config: plan.file }
   if (context.dryRun) {
     const lines = [`# ${plan.file}`, plan.text, `# ${join(unitFolder, unit.file)}`, unit.text]

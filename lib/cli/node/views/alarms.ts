@@ -36,6 +36,7 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
   CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
   APP_DOWN: 'the app is not running: see ota-node why',
   NO_SPACE: 'not enough disk space for a release: the upgrade resumes when space is available',
+  DISK_MISSING: 'the disk of persist/ is missing: the app starts once it is mounted',
   NO_PERMISSION: 'the disk could not be written: check the owner and permissions of the home',
   HELD: 'held by the operator: no new release is installed until unhold',
   PAUSED: 'the rollout is paused or braked: it continues when that expires or is lifted',

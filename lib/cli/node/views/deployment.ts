@@ -1,3 +1,4 @@
+import { uncleanStopsMax } from '../../../core/cutover/edges/unclean-stops.ts'
 import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
 import { showParam } from '../../../core/records/ota-json/params.ts'
 import { formatSize } from '../../../core/base/units.ts'
@@ -42,6 +43,7 @@ export function deploymentRows(view: DeploymentView): Row[] {
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
+  rows.push(...namedRows('machine', uncleanStopLines(view)))
   for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
   if (view.unfollowedHook) rows.push(['hooks', unfollowedText(view.unfollowedHook)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
@@ -143,3 +145,12 @@ const serviceHealth = {
   well: 'healthy',
   bad: 'failing'
 } as const
+
+function uncleanStopLines({ uncleanStops }: DeploymentView): readonly string[] {
+  const { count = 0, suspect = null } = uncleanStops ?? {}
+  const times = count === 1 ? 'once' : `${count} times in a row`
+  const lines = count === 0 ? [] : [`went down uncleanly ${times}, soon after the app's start`]
+  if (suspect === null) return lines
+  const cause = `went down uncleanly ${uncleanStopsMax} times in a row with release ${suspect.slice(0, 8)}`
+  return [`${cause}, so the node tests whether it stays up with this version`, ...lines]
+}

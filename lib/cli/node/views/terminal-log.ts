@@ -98,6 +98,7 @@ const warnings: typeof formatters = {
   'hook-timing': ownText,
   'app-killed': ownText,
   'other-instance': ownText,
+  'disk-missing': ownText,
   'files-not-persisted': ({ path }) =>
     `the app wrote ${path}, which the next release will not see unless its signers list it under "persist"`
 }

@@ -30,7 +30,7 @@ export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null)
   const { op, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
-    times.push(op?.deadline ?? null, gapEndMs(state), lateFailureDeadlineMs(state))
+    times.push(opDeadlineMs(state), gapEndMs(state), lateFailureDeadlineMs(state))
     times.push(nextStuckStep(state)?.atMs ?? null, recoveryDueMs(state), suspicionDeadlineMs(state))
     times.push(conversionVerdictMs(state))
     // A scheduled rollback waits for a handover to finish; cleanup waits for any op.
@@ -62,7 +62,7 @@ export function tick(step: StepBuilder): boolean {
   }
   if (scheduledRollback && (scheduledRollback.atMs ?? Infinity) <= nowMs && allowsRollback(op))
     return rollBackNow(step, scheduledRollback) || dropRollback(step)
-  if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
+  if ((opDeadlineMs(step.state) ?? Infinity) <= nowMs) return onOpDeadline(step)
   if (advanceStuckOp(step)) return true
   if ((lateFailureDeadlineMs(step.state) ?? Infinity) <= nowMs) {
     onLateFailureDeadline(step)
@@ -96,6 +96,10 @@ function advanceStuckOp(step: StepBuilder): boolean {
   if (next.action === 'trial') resumeAfterRepair(step, op)
   else switchVersion(step, op)
   return true
+}
+
+function opDeadlineMs({ op, trialPausedMs }: CutoverState): number | null {
+  return trialPausedMs === null ? (op?.deadline ?? null) : null
 }
 
 function allowsRollback(op: Op | null): boolean {

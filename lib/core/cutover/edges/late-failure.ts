@@ -14,7 +14,7 @@ import type { CutoverState } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { hasOldFailedOnData } from './failed-conversion.ts'
 import { failureReason } from './failure-reason.ts'
-import { isBefore } from './operation.ts'
+import { isBefore, isRestartOp } from './operation.ts'
 import {
   beginTest,
   canOverlap,
@@ -29,7 +29,7 @@ import { rollBackCommitted } from './rollback-requests.ts'
 import { findRollbackTarget, type RollbackTarget } from '../rollback-target.ts'
 import {
   blameFailure,
-  bootMs,
+  followsBoot,
   isCompleted,
   mayRollBackByItself,
   whereItWorked
@@ -167,13 +167,22 @@ function retryOrRollBack(step: StepBuilder, failure: LateFailure): void {
  * Ends the trial of a completed release that fails after it has worked. The old version is then
  * tested without traffic, so that an outage does not switch every node back.
  */
-export function endTrialForTest(step: StepBuilder, { tag }: SlotEvent): void {
+export function endTrialForTest(step: StepBuilder, event: SlotEvent): void {
+  const { tag } = event
+  if (failureReason(event) !== null && !('isPlanned' in event)) endTrialAfterBoot(step)
   const { op, group, slots, live } = step.state
   if (op?.state !== 'trial' || op.warm || group !== null || !isCompleted(step.state)) return
   const hasFailed =
     tag === 'unhealthy' || (tag === 'exited' && isCrashLoop(slots[live]?.exits ?? []))
   const isTestable = findRollbackTarget(step.state, 'health')?.how === 'code'
   if (hasFailed && isTestable && whereItWorked(step.state, op.release) === 'here') commit(step)
+}
+
+/** Makes a completed release's failure after a boot a late one, which a late service cannot roll back. */
+export function endTrialAfterBoot(step: StepBuilder): void {
+  const { state, nowMs } = step
+  const isInTrial = state.op?.state === 'trial' && !isRestartOp(state.op)
+  if (isInTrial && isCompleted(state) && followsBoot(state, nowMs)) commit(step)
 }
 
 /** Whether a failure that no rollback can end counts against the release. */
@@ -225,12 +234,11 @@ function rollBack(step: StepBuilder, failure: LateFailure, row: Decision): void 
 
 /** Whether failed requests say nothing about the release, because of a reboot or an outage. */
 export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
-  const { recoveredMs, isRebooted } = state
   const { action } = findRow(trafficRows, {
     isCompleted: isCompleted(state),
     isExcused: lateFailureOf(state)?.phase === 'waiting',
     sharesOutage: state.group?.sharesOutage === true,
-    followsBoot: isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
+    followsBoot: followsBoot(state, nowMs)
   })
   return action === 'ignore'
 }

@@ -4,7 +4,7 @@ import type { StepBuilder } from '../step-builder.ts'
 import { isWorking } from '../version-health.ts'
 import { noteFailureOutput } from './failed-conversion.ts'
 import { endHeldFailure, followInTrial } from './held-failure.ts'
-import { isSupervising } from './late-failure.ts'
+import { endTrialAfterBoot, isSupervising } from './late-failure.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
 import { awaitRecovery, commit } from './trial.ts'
 import { blameFailure } from '../failure-blame.ts'
@@ -21,6 +21,7 @@ export function onProcessFinding(
   step.slot(live, { ...slot, finding })
   if (fault !== null) return true
   endHeldFailure(step)
+  if (finding !== undefined && finding.status !== 'starting') endTrialAfterBoot(step)
   const { op } = step.state
   if (finding === undefined || finding.status === 'starting') {
     if (!isWorking(step.state)) return true

@@ -23,7 +23,7 @@ import { isRestartOp } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 import { MINUTE } from '../../base/units.ts'
 import type { EdgeName } from './edge-numbers.ts'
-import { blameFailure, isProcessFailure, type Observation } from '../failure-blame.ts'
+import { blameFailure, followsBoot, isProcessFailure, type Observation } from '../failure-blame.ts'
 import { forgetAttempt, suspectRelease, testOldVersion } from './suspected-failure.ts'
 import { isWorking } from '../version-health.ts'
 
@@ -52,7 +52,8 @@ export function beginRollback(
   step.command({ tag: 'disarm' })
   if (destination === null) {
     const failed = { ...op, reason: recordedReason, tries: 0 }
-    markStuck(step, edge, { tag: 'rollback-impossible', op: failed, isLasting: false })
+    const facts = { isLasting: false, followsBoot: followsBoot(step.state, step.nowMs) }
+    markStuck(step, edge, { tag: 'rollback-impossible', op: failed, ...facts })
     // The old process can no longer be used and would block the next upgrade.
     if (slot === step.state.live) step.end(otherSlot(slot), true)
     return
@@ -129,9 +130,9 @@ function migrateDownIfStopped(step: StepBuilder): void {
 export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean {
   const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
-  // A regression may be an outage, so it never justifies losing writes.
-  const mayLose =
-    op.acceptsDataLoss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
+  // A regression or a machine that goes down may have another cause, and justifies no loss of writes.
+  const isGuess = op.reason === 'suspected-regression' || op.reason === 'machine-down'
+  const mayLose = op.acceptsDataLoss || (pointer.phase === 'trial' && !isGuess)
   if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
   const from = { release: op.from.release, gen }
   const next = rollbackPointer(step, op, from)

@@ -6,11 +6,13 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { findRow } from '../../blame/blame.ts'
+import { machineRows, type MachineRow } from '../../blame/machine-rows.ts'
 import { oldVersionBackRows } from '../../blame/other-rows.ts'
 import { mainProcess } from '../../records/ota-json/process-names.ts'
 import {
   attemptsMax,
   blameFailure,
+  followsBoot,
   isProcessFailure,
   mayHaveBrokenOld,
   signalOf,
@@ -20,7 +22,8 @@ import type { Reason } from '../failure-reasons.ts'
 import { isFailing } from '../guard/member-failure.ts'
 import { firstFailureLine, hasFailedBefore, isQuarantined, lifted } from '../quarantine.ts'
 import { recentExits } from '../restart-backoff.ts'
-import type { CutoverState, FailedAttempt, Op } from '../state.ts'
+import { soonMs } from '../run-record.ts'
+import type { CutoverState, FailedAttempt, MachineTest, Op } from '../state.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { versionHealth } from '../version-health.ts'
 import { isBefore, isRestartOp, opDefaults } from './operation.ts'
@@ -35,6 +38,8 @@ const secondAttemptMaxMs = 30 * MINUTE
 const afterMigrationMs = MINUTE
 /** An app can also migrate at its start. But the release may be causing the outage, so it waits longer. */
 const outageBackoff = { leastMs: 10 * MINUTE, mostMs: 2 * HOUR }
+/** The machine must stay up far longer with the old version, since a bad power supply fails at random. */
+const machineTest = { leastMs: 2 * MINUTE, margin: 4, leadMin: -3 }
 
 /** Records how a release has failed, while its process is still known. */
 export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void {
@@ -43,6 +48,10 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
   const { release, verdicts } = op
   const isTestable = isProcessFailure(reason) || reason === 'baseline-bad'
   if (!isTestable || state.isDaemon || state.pointer === null) return forgetAttempt(step)
+  if (reason === 'machine-down') {
+    const attempt = machineAttempt({ longestMs: state.machineTest?.longestMs ?? soonMs, release })
+    return endCheck(step, { ...attempt, verdicts, isRollbackOver: false })
+  }
   const isInstalled = state.pointer.release === release
   const { finding, exits = [] } = (isInstalled ? state.slots[state.live] : null) ?? {}
   const failed = finding?.status === 'starting' ? undefined : finding
@@ -59,9 +68,31 @@ export function suspectRelease(step: StepBuilder, op: Op, reason: Reason): void 
     process,
     verdicts,
     isRollbackOver: false,
+    followsBoot: op.state === 'trial' && followsBoot(state, nowMs),
     attempts: earlier + 1,
     observeMs: Math.min(observationMs.most, leastMs + Math.ceil(runMargin * runMs)),
     ageMs: isInstalled ? nowMs - (state.healthPeriod?.installedMs ?? nowMs) : 0
+  })
+}
+
+/** The attempt of a release during which the machine has gone down. */
+export function machineAttempt(test: Pick<MachineTest, 'release' | 'longestMs'>): FailedAttempt {
+  const { release, longestMs: ageMs } = test
+  const observeMs = Math.max(machineTest.leastMs, machineTest.margin * ageMs)
+  const facts = { process: 'web', isRollbackOver: true, followsBoot: true, attempts: 0 } as const
+  return { release, reason: 'machine-down', ...facts, observeMs, ageMs, verdicts: null }
+}
+
+/** Begins to observe the installed version, in order to judge the attempt. */
+export function checkOldVersion(
+  step: StepBuilder,
+  failedAttempt: FailedAttempt,
+  hasOldVersionFailed = false
+): void {
+  const facts = { hasOldVersionFailed, oldVersionFailure: installedFailureOf(step.state) }
+  step.set({
+    failedAttempt,
+    failure: { kind: 'checking-old-version', sinceMs: step.nowMs, ...facts }
   })
 }
 
@@ -82,15 +113,7 @@ export function testOldVersion(step: StepBuilder, op: Op, reason: Reason): Reaso
     slots[live]?.status === 'bad' ||
     (op.state === 'cutover' && oldVersionFailure !== null) ||
     recentExits(slots[live]?.exits ?? [], step.nowMs).length > 0
-  step.set({
-    failedAttempt: { ...attempt, isRollbackOver: true },
-    failure: {
-      kind: 'checking-old-version',
-      sinceMs: step.nowMs,
-      hasOldVersionFailed,
-      oldVersionFailure
-    }
-  })
+  checkOldVersion(step, { ...attempt, isRollbackOver: true }, hasOldVersionFailed)
   if (reason === 'baseline-bad') return reason
   if (!isBlamedAtOnce(step, attempt, hasOldVersionFailed)) return 'suspected-failure'
   forgetAttempt(step)
@@ -161,7 +184,9 @@ export function onSuspicionDeadline(step: StepBuilder): void {
   }
   const hasFailed = check.hasOldVersionFailed || healthPeriod?.isWorking !== true
   const seen = { tag: 'old-version-observed', failure: attempt, hasFailed } as const
-  const { action, fault } = step.follow(blameFailure(step.state, seen), release)
+  const row =
+    reason === 'machine-down' ? judgeMachine(step, release) : blameFailure(step.state, seen)
+  const { action, fault } = step.follow(row, release)
   if (action === 'retry') {
     // The frequent retries within one outage do not use up the release's attempts.
     const isSameOutage = healthPeriod?.isWorking !== true && mayHaveBrokenOld(step.state, release)
@@ -169,13 +194,26 @@ export function onSuspicionDeadline(step: StepBuilder): void {
     if (fault === 'outage') return
     // Without a sign of an outage, the next attempt is in doubt until it has outlived this one.
     step.set({ failedAttempt: attempt })
-    return step.line(firstFailureLine(release, reason))
+    if (!attempt.followsBoot) step.line(firstFailureLine(release, reason))
+    return
   }
+  // It has had its second attempt, and another would endanger the machine again.
+  if (reason === 'machine-down') step.line(firstFailureLine(release, reason))
   forgetAttempt(step)
   const recorded = fault === 'release' ? reason : 'baseline-bad'
   if (op?.release === release) step.drop('superseded', 'superseded')
   step.quarantine(release, recorded)
   step.report({ ...opDefaults, op: lastOp, release, from: null, verdicts }, 'failed', recorded)
+}
+
+/** Only the machine is judged, so an old version that has exited for a late service still passes. */
+function judgeMachine(step: StepBuilder, release: string): MachineRow {
+  const { machineTest: test, healthPeriod } = step.state
+  const { lead = 0, hasGoneDown = false, longestMs = soonMs } = test ?? {}
+  const works = !hasGoneDown && healthPeriod?.isWorking === true
+  const next = Math.max(machineTest.leadMin, lead + Number(works) - Number(hasGoneDown))
+  step.set({ machineTest: { release, longestMs, lead: next, hasGoneDown: false } })
+  return findRow(machineRows, { oldVersion: works ? 'works' : 'fails', isRepeat: lead > 0 })
 }
 
 /** The failure whose cause is open, until a second attempt has outlived the first. */

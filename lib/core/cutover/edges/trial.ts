@@ -179,8 +179,10 @@ export function startOnTrial(step: StepBuilder): void {
   const slot = newSlot(step, op)
   const { [slot]: current, [otherSlot(slot)]: old } = step.state.slots
   const isDown = current?.status === 'down'
+  const cause = step.state.isStartAfterBoot ? 'boot' : 'other'
+  step.set({ isStartAfterBoot: false })
   const row = findRow(trialStartRows, {
-    after: isDown ? (current.isExitPlanned === true ? 'planned-exit' : 'crash') : 'other',
+    after: isDown ? (current.isExitPlanned === true ? 'planned-exit' : 'crash') : cause,
     isOutageFix: runsOutageFix(step.state),
     hasUsedStarts: op.starts >= startsMax
   })

@@ -11,6 +11,7 @@ export function journalReasonOf(error: unknown): Reason | null {
 const REASONS: Readonly<Partial<Record<Code, Reason>>> = {
   NO_SPACE: 'disk',
   NO_PERMISSION: 'denied',
+  DISK_MISSING: 'mount',
   BAD_TREE: 'tree-rule',
   HASH_MISMATCH: 'tree-rule',
   NOT_CANONICAL: 'tree-rule',

@@ -45,6 +45,7 @@ export interface HostFaultMonitorDeps extends DiagnosisDeps {
   readonly failures: FailureStore
   readonly state: () => CutoverState
   readonly emit: (event: Event) => void
+  readonly findMissingDisk?: (release: string) => Promise<string | null>
   /** How many processes the kernel has killed for lack of memory. */
   readonly oomKills?: () => number
 }
@@ -156,7 +157,9 @@ export class HostFaultMonitor {
     const diagnose: Diagnose = async (failure) =>
       await this.#diagnosis.ofRelease(pair, failure, 'app')
     const isValidation = event.tag === 'start-failed' && event.reason === 'validation'
-    const fault = await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
+    const fault: Finding | null = (await this.#missingDisk(pair.release))
+      ? { reason: 'mount' }
+      : await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
     if (event.tag === 'start-failed')
       return fault && { ...event, reason: hostReason(event.reason, fault) }
     if (fault !== null) return { ...event, fault: fault.reason }
@@ -168,6 +171,11 @@ export class HostFaultMonitor {
     const { op: current } = this.#deps.state()
     if (current?.op !== op || !plan.restarts) return null
     const { release } = current
+    const message = await this.#missingDisk(release)
+    if (message !== null) {
+      this.#deps.failures.record({ release, source: 'install', message })
+      return { tag: 'failed', op, reason: 'mount' }
+    }
     const fault = await this.#bounded(
       this.#diagnosis.beforeStart({ release, gen: plan.gen }),
       checkTimeoutMs
@@ -175,6 +183,12 @@ export class HostFaultMonitor {
     if (fault === null || fault === 'timeout') return null
     this.#record({ release, source: 'install', message: 'cannot run on this machine' }, fault)
     return { tag: 'failed', op, reason: fault.reason }
+  }
+
+  async #missingDisk(release: string): Promise<string | null> {
+    const check = this.#deps.findMissingDisk?.(release)
+    const found = check === undefined ? null : await this.#bounded(check, checkTimeoutMs)
+    return found === 'timeout' ? null : found
   }
 
   async #diagnoseCommand(reason: Reason): Promise<Finding | null> {

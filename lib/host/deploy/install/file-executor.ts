@@ -85,6 +85,8 @@ export interface FileExecutorOptions {
   readonly runsProcesses?: () => boolean
   /** Whether the launcher has `stopSettings`; true by default. */
   readonly knowsStopSettings?: () => boolean
+  /** The fault, if the release needs `persist/` and its disk is missing. */
+  readonly findMissingDisk?: (release: string) => Promise<string | null>
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
@@ -194,6 +196,8 @@ export class FileExecutor {
   /** Call it before a release's code runs outside the jail. */
   async prepareToRun(release: string, options: { readonly isUpgrade: boolean }): Promise<void> {
     if (!(await this.#options.runners.writesToTree(this.#site, release))) return
+    const missingDisk = await this.#options.findMissingDisk?.(release)
+    if (missingDisk) throw new OtaError('DISK_MISSING', missingDisk)
     await this.trees.openWritable(release, this.#options.user ?? null)
     await this.persistent.adopt(release, options)
     await this.trees.manifests.markRun(release)

@@ -176,6 +176,16 @@ export class PersistentPaths {
     return [...folders, ...files]
   }
 
+  /** Whether the release lists a path, or is a rollback to a tree before one was listed. */
+  async isUsedBy(release: string): Promise<boolean> {
+    if ((await this.declaredBy(release)).length > 0) return true
+    const { disk, home, release: factsOf } = this.#deps
+    const origin = factsOf(release)?.origin
+    return (
+      origin !== undefined && (await pathsPersistedSince(disk, home.path, origin, [])).length > 0
+    )
+  }
+
   /** Adds the links to a staged release, for its shadow. Moves no data. */
   async link(release: string): Promise<void> {
     const tree = this.#deps.home.tree(release)

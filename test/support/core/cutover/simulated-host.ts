@@ -128,7 +128,7 @@ export class SimulatedHost {
   }
 
   /** Restarts the daemon. If `alive`, app processes survived. */
-  restart(alive: boolean): void {
+  restart(alive: boolean, lastRun?: RecoveryInput['lastRun']): void {
     this.#queue = []
     this.releasedOp = null
     this.stopsDelivered = Infinity
@@ -142,7 +142,7 @@ export class SimulatedHost {
     for (const [gen, { sealed }] of this.gens) if (!sealed) this.gens.delete(gen)
     this.snapshots.clear()
     const { pointer, routed, slots } = this
-    const found: RecoveryInput = { lines, fault, pointer, slots, routed, alive }
+    const found: RecoveryInput = { lines, fault, pointer, slots, routed, alive, lastRun }
     this.#applyStep(recover(found, this.nowMs))
     for (const name of ['a', 'b'] as const) this.#probe(name, (event) => this.#queue.push(event))
     this.#drain()

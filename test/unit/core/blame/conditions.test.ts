@@ -34,6 +34,8 @@ const nearMisses: Readonly<Record<string, readonly (readonly [Facts, string])[]>
     [{ hasWorked: 'elsewhere' }, 'both-keep-failing']
   ],
   'both-keep-failing': [[{ symptom: 'lasting', isLastAttempt: false }, 'start-after-outage']],
+  'attempt-after-boot': [[{ followsBoot: false }, 'only-new-fails']],
+  'no-test-after-boot': [[{ followsBoot: false }, 'brief-crashes-without-rollback']],
   'second-start': [
     [{ symptom: 'returned' }, 'only-new-fails'],
     [{ hasWorked: 'nowhere' }, 'only-new-fails']

@@ -12,6 +12,9 @@ const permitted: Readonly<Record<string, string>> = {
   'old-may-be-migrated': 'both-keep-failing start-after-outage',
   'outage-at-every-attempt': 'both-keep-failing start-after-outage',
   'both-keep-failing': 'start-after-outage',
+  'attempt-after-boot': 'second-start second-start-after-outage only-new-fails',
+  'no-test-after-boot': `first-install-failed no-way-to-test brief-crashes-without-rollback
+    fails-without-rollback`,
   'second-start': 'second-start-after-outage only-new-fails',
   'second-start-after-outage': 'only-new-fails',
   'first-install-failed': 'no-way-to-test brief-crashes-without-rollback fails-without-rollback',
@@ -98,6 +101,7 @@ const permitted: Readonly<Record<string, string>> = {
   'traffic-in-outage': 'traffic-after-boot',
   'outage-fix-exit': 'exit-during-pause crash-loop-in-trial host-fault-at-last-start',
   'start-after-planned-exit': 'starts-used-up',
+  'start-after-boot': 'starts-used-up',
   'start-of-outage-fix': 'starts-used-up'
 }
 

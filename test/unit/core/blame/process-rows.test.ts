@@ -37,6 +37,7 @@ import {
   retried,
   upgraded
 } from '../../../support/core/cutover/situations.ts'
+import { Machine } from '../../../support/core/cutover/machine.ts'
 import { Conversion } from '../../../support/core/cutover/conversion.ts'
 import { Server, type Worker } from '../../../support/core/judged-server.ts'
 import { lateFailureOf } from '../../../../lib/core/cutover/failure-state.ts'
@@ -242,6 +243,16 @@ function conversionAboveFloor(): Conversion {
   return node
 }
 
+function failsAfterBoot(plan: Partial<HandoverPlan>): SimulatedHost {
+  return after(10 * SECOND, rebooted(breakStarts(upgraded(2, plan), releaseB)))
+}
+
+function shutDown(times: number, sim: SimulatedHost): SimulatedHost {
+  const machine = new Machine(sim)
+  for (let left = times; left > 0; left--) machine.reboot({ isOrderly: true })
+  return sim
+}
+
 const memberInTrial = (): SimulatedHost => inGroup({ verdict: 'own' }, upgraded(0, {}))
 
 type Scenario = readonly [row: string, expected: unknown, play: () => unknown]
@@ -277,6 +288,9 @@ const scenarios: readonly Scenario[] = [
   ['brief-crashes-without-rollback', 'new', () => outcome(migratedInOutage(25 * SECOND))],
   ['brief-crashes-without-rollback', null, () => migratedInOutage(25 * SECOND).state.op],
   ['fails-without-rollback', 'new own', () => outcome(migratedInOutage(80 * SECOND))],
+  ['attempt-after-boot', 'new', () => outcome(retried(repaired(failsAfterBoot(exclusive))))],
+  ['no-test-after-boot', 'new', () => outcome(after(HOUR, failsAfterBoot(oneWay)))],
+  ['start-after-boot', 'new', () => outcome(shutDown(4, upgraded(2)))],
   ['late-host-fault', true, () => isUnreported(unhealthy(upgraded(12), { fault: 'mount' }))],
   ['late-after-completion', true, () => isUnreported(unhealthy(completed()))],
   ['late-failure-counts', false, () => isUnreported(unhealthy(upgraded(12)))],

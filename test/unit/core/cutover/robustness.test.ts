@@ -60,13 +60,14 @@ test('replaying the journal reproduces the state', (t) => {
   }
 })
 
-test('a release that crashes the machine three times is abandoned', (t) => {
+test('a release that crashes the machine three times is left for a test of the old version', (t) => {
   const sim = installed(releaseA)
   let kills = 0
-  for (let round = 0; round < 8 && !isQuarantined(sim.state, releaseB); round++) {
+  for (let round = 0; round < 8; round++) {
     try {
       sim.killAfter = Infinity
       if (round > 0) sim.restart(false)
+      if (sim.state.failure !== null) break
       // The machine goes down as soon as the release starts.
       const before = sim.edges.length
       sim.killAfter = sim.points + 20
@@ -80,7 +81,8 @@ test('a release that crashes the machine three times is abandoned', (t) => {
     }
   }
   t.is(kills, 3)
-  t.is(sim.state.quarantine[0]?.code, 'rehearsal-loop')
+  t.alike([sim.state.failure?.kind, sim.state.op], ['checking-old-version', null])
+  t.absent(isQuarantined(sim.state, releaseB), 'the power supply may be at fault')
   t.is(sim.serving, releaseA)
 })
 
