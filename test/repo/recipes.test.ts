@@ -1,10 +1,12 @@
-/** Keeps each file in docs/recipes.md equal to that of its example folder. */
+/** Keeps each file in docs/recipes.md and docs/validators.md equal to that of its example folder. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 
 const libraryExamples = new Set(['http-service'])
 const fileOf = (folder: string): string => `fixtures/examples/${folder}/ota.json`
-const page = readFileSync('docs/recipes.md', 'utf8')
+const page = ['recipes', 'validators']
+  .map((name) => readFileSync(`docs/${name}.md`, 'utf8'))
+  .join('\n')
 const recipes = [...page.matchAll(/^Folder: .*\/examples\/([\w-]+)\)\n\n```json\n([^`]+)```/gm)]
 
 test('each recipe shows the ota.json of its folder', (t) => {

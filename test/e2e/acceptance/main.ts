@@ -24,6 +24,7 @@ import { runOneWay } from './one-way.ts'
 import { kubo } from './peer-checks/kubo.ts'
 import { followChain } from './peer-checks/litecoind.ts'
 import { nebula } from './peer-checks/nebula.ts'
+import { followValidatorsGuide } from './peer-checks/tor.ts'
 import { checkByPeers } from './peer-checks/scenario.ts'
 import { django } from './production/django.ts'
 import { Drills } from './production/drills.ts'
@@ -46,7 +47,8 @@ const communities: Record<string, typeof followGuides> = {
   'kubo-checks': (community) => checkByPeers(community, kubo),
   'nebula-checks': (community) => checkByPeers(community, nebula),
   litecoind: followChain,
-  operator: followOperatorsGuide
+  operator: followOperatorsGuide,
+  tor: followValidatorsGuide
 }
 const stacks = { ...queueStacks, ...streamingStacks }
 const isRoot = userInfo().uid === 0

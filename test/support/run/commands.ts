@@ -74,6 +74,7 @@ export const optInSuites: Readonly<Record<string, OptInSuite>> = {
       '--scenario nebula-checks --default-timers',
       '--scenario litecoind --default-timers',
       '--scenario operator --default-timers',
+      '--scenario tor',
       '--scenario drills',
       '--scenario one-way --default-timers',
       '--scenario secrets,rollback'
