@@ -1,4 +1,5 @@
 /** Finds the error with which a program has ended. Earlier lines may be about anything. */
+import { isClosingLine } from './closing-lines.ts'
 import { colours, gradeOf, pythonTraceback, stackFrame } from './error-output.ts'
 import { parseLogLine } from './log-record.ts'
 
@@ -12,8 +13,12 @@ interface Message {
 }
 
 const maxLineLength = 2_048
-/** The query that SQLAlchemy and Laravel add to an error. */
-const quotedQuery = /^\[SQL: [^]*?\]$|\((?:Connection: [^()]*, )?SQL: .*/gm
+/** The query that SQLAlchemy, Laravel and Drizzle add to an error, and the line at which Node has thrown. */
+const quotedQuery =
+  /^\[SQL: [^]*?\]$|\((?:Connection: [^()]*, )?SQL: .*|(?<=Failed query): [^]*?\nparams: .*|^\S+:\d+\n\s*throw .*\n\s*\^+$/gm
+/** A spinner, as that of drizzle-kit, erases its line for each frame, and an error can follow on it. */
+// oxlint-disable-next-line no-control-regex
+const spinnerEnd = /\u001B\[2K(?:\u001B\[1G)?|(?<=\.\.\.)(?=\w*[Ee]rror\b)/g
 /** Other ways to show a query, its values, or the program's source. */
 const quotedData =
   /^\W*(?:sql|query|statement|parameters|params|detail|LINE \d+)"? *:|^\W*\d+ ?[▕|]/i
@@ -26,17 +31,6 @@ const continuation =
 const rubyException = /^\S+:\d+:in [`'][^'\n]*': /
 /** These are errors without a word that says so. */
 const errorCode = /\bSQLSTATE\b/
-/** What a package manager, a script or a cleanup adds after an error, without a cause of its own. */
-const afterwords = [
-  /^(?:npm (?:ERR!|error|notice)|info Visit|make(?:\[\d+\])?:|\[ERROR\] *(?:$|->|To see|Re-run|For more|\[Help))/,
-  /\bexit(?:ed)? (?:with )?(?:code|status)|\bcommand failed(?:[:.]|$)|\b(?:returned with error code|giving up)\b/i,
-  /^\W*(?:(?:error|fatal)\W+)?(?:\w+ )?(?:migrations?|release|build|script|task)(?: \S+)? (?:failed|aborted)[\s\w,.!]{0,20}$/i,
-  /^\W*(?:(?:error|fatal)\W+)?(?:could not|cannot|unable to|failed to) (?:migrate|(?:run|apply|complete) (?:\w+ ){0,2}migrations?)[\s\w.!]{0,20}$/i,
-  /^\W*(?:failed|aborted|aborting|exiting)\W*$|\bsee (?:the \w+ )?above\W*$/i,
-  // A shell's traps, and the last lines of a cleanup
-  /^\W*(?:error|failed) (?:on|at|near) line \d+\W*$/i,
-  /^\W*(?:clean(?:ing)? ?up|closing|disconnecting|shutting down|done in \d)[\s\w.]{0,30}$/i
-]
 /** Python prints these while it exits, after the error that has ended the program. */
 const ignoredException = /^Exception ignored in/
 /** The program has gone on after such an error. */
@@ -58,9 +52,11 @@ export function findLastError(output: string, isKnown: (text: string) => boolean
       const isFinal = isError && !tolerated.test(head) && !later.some((one) => recovered.test(one))
       return hasTrace || isFinal || later.length === 0 ? text : ''
     }
-    // Python names the exception below its traceback.
-    const named = head.startsWith(pythonTraceback) ? (lines.at(-1) ?? '') : head
-    if (afterwords.some((pattern) => pattern.test(named))) continue
+    // Python names the exception below its traceback, and a colon announces a cause on the next line.
+    const named = head.startsWith(pythonTraceback)
+      ? (lines.at(-1) ?? '')
+      : lines.slice(0, head.endsWith(':') ? 2 : 1).join(' ')
+    if (isClosingLine(named)) continue
     if (isError) return text
     later.push(text)
   }
@@ -70,7 +66,8 @@ export function findLastError(output: string, isKnown: (text: string) => boolean
 function splitMessages(output: string): readonly Message[] {
   const messages: Message[] = []
   let [previous, isInTraceback] = ['', false]
-  for (const whole of output.replaceAll(colours, '').replaceAll(quotedQuery, '').split(/\r?\n/)) {
+  const text = output.replaceAll(colours, '').replaceAll(spinnerEnd, '\n')
+  for (const whole of text.replaceAll(quotedQuery, '').split(/\r?\n/)) {
     const line = whole.slice(0, maxLineLength).trimEnd()
     if (line === '' || quotedData.test(line)) continue
     const current = messages.at(-1)

@@ -49,10 +49,14 @@ const refusals: readonly RegExp[] = [
   // PostgreSQL has answered, and is neither starting, stopping nor full.
   /(?:failed|error): FATAL: +(?! |the database system is|terminating|sorry, too many|remaining connection|server |\w+_timeout)/,
   /syntax error|SQL syntax|duplicate (?:column|entry|key (?:value|name|error))|violates [\w -]+ constraint|WRONGTYPE/i,
-  /\b(?:database|role|relation|table|column|ns)\b.{0,200} (?:does not exist|doesn't exist|already exists)/i,
+  /\b(?:database|role|relation|table|column|ns)\b.{0,200} (?:does not exist|doesn't exist|already exists)(?!, skipping)/i,
   // The classes of SQLSTATE for wrong data, a violated constraint and a wrong query.
   /(?:SQL ?State\W+|ERROR \d+ \()(?:22|23|42)\w{3}\b/i
 ]
+
+/** Some tools take their lock by inserting a row, and then report a taken lock as a refused query. */
+const takenLock =
+  /\b(?:acquir|obtain|tak|get|wait)\w* .{0,60}(?<![a-z])lock\b|\b(?:is|already) locked|(?:duplicate|unique).{0,200}(?:migrations?|changelog)_?locks?/i
 
 /** A missing module can be worded like a host name that cannot be resolved. */
 const missingModule = /resolve (?:module|dependenc|import|package|path|["']?\.{0,2}\/)/i
@@ -64,13 +68,14 @@ const matchesAny = (patterns: readonly RegExp[], text: string): boolean =>
   patterns.some((pattern) => pattern.test(text))
 
 function kindOf(error: string): ReleaseCommandFacts['lastError'] {
-  if (matchesAny(refusals, error) || missingModule.test(error)) return 'own'
+  if (matchesAny(refusals, error)) return takenLock.test(error) ? 'unknown' : 'own'
+  if (missingModule.test(error)) return 'own'
   if (matchesAny(serviceErrors, error) || matchesAny(brokenConnections, error)) return 'connection'
   return programErrors.test(error) ? 'own' : 'unknown'
 }
 
 function lastErrorText(output: string): string {
-  return findLastError(output, (text) => kindOf(text) !== 'unknown')
+  return findLastError(output, (text) => kindOf(text) !== 'unknown' || takenLock.test(text))
 }
 
 /** What the last error of a command that has failed says about the cause. */

@@ -155,6 +155,106 @@ test("a script's own summary of a lost connection is an outage, and that of anot
   t.is(lastErrorOf(`${plain}\nError: could not run migrations: too many prices`), 'unknown')
 })
 
+const closingLines = `
+Deploy failed
+❌ Migration failed!
+Deployment failed, rolling back
+Database migration failed. Aborting deploy.
+Error: something went wrong
+FATAL: release step failed for shop-api
+[deploy] failed at 2027-01-04T10:00:00Z
+2027-01-04 10:00:00 ERROR Deployment of shop v2.0.0 was not successful
+Failed to deploy shop v2.0.0
+deploy.sh: line 12: migrate failed with status 2
+An error occurred during deployment
+ERROR: prisma migrate deploy failed
+Migrations failed, check the logs
+Pre-deploy hook failed (rc=1)
+alembic failed
+Oops, something failed - please contact the team
+*** DEPLOY FAILED ***
+Deploy failed: migrate step
+Migration failed; not starting the app
+Couldn't update the database
+Release aborted due to errors
+Migration error
+Deploy failed (web-1), sending an alert
+Deploy failed; database left unchanged
+Deploy failed, releasing the lock
+Deploy failed after 3 attempts
+::error::Deploy failed
+{"level":"error","msg":"deploy failed"}
+level=error msg="migration failed"
+Aborting the release
+/app/deploy.js:5\n  throw new Error('Deploy failed')\n  ^\n\nError: Deploy failed\n    at run (/app/deploy.js:5:9)
+Traceback (most recent call last):\n  File "a.py", line 1\nRuntimeError: deploy failed`
+  .trim()
+  .split(/\n(?![\s]|Error: Deploy failed|RuntimeError)/)
+
+const linesWithCause = [
+  'Deploy failed: the prices do not add up',
+  'Deploy failed because the prices do not add up',
+  'Deploy failed:\n  the prices do not add up',
+  'Migration failed (3 rows have no owner)',
+  'Migration checksum validation failed',
+  'Error: could not open seeds.sql',
+  'Failed to parse config.yml',
+  'Assertion failed',
+  'Error: disk full, aborting',
+  'Error: ENOSPC',
+  'KeyError: 1',
+  'ActiveRecord::ConcurrentMigrationError',
+  '{"level":"error","msg":"deploy failed","error":"the prices do not add up"}'
+]
+
+const wrong = (kind: string, first: string, later: readonly string[]) =>
+  later.filter((line) => lastErrorOf(`${first}\n${line}\n`) !== kind)
+
+test('a later line cancels a lost connection only if it names a cause of its own', (t) => {
+  for (const first of [refused, 'bash: connect: Connection refused']) {
+    t.alike(wrong('connection', first, closingLines), [])
+    t.alike(wrong('unknown', first, linesWithCause), [])
+  }
+  t.alike(wrong('own', 'ERROR: syntax error at or near "NUL"', closingLines), [])
+  t.alike(wrong('unknown', `${refused}, retrying\napplying 12`, closingLines), [])
+})
+
+test('no closing line changes what a recorded driver has said', (t) => {
+  const changed = readRecordings().filter(({ output }, index) => {
+    const line = closingLines[index % closingLines.length]
+    const kind = lastErrorOf(output)
+    return kind !== 'unknown' && lastErrorOf(`${output}${line}\n`) !== kind
+  })
+  t.alike(changed, [])
+})
+
+test("drizzle-kit's spinner and its quoted query hide no error", (t) => {
+  const spinner = '[⣷] applying migrations...'
+  const frames = `${spinner}\u001B[2K\u001B[1G`.repeat(100) + spinner
+  const wrapped = (query: string, cause: string): string =>
+    `${frames}DrizzleQueryError: Failed query: ${query}\nparams: \n    at migrate (/a.ts:1:1) {\n  cause: ${cause}\n}`
+  const cases = [
+    [`${frames}${refused}\n`, 'connection'],
+    [`${frames}${refused}\nDeploy failed\n`, 'connection'],
+    [wrapped('CREATE SCHEMA IF NOT EXISTS "drizzle"', refused), 'connection'],
+    [wrapped("DO $$ BEGIN\nRAISE 'table a does not exist';\nEND $$", refused), 'connection'],
+    [wrapped("SELECT 'Connection refused'", 'error: division by zero'), 'unknown'],
+    [wrapped('CREATE TABLE a (\n\t"id" NUL\n);', 'error: syntax error at or near "NUL"'), 'own'],
+    [frames, 'unknown']
+  ] as const
+  for (const [output, kind] of cases) t.is(lastErrorOf(output), kind, output.slice(frames.length))
+})
+
+test('a taken lock is no error of the command itself, even if a query reports it', (t) => {
+  for (const output of [
+    'migrations table is already locked (ERROR: duplicate key value violates unique constraint "a")',
+    "ERROR 1062 (23000): Duplicate entry '1' for key 'migration_lock.PRIMARY'",
+    'NOTICE:  relation "schema_migrations" already exists, skipping\nDeploy failed'
+  ])
+    t.is(lastErrorOf(output), 'unknown', output)
+  t.is(lastErrorOf("ERROR 1060 (42S21): Duplicate column name 'lock_version'"), 'own')
+})
+
 test('a mistake in the program is its own, unless it follows from the lost connection', (t) => {
   const traceback = 'Traceback (most recent call last):\n  File "a.py", line 1, in f\n    f()\n'
   const cleanup = `${traceback}NameError: name 'db' is not defined`
