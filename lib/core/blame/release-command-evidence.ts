@@ -5,12 +5,16 @@ import type { ReleaseCommandFacts } from './release-command-rows.ts'
 /** `unknown`: the installed version is starting, or has been stopped. */
 export type OldVersionHealth = 'works' | 'fails' | 'unknown'
 
-export interface FailedRun extends Pick<ReleaseCommandFacts, 'lastError'> {
-  /** The members that are running a release command now. */
-  readonly rivals: number
+export interface OtherCommands {
+  /** The members that are running a release command now. Any channel may share the database. */
+  readonly running: number
+  /** Whether one of them is in this node's channel, and so applies the same migrations. */
+  readonly runsInChannel: boolean
   /** Whether another member has gone first with this release. */
   readonly hasPredecessor: boolean
 }
+
+export type FailedRun = Pick<ReleaseCommandFacts, 'lastError'> & OtherCommands
 
 /**
  * Migration tools take a lock even with nothing to migrate, and some fail if it is taken. An upgrade
@@ -30,6 +34,7 @@ export class ReleaseCommandEvidence {
   #run: FailedRun | null = null
   #runEndMs = 0
   #rivals: number
+  #hasRivalInChannel: boolean
   #lockedSinceMs: number | null = null
   #outageSeenMs: number | null = null
   #unknownRepeats = 0
@@ -43,9 +48,10 @@ export class ReleaseCommandEvidence {
   #probesCountFromMs: number | null = null
 
   /** Takes what holds before the first run. The installed version's next probe ends within `probeMs`. */
-  constructor(before: { health: OldVersionHealth; rivals: number }, probeMs: number) {
+  constructor(before: { health: OldVersionHealth } & OtherCommands, probeMs: number) {
     this.#probeMs = probeMs
-    this.#rivals = before.rivals
+    this.#rivals = before.running
+    this.#hasRivalInChannel = before.runsInChannel
     this.#hasWorked = before.health === 'works'
     this.#isFailing = before.health === 'fails'
     this.#hasFailedAtRun = this.#isFailing
@@ -54,7 +60,8 @@ export class ReleaseCommandEvidence {
   onFailedRun(run: FailedRun, nowMs: number): void {
     this.#run = run
     this.#runEndMs = nowMs
-    this.#rivals = Math.max(this.#rivals, run.rivals)
+    this.#rivals = Math.max(this.#rivals, run.running)
+    this.#hasRivalInChannel ||= run.runsInChannel
     this.#lockedSinceMs ??= nowMs
     this.#outageSeenMs ??= nowMs
     // After a lost connection, the runs follow each other too quickly to leave out a probe each time.
@@ -93,10 +100,12 @@ export class ReleaseCommandEvidence {
     const { baseMs, perNodeMs, maxMs } = lockWait
     const lockedMs = this.#runEndMs - (this.#lockedSinceMs ?? 0)
     const hasLockTime = lockedMs < Math.min(baseMs + this.#rivals * perNodeMs, maxMs)
+    // Only the same migrations cause an error such as "column already exists" by running together.
+    const hasRival = lastError === 'own' ? this.#hasRivalInChannel : this.#rivals > 0
     return {
       lastError,
       hasRetriesLeft: this.#unknownRepeats < unknownRepeatsMax,
-      mayBeLocked: hasLockTime && (this.#rivals > 0 || hasPredecessor),
+      mayBeLocked: hasLockTime && (hasRival || hasPredecessor),
       mayBeOutage: nowMs - (this.#outageSeenMs ?? nowMs) < shortWaitMs,
       oldVersion: this.#oldVersion(),
       sinceRun: this.#sinceRun(nowMs - this.#runEndMs)

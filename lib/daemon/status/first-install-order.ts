@@ -1,7 +1,7 @@
 /** Tells a node of the others' release commands, so that those of a new fleet run one at a time. */
 import { compare, equal, type Bytes } from '../../core/base/bytes.ts'
 import { isWithdrawn, type Reporter } from '../../core/evidence/reports/reporter.ts'
-import type { OtherCommands } from '../../host/deploy/install/command-repeats.ts'
+import type { OtherCommands } from '../../core/blame/release-command-evidence.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
 import type { StatusReport } from '../../core/records/status-report.ts'
@@ -38,9 +38,8 @@ export function countNodesAhead(
   ).length
 }
 
-/** Members of every channel count as running, because apps can share a database. */
 export function findOtherCommands(
-  own: { readonly key: Bytes; readonly release: Bytes },
+  own: { readonly key: Bytes; readonly channel: string; readonly release: Bytes },
   members: readonly Pick<KnownStatus, 'key' | 'report'>[],
   reporters: readonly Reporter[]
 ): OtherCommands {
@@ -50,10 +49,12 @@ export function findOtherCommands(
     !equal(node.key, own.key) &&
     node.live.result !== 'fail' &&
     !isWithdrawn(node)
+  const busy = reports.filter(
+    ({ state, reason }) => reason?.code === code && state === phases.running.state
+  )
   return {
-    running: reports.filter(
-      ({ state, reason }) => reason?.code === code && state === phases.running.state
-    ).length,
+    running: busy.length,
+    runsInChannel: busy.some(({ channel }) => channel === own.channel),
     hasPredecessor:
       reporters.some(hasBegun) ||
       reports.some(({ running }) => running !== null && equal(running, own.release))

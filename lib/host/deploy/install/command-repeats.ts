@@ -4,7 +4,8 @@ import { sleep } from '../../../core/base/sleep.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import {
   ReleaseCommandEvidence,
-  type OldVersionHealth
+  type OldVersionHealth,
+  type OtherCommands
 } from '../../../core/blame/release-command-evidence.ts'
 import type {
   ReleaseCommandFacts,
@@ -12,13 +13,6 @@ import type {
 } from '../../../core/blame/release-command-rows.ts'
 import { lastErrorOf } from '../../launcher/measure/missing-service.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
-
-export interface OtherCommands {
-  /** The members that are running a release command now. */
-  readonly running: number
-  /** Whether another member has gone first with this release. */
-  readonly hasPredecessor: boolean
-}
 
 export type Answer = (typeof releaseCommandRows)[number]
 
@@ -69,7 +63,7 @@ export class CommandRepeats {
 
   constructor(deps: CommandRepeatsDeps) {
     this.#deps = deps
-    const before = { health: deps.oldVersion(), rivals: deps.others().running }
+    const before = { health: deps.oldVersion(), ...deps.others() }
     this.#evidence = new ReleaseCommandEvidence(before, deps.probeMs)
   }
 
@@ -89,9 +83,8 @@ export class CommandRepeats {
       if (result.end.exit === 0) return result
       failedRunMs = clock.steadyMs() - startMs
       this.#waitShownUntilMs = Infinity
-      const { running: rivals, hasPredecessor } = others()
       const lastError = lastErrorOf(result.output)
-      this.#evidence.onFailedRun({ lastError, rivals, hasPredecessor }, clock.steadyMs())
+      this.#evidence.onFailedRun({ lastError, ...others() }, clock.steadyMs())
       const next = await this.#awaitEvidence(result)
       if (next !== 'repeat') return next === 'fail' ? result : { ...result, isAbandoned: true }
     }

@@ -4,7 +4,10 @@ import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { findRow } from '../../../core/blame/blame.ts'
-import type { OldVersionHealth } from '../../../core/blame/release-command-evidence.ts'
+import type {
+  OldVersionHealth,
+  OtherCommands
+} from '../../../core/blame/release-command-evidence.ts'
 import { releaseCommandRows } from '../../../core/blame/release-command-rows.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
@@ -32,12 +35,7 @@ import { readInstallation, type HomeContext } from '../spec/installation.ts'
 import { describeExit, tailChars, type CommandResult } from '../../system/run-bounded.ts'
 import { attempt, orNull } from '../../../core/base/errors.ts'
 import { probeTimeoutMs } from '../health/health-probe.ts'
-import {
-  CommandRepeats,
-  type Answer,
-  type OtherCommands,
-  type RunFacts
-} from './command-repeats.ts'
+import { CommandRepeats, type Answer, type RunFacts } from './command-repeats.ts'
 
 export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
 
@@ -109,7 +107,7 @@ export class ReleaseCommand {
   #repeats: CommandRepeats | null = null
   #fleet: Fleet = {
     nodesAhead: () => 0,
-    others: () => ({ running: 0, hasPredecessor: false }),
+    others: () => ({ running: 0, runsInChannel: false, hasPredecessor: false }),
     onPhaseChange: noop
   }
 

@@ -26,7 +26,7 @@ import { a, b, TreeHome } from '../../../support/host/tree-home.ts'
 import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
 
 const command = { tag: 'release-command', op: 2, release: b, gen: '0-1' } as const
-const alone = { running: 0, hasPredecessor: false }
+const alone = { running: 0, runsInChannel: false, hasPredecessor: false }
 const done = { tag: 'release-command-done', op: 2 }
 const failed = { tag: 'failed', op: 2, reason: 'release-command' }
 /** Waits pass a hundred times faster, and keep the process alive. */
@@ -263,10 +263,11 @@ test('a person can end the wait for an outage', async (t) => {
 })
 
 test('only other members can hold a lock', (t) => {
-  const own = { key: Uint8Array.of(5), release: Uint8Array.of(2) }
+  const own = { key: Uint8Array.of(5), channel: 'stable', release: Uint8Array.of(2) }
   const find = (...members: ReturnType<typeof member>[]) => findOtherCommands(own, members, [])
   t.alike(find(member(5, 'running'), member(4, 'queued', { running: Uint8Array.of(1) })), alone)
-  t.is(find(member(4, 'running', { channel: 'beta' })).running, 1)
+  t.alike(find(member(4, 'running', { channel: 'beta' })), { ...alone, running: 1 })
+  t.ok(find(member(4, 'running')).runsInChannel)
   t.ok(find(member(4, null, { running: own.release })).hasPredecessor)
 })
 

@@ -2,10 +2,12 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { noop } from '../../../../lib/core/base/noop.ts'
+import { sleep } from '../../../../lib/core/base/sleep.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { findRow } from '../../../../lib/core/blame/blame.ts'
 import { releaseCommandRows } from '../../../../lib/core/blame/release-command-rows.ts'
 import { CommandRepeats } from '../../../../lib/host/deploy/install/command-repeats.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const refused = 'Error: connect ECONNREFUSED 127.0.0.1:5432'
 const mistakes = {
@@ -73,7 +75,7 @@ async function play(world: World) {
         isFirstInstall: false,
         mayBeBehind: false
       }),
-    others: () => ({ running: 0, hasPredecessor }),
+    others: () => ({ running: 0, runsInChannel: false, hasPredecessor }),
     oldVersion: () => (failsProbe(nowMs - (nowMs % probeEveryMs)) ? 'fails' : 'works'),
     probeMs: 5 * SECOND,
     isAwaited: () => nowMs < 2 * HOUR,
@@ -211,4 +213,99 @@ test('a good command outlasts an outage that it names, or that the app shows', a
     async (world) => (await play(world)).result === 'done'
   )
   await t.execution(fc.assert(property, options))
+})
+
+interface Server {
+  readonly channel: string
+  /** What its command prints once it has the lock; '' if it succeeds. */
+  readonly output?: string
+  readonly startMs: number
+}
+
+/** Servers whose commands each hold one lock for `holdMs`, and print `locked` if it is taken. */
+async function playFleet(servers: readonly Server[], locked: string | null, holdMs: number) {
+  const clock = new DrivenClock()
+  const { signal } = new AbortController()
+  const [running, migrated] = [new Set<Server>(), new Set<string>()]
+  let isLocked = false
+  const results = servers.map(async (server) => {
+    await sleep(clock, server.startMs, signal)
+    running.add(server)
+    let runs = 0
+    const repeats = new CommandRepeats({
+      clock,
+      signal,
+      async run() {
+        runs++
+        const isRefused = isLocked && locked !== null
+        isLocked = true
+        await sleep(clock, isRefused ? SECOND / 2 : holdMs, signal)
+        if (!isRefused) isLocked = false
+        const output = isRefused ? locked : (server.output ?? '')
+        const end = { signal: null, timedOut: false, overflowed: false, hasResult: null }
+        return { end: { ...end, exit: isRefused || output !== '' ? 1 : 0 }, output }
+      },
+      judge: (facts) =>
+        findRow(releaseCommandRows, {
+          ...facts,
+          end: 'exit',
+          isFirstInstall: false,
+          mayBeBehind: false
+        }),
+      others() {
+        const others = [...running].filter((other) => other !== server)
+        return {
+          running: others.length,
+          runsInChannel: others.some(({ channel }) => channel === server.channel),
+          hasPredecessor: migrated.has(server.channel)
+        }
+      },
+      oldVersion: () => 'works',
+      probeMs: 5 * SECOND,
+      isAwaited: () => true,
+      isStopped: () => false,
+      onAnswer: noop
+    })
+    const isDone = (await repeats.run()).end.exit === 0
+    running.delete(server)
+    if (isDone) migrated.add(server.channel)
+    return { isDone, runs }
+  })
+  await clock.drive(HOUR)
+  return await Promise.all(results)
+}
+
+const lockErrors = [
+  'ActiveRecord::ConcurrentMigrationError',
+  'Migration table is already locked\nDeploy failed',
+  'migrations table is already locked (ERROR: duplicate key value violates unique constraint "a")',
+  ''
+]
+
+test('ten servers get through one lock, in one channel or in several', async (t) => {
+  const fleets = fc.record({
+    startsMs: fc.array(seconds(0, 10), { minLength: 10, maxLength: 10 }),
+    channels: fc.integer({ min: 1, max: 10 }),
+    locked: fc.constantFrom(...lockErrors),
+    holdMs: seconds(1, 20)
+  })
+  const property = fc.asyncProperty(fleets, async ({ startsMs, channels, locked, holdMs }) => {
+    const servers = startsMs.map((startMs, index) => ({ startMs, channel: `c${index % channels}` }))
+    return (await playFleet(servers, locked, holdMs)).every(({ isDone }) => isDone)
+  })
+  await t.execution(fc.assert(property, { numRuns: 30 }))
+  // Without a lock, the same migration fails on all but one of the servers that apply it together.
+  const together = Array.from({ length: 10 }, () => ({ startMs: 0, channel: 'stable' }))
+  t.ok((await playFleet(together, mistakes.sql, 5 * SECOND)).every(({ isDone }) => isDone))
+})
+
+test("a command's own error is not repeated because of another channel's command", async (t) => {
+  const production = { channel: 'stable', startMs: 0 }
+  const runsOf = async (output: string): Promise<number | undefined> => {
+    const staging = { channel: 'staging', startMs: SECOND, output }
+    return (await playFleet([production, staging], null, 10 * SECOND))[1]?.runs
+  }
+  t.is(await runsOf(mistakes.sql), 1)
+  t.is(await runsOf(`${mistakes.sql}\nDeploy failed`), 1)
+  t.is(await runsOf(mistakes.unknown), 7, 'an unrecognised error may be a lock, for 75 seconds')
 })
