@@ -33,7 +33,10 @@ test('a major version changes the first number other than zero, or has no number
   const same = ['1.2.3 1.9.0', 'v0.18.0 0.18.3.4', '2.0.0-rc1 2.0.0', '1.2 1.2.1+f3a9c1e']
   const major = ['1.9.0 2.0.0', '0.18.4 0.19.0', '0.0.1 0.0.2', '0.1.0 1.0.0', '1.0.0 10.0.0']
   const unnumbered = ['f3a9c1e f3a9c1e', '1.0.0 latest', '41 42', '2027-01-01 2027-01-02', ' ']
-  for (const pair of [...same, ...major, ...unnumbered]) {
+  const dates = ['2026.01.03 2026.11.04', 'v2026.1 v2026.2', '20260103.1 20260103.2', '24.04 24.10']
+  const hashes = ['0.0.0-abc1234 0.0.0-def5678', '0.0.0+abc1234 0.0.0+def5678']
+  same.push('24.0.1 24.10.0', '1.2.3-abc1234 1.2.4-def5678')
+  for (const pair of [...same, ...major, ...unnumbered, ...dates, ...hashes]) {
     const [a = '', b = ''] = pair.split(' ')
     t.is(isSameMajorVersion(a, b), same.includes(pair), pair)
   }
