@@ -6,7 +6,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import { showHidden } from '../../core/base/user-text.ts'
 import { suggest } from '../../core/base/suggest.ts'
 import { commandProblems } from './check-commands.ts'
-import { inlineWarning, readEnvFile, type EnvFile } from './env-file.ts'
+import { readEnvFile, type EnvFile } from './env-file.ts'
 import {
   isTable,
   mergeLayer,
@@ -19,6 +19,7 @@ import {
 import { findNearest, indexKeyLines } from './key-lines.ts'
 import { fallbackErrors, hasSelfUpdate } from './self-update.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
+import { settingWarnings } from './setting-warnings.ts'
 
 /** The configuration, and the origin of each explicitly set key. */
 export interface LoadedConfig {
@@ -99,12 +100,10 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
   if (result.success && hasSelfUpdate(result.output))
     errors.push(...fallbackErrors(inputs.file, sources))
   if (errors.length > 0 || !result.success) return { loaded: null, errors }
-  const warnings = Object.entries(result.output.app.env).flatMap(([name, value]) => {
-    const text = inlineWarning(name, value)
-    return text === null
-      ? []
-      : [{ ...locateKey(`app.env.${name}`, { origins, sources: all }), text }]
-  })
+  const warnings = settingWarnings(result.output).map(({ key, text }) => ({
+    ...locateKey(key, { origins, sources: all }),
+    text
+  }))
   const complete = await withEnvFile(
     { config: result.output, origins, warnings, layer: merged },
     inputs
