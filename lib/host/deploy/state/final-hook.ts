@@ -97,9 +97,11 @@ export class FinalHook {
     if (run === null || outcome === null || run.told !== null) return null
     const { release, atMs } = run
     if (this.#isSet) return this.#failure && { release, atMs, outcome, failure: this.#failure.text }
-    // `hooks.after` follows at the end of the trial.
-    const isOnTrial = outcome === 'upgraded' && this.#deps.state().op?.op === run.op
-    if (isOnTrial || this.#deps.clock.wallMs() - atMs > shownForMs) return null
+    // `hooks.after` follows at the end of the trial. Without it, a good upgrade has nothing to undo.
+    const { state, local } = this.#deps
+    const isInOrder = state().op?.op === run.op || local().hooks.after === null
+    if ((outcome === 'upgraded' && isInOrder) || this.#deps.clock.wallMs() - atMs > shownForMs)
+      return null
     return { release, atMs, outcome, failure: null }
   }
 

@@ -80,13 +80,13 @@ const change = { op: 7, release: 'new', from: 'old', state: '/state' }
 /** The old version serves, and op 7 is in `opState`. */
 async function openHook(t: TestContext, hooks: Partial<LocalHooks>) {
   const clock = new DrivenClock()
-  const node = { opState: 'checked' as string | null, status: 'healthy' }
+  const node = { opState: 'checked' as string | null, status: 'healthy', release: 'old' }
   const state = () =>
     ({
       op: node.opState && { op: 7, state: node.opState },
-      pointer: { release: 'old' },
+      pointer: { release: node.release },
       live: 'a',
-      slots: { a: { release: 'old', status: node.status, exits: [] }, b: null }
+      slots: { a: { release: node.release, status: node.status, exits: [] }, b: null }
     }) as unknown as CutoverState
   const own = { ...noLocalApp, hooks: { ...noLocalApp.hooks, before: ['true'], ...hooks } }
   const deps = { clock, disk: realDisk(), home: { path: await t.tmp() }, local: () => own, state }
@@ -138,4 +138,15 @@ test('a run that no hook followed is shown for a week', async (t) => {
   t.is(final.unfollowed?.outcome, 'cancelled')
   await clock.drive(2 * DAY)
   t.is(final.unfollowed, null)
+})
+
+test('a backup before a good upgrade needs no other hook', async (t) => {
+  const shown = async (hooks: Partial<LocalHooks>) => {
+    const { node, final, before } = await openHook(t, hooks)
+    await before()
+    Object.assign(node, { opState: null, release: 'new' })
+    return final.unfollowed?.outcome
+  }
+  t.is(await shown({}), undefined)
+  t.is(await shown({ after: ['true'] }), 'upgraded', 'an `after` that has not run is still shown')
 })
