@@ -1,7 +1,7 @@
 /** The format of `run/app.json`, written without a schema library: the launcher loads no packages. */
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { parseShutdownOptions, fieldsOf, parseSpawnOrder, type Request } from './requests.ts'
-import type { ContainerOrder, PassOptions, ProcessOrder, SpawnOrder } from './types.ts'
+import type { ContainerOrder, PassOptions, ProbedPorts, ProcessOrder, SpawnOrder } from './types.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import type { ShutdownOptions } from './slot.ts'
 
@@ -43,8 +43,10 @@ const processNames: Names<ProcessOrder> = {
   overlaps: 'overlaps',
   graceMs: 'graceMs',
   timeoutMs: 'timeoutMs',
+  probed: 'probed',
   run: 'run'
 }
+const probedNames: Names<ProbedPorts> = { addresses: 'addresses', startTimeoutMs: 'startTimeoutMs' }
 const containerNames: Names<ContainerOrder> = {
   argv: 'argv',
   user: 'user',
@@ -87,6 +89,7 @@ function storedOrder(order: SpawnOrder): object {
     limits: limits && stored(limits, limitNames),
     processes: processes?.map((one) => ({
       ...stored(one, processNames),
+      probed: one.probed && stored(one.probed, probedNames),
       run: storedOrder(one.run)
     }))
   }

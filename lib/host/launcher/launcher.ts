@@ -104,6 +104,7 @@ export class Launcher {
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#processes = new ProcessSet({
       pids: this.#pids,
+      appPids: () => Object.values(this.#slots).flatMap((slot) => slot.view()?.pid ?? []),
       confinement: this.#confinement,
       incarnation: () => this.#counter().last,
       onKilled: this.#onKilled,

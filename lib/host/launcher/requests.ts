@@ -2,7 +2,14 @@
 import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { stopSignals } from './types.ts'
-import type { ContainerOrder, PassOptions, ProcessOrder, ServingMode, SpawnOrder } from './types.ts'
+import type {
+  ContainerOrder,
+  PassOptions,
+  ProbedPorts,
+  ProcessOrder,
+  ServingMode,
+  SpawnOrder
+} from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
@@ -108,7 +115,13 @@ function parseProcess(value: unknown): ProcessOrder {
   const run = parseSpawnOrder(fields['run'])
   const timeoutMs = parseCount(fields['timeoutMs'])
   const order = { name, count, runs, overlaps: fields['overlaps'] === true, graceMs, run }
-  return timeoutMs === null ? order : { ...order, timeoutMs }
+  const probed = 'probed' in fields && { probed: parseProbedPorts(fields['probed']) }
+  return { ...order, ...(timeoutMs !== null && { timeoutMs }), ...probed }
+}
+
+function parseProbedPorts(value: unknown): ProbedPorts {
+  const { addresses, startTimeoutMs } = fieldsOf(value, 'probed')
+  return { addresses: parseStrings(addresses), startTimeoutMs: Number(startTimeoutMs) }
 }
 
 function parseContainer(value: unknown): ContainerOrder {

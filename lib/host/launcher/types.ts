@@ -124,7 +124,15 @@ export interface ProcessOrder {
   readonly graceMs: number
   /** A scheduled run and its background tasks are stopped after this time. */
   readonly timeoutMs?: number
+  /** The worker does not start while another copy of the app answers there. Older launchers ignore it. */
+  readonly probed?: ProbedPorts
   readonly run: SpawnOrder
+}
+
+export interface ProbedPorts {
+  readonly addresses: readonly string[]
+  /** The longest that the app may take to listen. */
+  readonly startTimeoutMs: number
 }
 
 /** Why a scheduled run was stopped. `limit`: too many later runs have left background tasks too. */
@@ -159,6 +167,8 @@ export interface ProcessView {
   /** `waiting`: about to start or restart; `ended`: a scheduled run that is over. */
   readonly status: 'up' | 'waiting' | 'ending' | 'ended'
   readonly pid: number | null
+  /** It waits for an old worker, or for another copy of the app, to end. Older launchers omit it. */
+  readonly isHeld?: boolean
   /** The wall time of its last start. Older launchers omit this and `backgroundPids`. */
   readonly startedMs?: number | null
   /** What a run that has `ended` has left running, without the children of those processes. */

@@ -1,7 +1,7 @@
 /** Recognises an app that listens elsewhere than its probes and its proxy connect. */
-import { SocketAddress } from 'node:net'
 import { portVariable } from '../../../core/records/ota-json/commands.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
+import { hostOf } from '../../launcher/port-owner.ts'
 import {
   readDescriptorTargets,
   readListeners,
@@ -63,11 +63,4 @@ export function fixedPortNote(output: string, assigned: readonly number[]): stri
 function addressOf(listener: TcpListener): string {
   const host = hostOf(listener)
   return `${host.includes(':') ? `[${host}]` : host}:${listener.port}`
-}
-
-export function hostOf({ address }: TcpListener): string {
-  const ipv4 = /^(?:0{20}ffff)?(.{8})$/.exec(address)?.[1]
-  if (ipv4 !== undefined) return Buffer.from(ipv4, 'hex').join('.')
-  return new SocketAddress({ address: address.replaceAll(/.{4}(?!$)/g, '$&:'), family: 'ipv6' })
-    .address
 }

@@ -96,7 +96,7 @@ export class ProcessHealth {
     this.#probes.keepOnly(own)
     const facts = own.map((view): InstanceFacts => {
       const { id, name, instance, isFailing, status, failure } = view
-      const hasPredecessor = this.#hasPredecessor(view, views, spec)
+      const hasPredecessor = view.isHeld === true || this.#hasPredecessor(view, views, spec)
       // The predecessor could answer the probe.
       const probed = hasPredecessor ? { ...view, pid: null } : view
       const probe = app === null ? 'pending' : this.#probes.follow(app, probed)

@@ -1,12 +1,14 @@
 /** Builds the launcher's complete order for a release. */
 import { mainProcess } from '../../../core/records/ota-json/process-names.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
-import type { ProcessOrder, SpawnOrder } from '../../launcher/types.ts'
+import type { ProbedPorts, ProcessOrder, SpawnOrder } from '../../launcher/types.ts'
 import type { Program } from '../runner/runner.ts'
 import { environment, spawnOrder } from '../spec/environment.ts'
 import type { Installation } from '../spec/installation.ts'
 import { idleArgv, isSelected, selectedProcesses, specOfProcess } from '../spec/processes.ts'
-import type { ProcessSpec } from '../spec/runspec-format.ts'
+import type { ProcessSpec, RunSpec } from '../spec/runspec-format.ts'
+import { toLoopback } from './app-process.ts'
+import { probedAddresses } from './other-instances.ts'
 
 /** The order for a plain process, which a runner can then rewrite. */
 export function launchOrder({ spec, gen, paths }: Installation, mode: 'live' | 'wait'): SpawnOrder {
@@ -29,6 +31,7 @@ export async function completeOrder(
   const main: SpawnOrder = isSelected(spec, mainProcess)
     ? await program.spawnOrder(app, order, slot)
     : { ...idle, signal: 'SIGTERM' }
+  const probed = probedPorts(spec, main)
   const processOrder = async (own: ProcessSpec): Promise<ProcessOrder> => {
     const { name, count, servers, schedule, stopTimeoutMs: graceMs, limits } = own
     const alone = { ...app, spec: specOfProcess(spec, own) }
@@ -42,9 +45,18 @@ export async function completeOrder(
       overlaps,
       graceMs,
       ...(own.timeoutMs && { timeoutMs: own.timeoutMs }),
+      ...(probed !== null && runs !== 'scheduled' && { probed }),
       run: await program.spawnOrder(alone, plain, slot)
     }
   }
   const processes = await Promise.all(selectedProcesses(spec).map(processOrder))
   return processes.length === 0 ? main : { ...main, processes }
+}
+
+/** Null unless the app is exclusive, and is probed on a port of the host that it opens itself. */
+function probedPorts(spec: RunSpec, main: SpawnOrder): ProbedPorts | null {
+  if (spec.handover === 'overlap' || main.containerPorts !== undefined) return null
+  const listen = spec.listen.map(({ name, address }) => [name, toLoopback(address)] as const)
+  const addresses = [...probedAddresses(spec, Object.fromEntries(listen)).values()]
+  return addresses.length === 0 ? null : { addresses, startTimeoutMs: spec.startTimeoutMs }
 }

@@ -3,7 +3,7 @@ import { SECOND } from '../../../core/base/units.ts'
 import type { PartFault } from '../../../core/records/node-faults.ts'
 import type { Probe } from '../../../core/records/ota-json/probes.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
-import { isOtherInstance, listenersAt } from '../diagnostics/port-owner.ts'
+import { findHolder, listenersAt, ownProcesses } from '../../launcher/port-owner.ts'
 import type { HomeContext } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
@@ -34,16 +34,14 @@ export class OtherInstances {
     })
   }
 
-  /** Call it for each process. Behind a proxy or with passed sockets, the launcher owns the ports. */
+  /** Call it for each process. */
   watch(spec: RunSpec, addresses: Readonly<Record<string, string>>): ProbeFilter {
-    const listenName = (probe: Probe): readonly string[] => probedEntry(probe, addresses)
-    const names = spec.proxy || spec.passes ? [] : spec.probes.flatMap(listenName)
-    const probed = new Map(names.map((name) => [name, addresses[name]]))
+    const probed = probedAddresses(spec, addresses)
     for (const [address, name] of this.#found)
       if (probed.get(name) !== address) this.#found.delete(address)
     const checks = new Map<string, { sockets: string; atMs: number; hasPassed: boolean }>()
     return (probe, hasPassed) => {
-      const [name = ''] = listenName(probe)
+      const [name = ''] = probedEntry(probe, addresses)
       const address = probed.get(name)
       if (address === undefined) return false
       const [last, atMs] = [checks.get(name), this.#deps.clock.steadyMs()]
@@ -61,14 +59,24 @@ export class OtherInstances {
     const listeners = listenersAt(address)
     const sockets = listeners.map(({ socket }) => socket).join()
     if (sockets === '' || sockets === known) return sockets
-    if (!isOtherInstance(listeners, join(home.run, 'pids'))) this.#found.delete(address)
+    if (findHolder(listeners, ownProcesses(join(home.run, 'pids'))) !== 'instance')
+      this.#found.delete(address)
     else if (!this.#found.has(address)) {
       this.#found.set(address, name)
-      const text = `another instance of the program answers at ${address}, so this node cannot probe its app; pass the app's own address with --listen ${name}=tcp:HOST:PORT`
+      const text = `another instance of the program answers at ${address}, so this node cannot probe its app; stop that copy, or if both should run, pass the app's own address with --listen ${name}=tcp:HOST:PORT`
       log('other-instance', { name, address, text })
     }
     return sockets
   }
+}
+
+/** By `listen` name. Behind a proxy or with passed sockets, the launcher owns the ports. */
+export function probedAddresses(
+  { proxy, passes, probes }: RunSpec,
+  addresses: Readonly<Record<string, string>>
+): ReadonlyMap<string, string> {
+  const names = proxy || passes ? [] : probes.flatMap((probe) => probedEntry(probe, addresses))
+  return new Map(Object.entries(addresses).filter(([name]) => names.includes(name)))
 }
 
 /** The `listen` entry that a probe connects to. For a command, that is known only if it has the port. */

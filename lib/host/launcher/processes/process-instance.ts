@@ -3,7 +3,8 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { defaultBackoff, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit, ProcessView, StopCause } from '../types.ts'
-import { runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
+import { recheckMs } from './other-copy.ts'
+import { logNote, runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
 
 /** This many crashes in a row make a process failing, until it has run for `recoveryMs`. */
 const crashesMax = 3
@@ -11,8 +12,10 @@ const recoveryMs = 60_000
 
 export interface InstanceOptions extends Omit<RunOptions, 'stop' | 'onStarted' | 'onBackground'> {
   readonly id: number
-  /** It starts once this has resolved. */
-  readonly after: Promise<unknown>
+  /** It starts once these have resolved. */
+  readonly after: readonly Promise<void>[]
+  /** The address at which another copy of the app may answer. Nothing starts unless it is null. */
+  readonly findOtherCopy: () => string | null
   /** Resolves once the old workers that run beside it have ended. */
   readonly alone: Promise<unknown>
   readonly wasFailing: boolean
@@ -32,6 +35,7 @@ export class ProcessInstance {
   #crashesInRow = 0
   #failure: ProcessExit | null = null
   #hasEnded = false
+  #isHeld = false
   #startedMs: number | null = null
   /** Set once the command of a scheduled run has exited, and has left tasks running. */
   #backgroundPids: readonly number[] | null = null
@@ -81,6 +85,7 @@ export class ProcessInstance {
       slot,
       status: this.#hasEnded || this.isInBackground ? 'ended' : status,
       pid: this.#running?.pid ?? null,
+      isHeld: this.#isHeld,
       startedMs: this.#startedMs,
       backgroundPids: this.#hasEnded ? [] : (this.#backgroundPids ?? []),
       crashes: this.#crashes,
@@ -102,10 +107,11 @@ export class ProcessInstance {
       this.#backgroundPids = pids
     }
     void this.options.alone.then(() => this.#retryNow())
-    await this.options.after
+    this.#isHeld = this.options.after.length > 0
+    await Promise.all(this.options.after)
     const { timeoutMs } = this.options.order
     const timer = timeoutMs && setTimeout(() => this.stop('timeout'), timeoutMs)
-    while (!stop.aborted) {
+    while (await this.#mayStart(host)) {
       const exit = await runProcess(host, { ...this.options, stop, onStarted, onBackground })
       const cause = this.#cause
       if (this.#backgroundPids === null) this.#onExit({ ...exit, ...(cause && { cause }) })
@@ -115,6 +121,20 @@ export class ProcessInstance {
     }
     clearTimeout(timer)
     this.#hasEnded = true
+  }
+
+  /** Waits while another copy of the app runs. False once this instance is stopped. */
+  async #mayStart(host: ProcessHost): Promise<boolean> {
+    const { signal } = this.#stop
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      const address = this.options.findOtherCopy()
+      this.#isHeld = address !== null
+      if (address === null) return true
+      const text = `not started while another copy of the app may answer at ${address}; stop that copy`
+      if (isFirst) logNote(host, this.options, text)
+      await sleep(recheckMs, undefined, { signal }).catch(noop)
+    }
+    return false
   }
 
   async #awaitRestart(): Promise<void> {

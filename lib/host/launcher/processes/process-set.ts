@@ -7,6 +7,8 @@ import type {
   SpawnOrder
 } from '../types.ts'
 import { newOutputCounters, type OutputCounters } from '../measure/error-output.ts'
+import { OtherCopy, type OtherCopyDeps } from './other-copy.ts'
+import { mustWaitFor } from './predecessors.ts'
 import { ProcessInstance } from './process-instance.ts'
 import { logNote, type ProcessHost } from './process-run.ts'
 
@@ -25,6 +27,7 @@ interface Version {
   readonly orders: readonly ProcessOrder[]
   /** By name. A scheduled job has none, since it would distort a comparison of versions. */
   readonly counts: ReadonlyMap<string, OutputCounters>
+  readonly otherCopy: OtherCopy
 }
 
 /**
@@ -32,7 +35,7 @@ interface Version {
  * belong to no slot, so a handover need not wait for an old worker to finish its job.
  */
 export class ProcessSet {
-  readonly #host: ProcessHost
+  readonly #host: ProcessHost & OtherCopyDeps
   readonly #versions = new Map<SlotName, Version>()
   /** Oldest first. Of those that have ended, only the last run of each schedule is kept. */
   readonly #instances = new Map<ProcessInstance, Version>()
@@ -44,7 +47,7 @@ export class ProcessSet {
   #failing: readonly string[] = []
   #lastId = 0
 
-  constructor(host: ProcessHost) {
+  constructor(host: ProcessHost & OtherCopyDeps) {
     this.#host = host
   }
 
@@ -58,7 +61,8 @@ export class ProcessSet {
     this.onEnd(slot)
     const counted = orders.filter(({ runs }) => runs !== 'scheduled')
     const counts = new Map(counted.map(({ name }) => [name, newOutputCounters()]))
-    if (orders.length > 0) this.#versions.set(slot, { slot, release, orders, counts })
+    const otherCopy = new OtherCopy(this.#host)
+    if (orders.length > 0) this.#versions.set(slot, { slot, release, orders, counts, otherCopy })
   }
 
   onRoute(slot: SlotName | null): void {
@@ -187,11 +191,11 @@ export class ProcessSet {
     const keys = new Set(this.#running().map(({ options }) => options.key))
     let free = 1
     while (keys.has(`p${free}`)) free++
-    const predecessors = this.#running(order.name).filter(
-      ({ options, isInBackground }) =>
-        !isInBackground &&
-        options.instance === number &&
-        !(order.overlaps && options.order.overlaps)
+    const next = { order, instance: number, orders: version.orders }
+    const predecessors = [...this.#instances].flatMap(([old, { orders }]) =>
+      !old.hasEnded && !old.isInBackground && mustWaitFor(next, { ...old.options, orders })
+        ? [old]
+        : []
     )
     // A worker that the release no longer has may be this one under its former name.
     const others = new Set(version.orders.filter((one) => one !== order).map(({ name }) => name))
@@ -205,7 +209,8 @@ export class ProcessSet {
       instance: number,
       key: `p${free}`,
       counts: version.counts.get(order.name) ?? newOutputCounters(),
-      after: Promise.all(predecessors.map(({ ended }) => ended)),
+      after: predecessors.map(({ ended }) => ended),
+      findOtherCopy: () => (order.probed ? version.otherCopy.find(order.probed) : null),
       alone: Promise.all(replaced.map(({ ended }) => ended)),
       wasFailing: this.#failing.includes(order.name),
       dueMs

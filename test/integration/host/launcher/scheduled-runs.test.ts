@@ -43,6 +43,7 @@ async function open(
   let log = ''
   const output = (bytes: Uint8Array) => void (log += Buffer.from(bytes).toString())
   const set = new ProcessSet({
+    appPids: () => [],
     pids: join(home, 'pids'),
     confinement,
     incarnation: () => 1,

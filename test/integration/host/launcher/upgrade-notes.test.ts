@@ -16,6 +16,7 @@ async function open(t: TestContext, runs: ProcessOrder['runs'], script: string) 
   let log = ''
   const output = (bytes: Uint8Array) => void (log += Buffer.from(bytes).toString())
   const set = new ProcessSet({
+    appPids: () => [],
     pids: join(home, 'pids'),
     confinement,
     incarnation: () => 1,

@@ -1,0 +1,126 @@
+/** Finds out whether a port that the node probes belongs to another instance of the app's program. */
+import { SocketAddress } from 'node:net'
+import { basename, isAbsolute } from 'node:path'
+import { splitAddress } from './listening-sockets.ts'
+import { listPidFiles } from './pid-files.ts'
+import {
+  listPids,
+  readDescriptorTargets,
+  readListenersQuickly,
+  readProc,
+  readStatus,
+  withDescendants,
+  type TcpListener
+} from '../system/proc.ts'
+import { findTagged } from '../system/process-tag.ts'
+
+/** Their script says which program they run. */
+const interpreters = /^(?:node|nodejs|bun|deno|python|ruby|php|perl|java|dotnet)$/
+/** An operator may put one of these in front of an app that has its own. */
+const proxies = /^(?:nginx|haproxy|caddy|envoy|traefik|apache|httpd|socat|stunnel)$/
+/** These hold ports for a socket unit, a container or a tunnel. */
+const forwarders =
+  /^(?:systemd.*|init|docker-proxy|rootless(?:port|kit)|conmon|slirpnetns|pasta|sshd?)$/
+/** A shell only starts other programs. */
+const shells = /^(?:sh|bash|dash|ash|zsh|busybox)$/
+/** Unrelated programs have scripts of these names. */
+const commonScripts = /^(?:server|index|main|app|start|run|cli|bundle|manage)(?:\.\w+)?$/
+const version = /[-_]?v?\d[\d.]*\d|[-_]?v?\d/g
+
+/** The sockets that receive a connection to `address`. */
+export function listenersAt(address: string): readonly TcpListener[] {
+  const { host, port } = splitAddress(address)
+  const hosts = host === 'localhost' ? ['127.0.0.1', '::1'] : [host]
+  const onPort = readListenersQuickly().filter((listener) => listener.port === port)
+  const exact = onPort.filter((listener) => hosts.includes(hostOf(listener)))
+  return exact.length > 0 ? exact : onPort.filter((one) => ['0.0.0.0', '::'].includes(hostOf(one)))
+}
+
+/** The processes that the node has started. `pids` is the launcher's folder of PID files. */
+export function ownProcesses(pids: string, roots: readonly number[] = []): OwnProcesses {
+  const started = listPidFiles(pids).filter(({ name }) => name !== 'daemon')
+  const leaders = [...roots, ...started.flatMap(({ pid }) => pid ?? [])]
+  const descendants = leaders.flatMap((pid) => [...withDescendants(pid)])
+  const tags = started.flatMap(({ stop }) => stop?.tag ?? [])
+  return { descendants, all: () => new Set([...descendants, ...tags.flatMap(findTagged)]) }
+}
+
+interface OwnProcesses {
+  readonly descendants: readonly number[]
+  /** Also those that have left their parent. This reads every process of the host. */
+  readonly all: () => ReadonlySet<number>
+}
+
+/**
+ * Who has the sockets. `instance` runs the same program as the app, but this node did not start it. A
+ * `forwarder` passes connections on, and an `unknown` program may do so.
+ */
+export function findHolder(
+  listeners: readonly TcpListener[],
+  { descendants, all }: OwnProcesses
+): 'app' | 'instance' | 'forwarder' | 'unknown' {
+  const mayHold = (pid: number): boolean => holds(pid, listeners) !== false
+  if (descendants.some(mayHold)) return 'app'
+  const own = all()
+  if ([...own].some(mayHold)) return 'app'
+  const others = listPids().filter((pid) => !own.has(pid))
+  const programs = new Set([...own].flatMap((pid) => identify(pid) ?? []))
+  const isInstance = (pid: number): boolean =>
+    programs.has(identify(pid) ?? '') &&
+    // The descriptors of another user's process cannot be read, but the user of a socket can.
+    (holds(pid, listeners) ?? listeners.some(({ uid }) => uid === readStatus(pid)?.uid))
+  if (others.some(isInstance)) return 'instance'
+  const isForwarder = (pid: number): boolean => {
+    const name = plain(readCommand(pid)[0] ?? '')
+    return (proxies.test(name) || forwarders.test(name)) && holds(pid, listeners) === true
+  }
+  return others.some(isForwarder) ? 'forwarder' : 'unknown'
+}
+
+/** Whether the app accepts TCP connections on any port. */
+export function listensItself(own: OwnProcesses): boolean {
+  const listeners = readListenersQuickly()
+  return [...own.all()].some((pid) => holds(pid, listeners) === true)
+}
+
+/** Undefined if the process's descriptors cannot be read. */
+function holds(pid: number, listeners: readonly TcpListener[]): boolean | undefined {
+  return readDescriptorTargets(pid)?.some((target) =>
+    listeners.some((one) => one.socket === target)
+  )
+}
+
+/** What a process runs. A script with a common name is known by its text, or else not at all. */
+export function identify(pid: number): string | null {
+  const command = readCommand(pid)
+  const program = programOf(command)
+  const script = scriptOf(command.slice(1))
+  if (program?.includes(' ') !== true || !commonScripts.test(basename(script))) return program
+  const text = readProc(`${pid}/${isAbsolute(script) ? 'root' : 'cwd'}/${script}`)
+  return text === '' ? null : `${program} ${text}`
+}
+
+const scriptOf = (args: readonly string[]): string =>
+  args.find((word) => !word.startsWith('-')) ?? ''
+
+const plain = (path: string): string => basename(path).replaceAll(version, '').replace(/:$/, '')
+
+/** The name of a command's program, without its folder and version. Null for a proxy or a shell. */
+export function programOf([program = '', ...args]: readonly string[]): string | null {
+  const name = plain(program)
+  if (name === '' || proxies.test(name) || shells.test(name)) return null
+  return interpreters.test(name) ? `${name} ${plain(scriptOf(args))}` : name
+}
+
+/** A process that has changed its title has all words in one argument. */
+function readCommand(pid: number): readonly string[] {
+  const words = readProc(`${pid}/cmdline`).split('\0').filter(Boolean)
+  return words.length === 1 && words[0]?.includes(': ') === true ? words[0].split(' ') : words
+}
+
+export function hostOf({ address }: TcpListener): string {
+  const ipv4 = /^(?:0{20}ffff)?(.{8})$/.exec(address)?.[1]
+  if (ipv4 !== undefined) return Buffer.from(ipv4, 'hex').join('.')
+  return new SocketAddress({ address: address.replaceAll(/.{4}(?!$)/g, '$&:'), family: 'ipv6' })
+    .address
+}
