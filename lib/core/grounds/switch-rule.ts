@@ -21,7 +21,7 @@ export interface WayBack {
 export interface Install {
   /** How the release relates to the running one. `first` means that none runs. */
   readonly to: 'first' | 'newer' | 'older'
-  /** `stopped` is halted or aborted. */
+  /** `completed` takes a proof, which `findProof` returns. `stopped` is halted or aborted. */
   readonly outcome: 'undecided' | 'completed' | 'stopped'
   /** The operator has given the release to `apply --now`. */
   readonly isCommanded: boolean
@@ -33,6 +33,24 @@ export interface Install {
   readonly node: 'member' | 'tried' | 'broken' | 'follower'
   /** Lazy, because it evaluates the reports, and most decisions end before that. */
   readonly rollout: () => RolloutStanding
+  /**
+   * Null for a rollback, after `widen --all`, for a member on a broken release, under an
+   * intermittent plan and in an open network.
+   */
+  readonly exposure: () => Exposure | null
+}
+
+/** The other members that have started the release and not passed it, and the size of their stage. */
+export interface Exposure {
+  readonly members: number
+  readonly stageSize: number
+}
+
+/** How many members may start beyond a stage that has not passed. */
+export const replacementsMax = 1
+
+export function isAtLimit({ members, stageSize }: Exposure): boolean {
+  return members >= stageSize + replacementsMax
 }
 
 /**
@@ -43,7 +61,7 @@ export interface Install {
  */
 export type RolloutStanding = 'open' | 'blocked' | 'needs-result' | 'idle' | 'closed'
 
-export type Wait = NonNullable<Install['awaits']> | 'group' | 'rollout' | 'barred'
+export type Wait = NonNullable<Install['awaits']> | 'group' | 'rollout' | 'exposure' | 'barred'
 
 export type Ruling =
   | { readonly ground: Ground; readonly awaits: null }
@@ -78,6 +96,9 @@ export function findGround(next: WayBack | Install): Ruling {
   if (rollout === 'open' && group === 'needs-repair') return allow('repair')
   // Another attempt exposes no further node, and its result may lift a block.
   if (node === 'tried' && awaits === null) return allow('second-attempt')
+  // However long those members are silent, the release may be the cause.
+  const exposure = node === 'member' ? next.exposure() : null
+  if (exposure !== null && isAtLimit(exposure)) return refuse('exposure')
   if (rollout === 'needs-result' && awaits === null) return allow('evidence')
   if (rollout !== 'open') return refuse('rollout')
   if (node === 'follower') return allow('follower')

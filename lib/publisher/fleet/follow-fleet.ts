@@ -1,7 +1,7 @@
 /** Keeps an observer's own evaluation of a rollout in step with the nodes'. */
 import { networkRules } from '../../core/evidence/modes.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
-import { hasNoRollout, type FleetKnowledge } from '../../core/rollout/outcome/outcome.ts'
+import { hasNoRollout, type FleetKnowledge } from '../../core/rollout/outcome/sources.ts'
 import { isStartCredible } from '../../core/rollout/outcome/release-queue.ts'
 import { awaitsMostMembers, isFollowedWithApp } from '../../core/rollout/state/liveness.ts'
 import { newRun } from '../../core/rollout/progress/context.ts'

@@ -234,15 +234,20 @@ function reportedState(rollout: ObservedRollout): RolloutState {
   return lacksMembers(rollout) || blockingNodes(rollout).length > 0 ? 'stalled' : view.phase
 }
 
-/** After `apply --now` on every node, none is left to report. One that had withdrawn still will. */
+/**
+ * After first installs everywhere, or in a channel without members, no node is left to report. A
+ * member that had withdrawn still will, and so will a daemon that follows the rollout.
+ */
 function isInstalledOutsidePlan(
   { canaries, release }: ObservedRollout,
   online: readonly NodeRow[]
 ): boolean {
   if (canaries?.count !== 0 || online.length === 0) return false
+  const willReport = ({ key, kind, member, rollout }: NodeRow): boolean =>
+    canaries.withdrawn.has(key) ||
+    (member && kind !== 'library' && rollout?.release === release && rollout.phase !== 'completed')
   return online.every(
-    (node) =>
-      node.release === release && node.state === 'running' && !canaries.withdrawn.has(node.key)
+    (node) => node.release === release && node.state === 'running' && !willReport(node)
   )
 }
 

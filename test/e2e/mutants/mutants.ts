@@ -12,6 +12,7 @@ import { updaterMutants } from './updater-mutants.ts'
 import { variableMutants } from './variable-mutants.ts'
 import { wordMutants } from './word-mutants.ts'
 import { paceMutants } from './pace-mutants.ts'
+import { proofMutants } from './proof-mutants.ts'
 import { networkMutants } from './network-mutants.ts'
 
 type Tags = readonly HardStep['tag'][]
@@ -39,6 +40,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   ...groundMutants,
   ...networkMutants,
   ...paceMutants,
+  ...proofMutants,
   ...updaterMutants,
   ...variableMutants,
   gate: {

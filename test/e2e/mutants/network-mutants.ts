@@ -27,14 +27,14 @@ export const networkMutants: Readonly<Record<string, Mutant>> = {
   },
   'lone-completion': {
     description: "one member's completion outweighs the members that still follow the rollout",
-    edits: [['core/rollout/outcome/outcome.js', 'Math.max(1, followers.length)', '1']],
+    edits: [['core/rollout/outcome/sources.js', 'Math.max(1, followers.length)', '1']],
     search: 'lies'
   },
   'open-newcomer': {
     description: 'a new node of an open network ignores the release in service',
     edits: [
-      ['core/rollout/outcome/outcome.js', 'isCompletedByMajority(input, facts)', 'false'],
-      ['core/rollout/outcome/outcome.js', '2 * users.length <= running.length', 'true']
+      ['core/rollout/outcome/sources.js', 'isCompletedByMajority(input, facts)', 'false'],
+      ['core/rollout/outcome/sources.js', '2 * users.length <= running.length', 'true']
     ],
     network: 'open',
     suits: ({ steps }) =>

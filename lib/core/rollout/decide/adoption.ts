@@ -6,6 +6,7 @@
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import { noRelease } from '../../evidence/census/census-set.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { channelMembers } from '../state/channel-members.ts'
 import { isWatched } from '../stages/confirmed-failures.ts'
@@ -24,13 +25,11 @@ import type { DecisionBuilder } from './decision-builder.ts'
 import { releaseInService } from '../outcome/in-service.ts'
 import type { DecideInput } from '../state/input.ts'
 import { isUnderWay, type Run } from '../state/memory.ts'
-import {
-  hasNoRollout,
-  outcomeOf,
-  rolloutStatus,
-  wasHaltedByFleet,
-  type Outcome
-} from '../outcome/outcome.ts'
+import { completeRun, findProof } from '../outcome/proof.ts'
+import { hasNoRollout } from '../outcome/sources.ts'
+import { hasBaked } from '../stages/solo-canary.ts'
+import { canaryEnrolment } from '../progress/own-attempt.ts'
+import { outcomeOf, rolloutStatus, wasHaltedByFleet, type Outcome } from '../outcome/outcome.ts'
 import { finalVerdictsOf, majorityVerdictOf, mayHaveExpired } from '../outcome/verdicts.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
 import { fleetRelease, isNewer, newestBegun, runsNewerRelease } from '../outcome/release-queue.ts'
@@ -82,7 +81,7 @@ export function followFleet(
     if (run !== null && run.resume !== facts.rollout.resume) {
       // A resume discards all verdicts, so the nodes that run the release confirm it again.
       if (run.phase === 'completed')
-        builder.setRun(facts.hex, completedRun(facts, nowMs, run.learnedMs ?? nowMs))
+        builder.setRun(facts.hex, { ...lateRun(context, run.learnedMs ?? nowMs), phase: run.phase })
       return
     }
     // Programs that are rarely online cannot contradict a forged report.
@@ -92,20 +91,21 @@ export function followFleet(
     const outcome = outcomeToAdopt(context, run, place)
     if (outcome === 'halted' && !canJudgeHalt(context)) return
     if (outcome !== null) {
-      builder.setRun(facts.hex, {
+      const adopted: Run = {
         ...(run ?? newRun(facts.rollout.resume, nowMs)),
-        phase: outcome,
         haltStage: outcome === 'halted' ? haltStageOf(context) : null,
         isCatchingUp: run?.phase !== 'completed' || run.isCatchingUp,
         learnedMs: nowMs
-      })
+      }
+      if (outcome === 'halted') builder.setRun(facts.hex, { ...adopted, phase: outcome })
+      else adoptCompletion(builder, context, adopted)
     } else if (run === null) {
       // Nodes that install the first release have no rollout in which to confirm it.
       const isOnly = facts.first && releases.length === 1
       // Its verdict must not end the rollout of members that replace a release with this one.
       const isJudged = networkRules(pool).hasVerdicts && isFollowedWithApp(builder.input, facts)
       if (isOnly && !isNewer(builder.input, facts) && node.busy === null && !isJudged)
-        builder.setRun(facts.hex, completedRun(facts, nowMs, 0))
+        adoptCompletion(builder, context, lateRun(context, 0))
     } else if (place.isPast && isUnderWay(run) && run.phase !== 'pending-halt') {
       // A pending halt is confirmed first, because only that rolls the canaries back.
       if (hasHeardFollowers(context)) builder.setRun(facts.hex, { ...run, phase: 'ended' })
@@ -132,12 +132,19 @@ export function recordCompletions(
     const { input } = builder
     if (facts.first || builder.getRun(facts.hex) !== null) continue
     if (rolloutStatus(input, facts) === 'completed' && isNewer(input, facts))
-      builder.setRun(facts.hex, completedRun(facts, input.nowMs, input.nowMs))
+      adoptCompletion(builder, { input, facts }, lateRun({ input, facts }, input.nowMs))
   }
 }
 
-function completedRun({ rollout }: ReleaseFacts, nowMs: number, learnedMs: number): Run {
-  return { ...newRun(rollout.resume, nowMs), phase: 'completed', isCatchingUp: true, learnedMs }
+type Subject = Pick<RolloutContext, 'input' | 'facts'>
+
+function lateRun({ input, facts }: Subject, learnedMs: number): Run {
+  return { ...newRun(facts.rollout.resume, input.nowMs), isCatchingUp: true, learnedMs }
+}
+
+function adoptCompletion(builder: DecisionBuilder, subject: Subject, run: Run): void {
+  const completed = completeRun(subject, run)
+  if (completed !== run) builder.setRun(subject.facts.hex, completed)
 }
 
 /** A release that this node picked before it had heard from the others may only be queued. */
@@ -176,10 +183,11 @@ function outcomeToAdopt(context: RolloutContext, run: Run | null, place: Place):
     const mayHalt = facts.rollout.rules.oneVerdictHaltsLate && isWatched(context, run)
     return verdict === 'halted' && mayHalt ? verdict : null
   }
-  if (verdict !== null) return acceptsVerdict(context, run, verdict, place) ? verdict : null
-  const recorded = outcomeOf('record', input, facts)
-  if (recorded !== null || run === null) return recorded
-  return isInstalledEverywhere(context, run) || hasFailedLast(context, run) ? 'completed' : null
+  if (verdict !== null && acceptsVerdict(context, run, verdict, place)) return verdict
+  const recorded = verdict === null ? outcomeOf('record', input, facts) : null
+  if (recorded !== null || run === null || verdict === 'halted') return recorded
+  const isOver = hasReachedEveryMember(context, run) || hasFailedLast(context, run)
+  return isOver && findProof(input, facts) !== null ? 'completed' : null
 }
 
 /**
@@ -252,19 +260,22 @@ function acceptsVerdict(
 }
 
 /**
- * Servers that found no release in service install the newest, and then none is left to report. Only
- * a node on which the release works concludes from this that it is complete.
+ * Whether the plan cannot end by itself, because every member runs the release and none took it in a
+ * turn. They found no release in service, or upgraded out of turn and so fill no stage. Only a node on
+ * which the release works concludes anything from this.
  */
-function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
+function hasReachedEveryMember(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { presence } = input.pool
   if (!isUnderWay(run) || run.phase === 'waiting' || presence.size === 0) return false
+  const own = canaryEnrolment(run)
+  const skipsStages = own?.isOutOfTurn === true && !facts.rollout.rules.awaitsEveryMember
   // After its clock was set back, the pool lacks this node's own reports until the next one.
-  if (run.enrolments.some((own) => own.arm === 'canary' && own.isReporter && !own.isFinished))
-    return false
-  const reporters = canariesOf(context)
-  if (reporters.some((node) => node.live.tries > 0 || !isGone(livenessOf(context, run, node))))
-    return false
+  if (own?.isReporter === true && !own.isFinished && !skipsStages) return false
+  const isAwaited = (node: Reporter): boolean =>
+    !(skipsStages && hasBaked(node)) &&
+    (node.live.tries > 0 || !isGone(livenessOf(context, run, node)))
+  if (canariesOf(context).some(isAwaited)) return false
   const running = channelMembers(input, facts.rollout)
     .filter((member) => !isOffline(context, run, member))
     .map(({ hex }) => presence.get(hex)?.running)
@@ -289,5 +300,5 @@ export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   if (!lacksEvidence) return run
   return verdict.tag === 'halted'
     ? { ...run, phase: 'halted', haltStage: verdict.stage, isCatchingUp: true }
-    : { ...run, phase: 'completed', isCatchingUp: true }
+    : completeRun(context, { ...run, isCatchingUp: true })
 }

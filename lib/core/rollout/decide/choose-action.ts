@@ -14,7 +14,7 @@ import {
 } from '../progress/context.ts'
 import { isCounted, openEarlyStage, placeInPlan, type Place } from '../stages/upgrade-turn.ts'
 import { enrol, reportOutcomes, type EvidenceUpdate } from '../reporting/own-evidence.ts'
-import { withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
+import { enrolOutOfTurn, withdrawOutOfTurn } from '../reporting/out-of-turn.ts'
 import { findGround } from '../../grounds/switch-rule.ts'
 import { canaryEnrolment, hasStartedHere } from '../progress/own-attempt.ts'
 import { oldVersionBlock } from '../progress/own-analysis.ts'
@@ -301,10 +301,9 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const stored = builder.getRun(facts.hex)
   const { running } = builder.input.node
   if (stored === null) return null
-  const run = recoverEnrolment(context, stored)
-  if (run !== stored) builder.setRun(facts.hex, run)
   const position = rolloutPosition(context)
   const isFollower = position.member === null
+  const run = updateEnrolment(context, builder, stored, position)
   const isResumed = !isFollower && hasBegunBeforeResume(context, run)
   if (isResumed) enrolAgain(context, builder, run, position)
   if (isResumed || (running !== null && equal(running, facts.id))) return null
@@ -349,6 +348,18 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
   return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
+}
+
+/** Enrols a node that has begun the release already, where the rollout needs its reports. */
+function updateEnrolment(
+  context: RolloutContext,
+  builder: DecisionBuilder,
+  stored: Run,
+  position: RolloutPosition
+): Run {
+  const run = recoverEnrolment(context, stored)
+  const late = hasBegunBeforeResume(context, run) ? null : enrolOutOfTurn(context, run, position)
+  return builder.update(context.facts.hex, late ?? { run, evidence: [] })
 }
 
 function hasPlace({ awaits }: Turn): boolean {

@@ -1,5 +1,6 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
+import { exposureReasons } from '../progress/exposure.ts'
 import { firstPlaceBlock } from '../progress/first-place.ts'
 import { analysisBlock } from '../progress/own-analysis.ts'
 import { runAuthorityChecks } from '../approval/authority-checks.ts'
@@ -214,9 +215,10 @@ function liveConditions(context: RolloutContext, run: Run, turn: Turn): Conditio
   const { ground, awaits } = turn
   const hasEvidence = ground === null && facts.rollout.rules.hasBaseline
   const evidence = hasEvidence ? evidenceToHold(context, run) : []
-  const reasons = [...suspensionReasons(context), ...evidence]
+  const exposure = ground === null ? exposureReasons(context, run) : []
+  const reasons = [...suspensionReasons(context), ...evidence, ...exposure]
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
-  const isOpen = awaits !== 'rollout' && reasons.length === 0 && !isStopped
+  const isOpen = awaits !== 'rollout' && awaits !== 'exposure' && reasons.length === 0 && !isStopped
   const isTesting = run.phase === 'shadow' || (run.staged.solo && awaits === 'place')
   const isNow = includesId(facts.id, input.self.appliedNow)
   return {

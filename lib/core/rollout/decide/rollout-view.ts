@@ -18,6 +18,7 @@ import { intermittentProgress } from '../outcome/intermittent-progress.ts'
 import { awaitsSigners, holdRemedy } from '../stages/open-hold.ts'
 import { rulesOf } from '../../evidence/modes.ts'
 import { hasFailedShadows } from '../stages/shadow-phase.ts'
+import { exposureReasons } from '../progress/exposure.ts'
 import { resourceReasons } from '../progress/resource-hold.ts'
 import { intermittentRemedy } from '../stages/intermittent-plan.ts'
 
@@ -81,7 +82,7 @@ type Explanation = Pick<
 /** Why the rollout does not advance, and what ends that. */
 function explanation(context: RolloutContext, run: Run, stall: string | null): Explanation {
   const isBlocked = needsSigners(context, run)
-  const causes = blockingReasons(context, run)
+  const causes = [...blockingReasons(context, run), ...exposureReasons(context, run)]
   const isByReports = rulesOf(context).progress === 'by-reports'
   const hasQueue = isBlocked && rulesOf(context).progress === 'by-node'
   const queue = hasQueue ? smallPlanProgress(context, run) : null

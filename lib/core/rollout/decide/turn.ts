@@ -17,6 +17,7 @@ import {
   type RolloutContext,
   type RolloutPosition
 } from '../progress/context.ts'
+import { exposureOf } from '../progress/exposure.ts'
 import { suspectedHarm, undoesOutage } from '../progress/failing-member.ts'
 import { hasTried, keepsTurn } from '../progress/own-attempt.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
@@ -31,7 +32,8 @@ import { NextWakeup } from '../state/wakeup.ts'
 /** The switch rule's answer for one release, with the explanations for `why`. */
 export type Turn = Ruling & Pick<Place, 'text' | 'delay'>
 
-export const manualText = 'applied manually, out of turn; its reports are not counted'
+export const manualText =
+  'applied manually, out of turn; its result counts only if no member is left to take a turn'
 export const aboutToHaltText = 'the rollout is about to be halted'
 
 /** The place of a node for a release that it installs outside any rollout. */
@@ -105,6 +107,7 @@ interface Situation {
 
 function installFacts(context: RolloutContext, situation: Situation): Install {
   const { input, facts } = context
+  const run = currentRun(context)
   const to =
     input.node.running === null ? 'first' : runsNewerRelease(input, facts) ? 'older' : 'newer'
   return {
@@ -114,7 +117,8 @@ function installFacts(context: RolloutContext, situation: Situation): Install {
     group: situation.group?.need ?? null,
     awaits: situation.place.awaits,
     node: nodeKind(context, situation.position),
-    rollout: () => rolloutStanding(context, situation.needsResult)
+    rollout: () => rolloutStanding(context, situation.needsResult),
+    exposure: () => run && exposureOf(context, run, situation.position?.stage ?? run.stage)
   }
 }
 

@@ -2,37 +2,33 @@
  * Answers "how did this rollout end?". `sources` lists everything that a machine believes, in order
  * of precedence, and who believes it. The first source with an answer wins.
  */
-import { equal } from '../../base/bytes.ts'
-import { DAY } from '../../base/units.ts'
-import type { PoolView } from '../../evidence/pool-view.ts'
-import { noRelease } from '../../evidence/census/census-set.ts'
-import type { Voter } from '../../evidence/reports/verdict-set.ts'
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { isVotedDown } from '../approval/vote-result.ts'
-import { expectedDuration } from '../plan/duration.ts'
-import { channelMembers, hasMembers } from '../state/channel-members.ts'
-import { followersOf } from '../state/liveness.ts'
-import type { DecideInput } from '../state/input.ts'
 import { cached } from '../../base/once.ts'
+import type { DecideInput } from '../state/input.ts'
 import type { ReleaseFacts } from '../state/release-facts.ts'
-import { intermittentProgress } from './intermittent-progress.ts'
-import { networkRules } from '../../evidence/modes.ts'
-import { unacceptedFailures } from '../state/accepted-failures.ts'
-import { isCompletedByMajority, isCompletedUnanimously } from './open-completion.ts'
-import { finalVerdictsOf, isMember, majorityVerdictOf, namedIn } from './verdicts.ts'
+import { findProof } from './proof.ts'
+import {
+  abortOrSuccessor,
+  age,
+  census,
+  firstRelease,
+  formerMembers,
+  haltByOneMember,
+  intermittentReports,
+  laterReleases,
+  laterReleasesAndRevocations,
+  majority,
+  openMajority,
+  openUnanimity,
+  ownRun,
+  remainingMembers,
+  type FleetKnowledge,
+  type Knowledge,
+  type Outcome,
+  type RolloutStatus,
+  type Source
+} from './sources.ts'
 
-export type Outcome = 'completed' | 'halted'
-
-/** `new`: this node has not begun it. `ended`: it was aborted, replaced or voted down. */
-export type RolloutStatus = Outcome | 'new' | 'open' | 'resumed' | 'ended'
-
-/** What any machine can know, even one that runs no app. */
-export interface FleetKnowledge {
-  readonly trustState: TrustState
-  readonly pool: PoolView
-  readonly nowMs: number
-}
+export type { FleetKnowledge, Outcome }
 
 /** The more a wrong answer would cost, the fewer sources a question accepts. */
 type Question =
@@ -50,9 +46,6 @@ type Question =
   | 'behind'
   /** Which release may the signers of an open network name as in service? Nodes act on that. */
   | 'name'
-
-type Knowledge = FleetKnowledge & Partial<Pick<DecideInput, 'memory' | 'node' | 'self'>>
-type Source = (input: Knowledge, facts: ReleaseFacts) => RolloutStatus | null
 
 const sources: readonly (readonly [Source, ...Question[]])[] = [
   [abortOrSuccessor, 'status'],
@@ -79,7 +72,9 @@ function ask(question: Question, input: Knowledge, facts: ReleaseFacts): Rollout
   )
   for (const source of accepted) {
     const answer = source(input, facts)
-    if (answer !== null) return answer
+    // A run has needed its proof already, and the census only tells what is in service.
+    const needsProof = answer === 'completed' && source !== ownRun && source !== census
+    if (answer !== null && (!needsProof || findProof(input, facts) !== null)) return answer
   }
   return null
 }
@@ -106,167 +101,4 @@ export function outcomeOf(
 ): Outcome | null {
   const answer = ask(question, input, facts)
   return answer === 'completed' || answer === 'halted' ? answer : null
-}
-
-function abortOrSuccessor(_: Knowledge, { aborted, superseded }: ReleaseFacts): 'ended' | null {
-  return aborted || superseded ? 'ended' : null
-}
-
-/** The node's own evaluation of the reports, or the outcome that it has adopted. */
-function ownRun(input: Knowledge, { hex, rollout }: ReleaseFacts): RolloutStatus | null {
-  const run = input.memory?.runs[hex]
-  if (run === undefined) return null
-  const { phase } = run
-  if (rollout.resume > run.resume && phase !== 'completed') return 'resumed'
-  if (phase === 'completed' || phase === 'halted' || phase === 'ended') return phase
-  // A lost vote ends the rollout before it starts. Votes that arrive late may reopen it.
-  return phase === 'waiting' && isVotedDown(input, hex, rollout.policy) ? 'ended' : 'open'
-}
-
-/**
- * The first release has no baseline to compare with, so it has no rollout. A follower that comes from
- * another channel would wait for ever if this one has no members, and takes it as a new node does.
- */
-function firstRelease(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!facts.first) return null
-  const running = input.node?.running ?? null
-  if (running === null || equal(running, facts.id)) return 'completed'
-  const { channel } = facts.known.body
-  const hasMoved = (findHeldRelease(input.trustState, running)?.body.channel ?? channel) !== channel
-  const isAlone = input.self?.member === false && !hasMembers(input, facts.rollout)
-  return hasMoved && isAlone && !wasHaltedByFleet(input, facts) ? 'completed' : null
-}
-
-/** The reports on an intermittent plan give the same answer whenever a machine reads them. */
-function intermittentReports(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (facts.rollout.rules.progress !== 'by-reports' || facts.invalid !== null) return null
-  const { phase } = intermittentProgress(input, facts)
-  return phase === 'completed' || phase === 'halted' ? phase : null
-}
-
-/** One member of a small paced plan can halt it anyway, even in the hours after its completion. */
-function haltByOneMember(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (!facts.rollout.rules.oneVerdictHaltsLate || hasNoRollout(input, facts)) return null
-  const { halted } = finalVerdictsOf(input, facts)
-  return halted.some((voter) => isMember(input.pool, voter)) ? 'halted' : null
-}
-
-/** A channel's first release has a rollout only where it replaces another, and nodes then report on it. */
-export function hasNoRollout({ pool }: FleetKnowledge, { first, hex }: ReleaseFacts): boolean {
-  return first && pool.aggregate(hex).n === 0
-}
-
-/** Most of at least 16 voters, or most of a smaller fleet. */
-function majority(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { tag } = majorityVerdictOf(input, facts)
-  return tag === 'completed' || tag === 'halted' ? tag : null
-}
-
-/**
- * The fleet may have shrunk or been replaced, so the verdicts need only match the nodes that still
- * follow the rollout. A stolen invite can create new members, so they cannot outvote older ones.
- */
-function remainingMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { pool } = input
-  return countVerdicts(input, facts, (voter, hasOlderFollower) =>
-    hasOlderFollower ? isOlderMember(pool, facts, voter) : isMember(pool, voter)
-  )
-}
-
-/** The verdicts of revoked or unknown signers count only if no member has signed one. */
-function formerMembers(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { completed, halted } = finalVerdictsOf(input, facts)
-  if ([...completed, ...halted].some((voter) => isMember(input.pool, voter))) return null
-  return countVerdicts(input, facts, (_, hasOlderFollower) => !hasOlderFollower)
-}
-
-function laterReleasesAndRevocations(
-  { trustState }: Knowledge,
-  facts: ReleaseFacts
-): Outcome | null {
-  return namedOutcome(facts, [trustState.releases, trustState.revokes])
-}
-
-/** A revocation needs only an enrol key, which must not be able to widen a rollout. */
-function laterReleases({ trustState }: Knowledge, facts: ReleaseFacts): Outcome | null {
-  return namedOutcome(facts, [trustState.releases])
-}
-
-function openMajority(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  if (networkRules(input.pool).hasVerdicts) return null
-  return isCompletedByMajority(input, facts) ? 'completed' : null
-}
-
-function openUnanimity(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  return isCompletedUnanimously(input, facts) ? 'completed' : null
-}
-
-/** Most members run the release, it has worked, and nobody follows its rollout any more. */
-function census(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { pool } = input
-  const running = channelMembers(input, facts.rollout)
-    .filter(({ hex }) => pool.presence.get(hex)?.state !== 'left')
-    .map((member) => pool.presence.get(member.hex)?.running ?? member.running)
-    .filter((prefix) => prefix !== noRelease)
-  const users = running.filter((prefix) => facts.hex.startsWith(prefix))
-  if (2 * users.length <= running.length) return null
-  const { n, done, failed, held } = pool.aggregate(facts.hex)
-  const isClean = failed === 0 && (held === 0 || facts.widenTo > 0)
-  const hasWorked = n === 0 ? facts.first || !facts.superseded : done > 0 && isClean
-  return hasWorked && followersOf(input, facts).length === 0 ? 'completed' : null
-}
-
-/**
- * No verdict binds a node of an open network: assume completion a week after the earliest end, unless the
- * only known results are failures, or the plan lets any failure hold it.
- */
-function age(input: Knowledge, facts: ReleaseFacts): Outcome | null {
-  const { pool, nowMs } = input
-  const { hex, known, widenTo, rollout } = facts
-  const { body } = known
-  if (networkRules(pool).hasVerdicts) return null
-  const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
-  if (nowMs < endMs + 7 * DAY) return null
-  const { done, failed, held } = pool.aggregate(hex)
-  const hasDoubts = held > 0 || pool.reporters(hex).some(({ live }) => live.tries > 0)
-  const isWaived =
-    widenTo >= body.policy.plan.stages.length && unacceptedFailures(input, facts).length === 0
-  if (rollout.rules.doubtsOutlastAge && hasDoubts && !isWaived) return null
-  return failed === 0 || done > failed ? 'completed' : null
-}
-
-/** The outcome with more verdicts, if those match the nodes that follow without having voted. */
-function countVerdicts(
-  input: Knowledge,
-  facts: ReleaseFacts,
-  counts: (voter: Voter, hasOlderFollower: boolean) => boolean
-): Outcome | null {
-  if (!networkRules(input.pool).hasVerdicts) return null
-  const finals = finalVerdictsOf(input, facts)
-  if (finals.completed.length + finals.halted.length === 0) return null
-  const voted = new Set([...finals.completed, ...finals.halted].map(({ hex }) => hex))
-  const followers = followersOf(input, facts).filter(({ hex }) => !voted.has(hex))
-  const hasOlderFollower = followers.some((node) => isOlderMember(input.pool, facts, node))
-  const count = (voters: readonly Voter[]): number =>
-    voters.filter((voter) => counts(voter, hasOlderFollower)).length
-  const [completed, halted] = [count(finals.completed), count(finals.halted)]
-  const outcome = halted >= completed ? 'halted' : 'completed'
-  const isOneEnough = outcome === 'halted' && facts.rollout.rules.oneVerdictHalts
-  const needed = isOneEnough ? 1 : Math.max(1, followers.length)
-  return Math.max(completed, halted) >= needed ? outcome : null
-}
-
-function isOlderMember(pool: PoolView, { rollout }: ReleaseFacts, { key }: Voter): boolean {
-  return (pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.votersBeforeMs
-}
-
-/** The outcome that these statements name. A halt can follow a completion, and a resume a halt. */
-function namedOutcome(
-  { hex, rollout }: ReleaseFacts,
-  lists: readonly Parameters<typeof namedIn>[0][]
-): Outcome | null {
-  const isNamed = (outcome: Outcome): boolean =>
-    lists.some((statements) => namedIn(statements)[outcome].has(hex))
-  if (rollout.resume === 0 && isNamed('halted')) return 'halted'
-  return isNamed('completed') ? 'completed' : null
 }

@@ -10,6 +10,8 @@ import { compareOrder } from '../../trust/state/release-order.ts'
 import { doBrokenMembersGoFirst, runningNode } from './broken-members.ts'
 import { findBrokenNodes, runsNamedRelease } from './broken-nodes.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
+import { exposedMembers } from './exposed-members.ts'
+import { replacementsMax } from '../../grounds/switch-rule.ts'
 import { requiresData } from './own-analysis.ts'
 import { analysisSettings } from '../plan/analysis-settings.ts'
 import type { Run } from '../state/memory.ts'
@@ -49,6 +51,8 @@ export interface SmallPlanProgress extends Readonly<Record<ReporterState, readon
   readonly tries: number
   /** How many waiting nodes may start now. */
   readonly free: number
+  /** How many nodes the successes so far allow at a time. */
+  readonly stepSize: number
   readonly members: number
 }
 
@@ -76,12 +80,17 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   }
   const { broken, ...queue } = queueOf(context, run, reporters, lists.inFlight)
   const { inFlight, retrying } = lists
-  const width = widthOf(context, run, { ...lists, ...queue })
+  const stepSize = widthOf(context, { ...lists, ...queue })
+  const width = run.small.doubled && !goesByHalves(context, lists.good) ? 1 : stepSize
   const slots = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   const { ready, waiting } = queue
   const free = ready.length < waiting.length ? Math.min(slots, ready.length) : slots
   const limit = untilHealthyPass(context, { ...lists, waiting }, broken)
-  return { ...lists, ...queue, tries, free: Math.min(free, limit) }
+  // Nodes that start together do not see each other, so the queue keeps to the switch rule's limit.
+  const exposed = exposedMembers(context, run).length
+  const exempt = waiting.findIndex((member) => !broken.has(member))
+  const room = exempt < 0 ? Infinity : Math.max(exempt, stepSize + replacementsMax - exposed)
+  return { ...lists, ...queue, tries, stepSize, free: Math.min(free, limit, room) }
 }
 
 /**
@@ -101,17 +110,19 @@ function untilHealthyPass(
 
 /** How many nodes may upgrade at a time. */
 function widthOf(
-  { input, facts }: RolloutContext,
-  run: Run,
+  context: RolloutContext,
   { good, inFlight, waiting }: Pick<SmallPlanProgress, 'good' | 'inFlight' | 'waiting'>
 ): number {
-  const { policy, rules } = facts.rollout
-  if (rules.upgradesByHalves && (good.length > 0 || !rules.needsFirstSuccess))
+  const { input, facts } = context
+  if (goesByHalves(context, good))
     return immediateWidth(good.length + inFlight.length + waiting.length)
-  if (run.small.doubled) return 1
   const { trustsSuccesses: areTrusted } = networkRules(input.pool)
   const measured = areTrusted ? Math.min(good.length, input.pool.aggregate(facts.hex).measured) : 0
-  return smallWidth(policy, { good: good.length, measured, areTrusted })
+  return smallWidth(facts.rollout.policy, { good: good.length, measured, areTrusted })
+}
+
+function goesByHalves({ facts: { rollout } }: RolloutContext, good: readonly Reporter[]): boolean {
+  return rollout.rules.upgradesByHalves && (good.length > 0 || !rollout.rules.needsFirstSuccess)
 }
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
@@ -119,7 +130,7 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   const liveness = livenessOf(context, run, reporter)
   // The release may be why a node vanished, so not even its earlier success counts.
   if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
-  if (isGone(liveness)) return 'gone'
+  if (isGone(liveness) || run.departed?.includes(reporter.hex) === true) return 'gone'
   const mark = markOf(reporter.live)
   const awaited = (state: ReporterState): ReporterState =>
     liveness === 'unknown' && hasLeftCensus(context, run, reporter) ? 'gone' : state

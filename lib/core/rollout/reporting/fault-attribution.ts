@@ -2,6 +2,7 @@
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import { hasWithdrawn } from '../progress/own-attempt.ts'
 import { precedentOf } from '../progress/pace.ts'
 import type { OwnUpgrade } from '../state/input.ts'
 import { type OwnEnrolment, isUnderWay, type Run } from '../state/memory.ts'
@@ -62,7 +63,8 @@ export function blocksForFailure(
   { seq, enrolMs }: OwnEnrolment
 ): boolean {
   if (!isUnderWay(run) || run.failedTries > 0) return false
-  if (seq >= reportSeq.success && isInOutage(context)) return true
+  // The others do not count a node that has withdrawn and is on the old version.
+  if ((seq >= reportSeq.success || hasWithdrawn(run)) && isInOutage(context)) return true
   if (!hasUnexplainedFailure(context)) return false
   const marginMs = context.facts.rollout.policy.time.reportMs / 2
   return (

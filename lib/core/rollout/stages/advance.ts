@@ -1,5 +1,6 @@
 /** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
 import type { RolloutContext } from '../progress/context.ts'
+import { noteDepartures } from '../progress/exposed-members.ts'
 import { stepSmall } from './small-plan.ts'
 import { stepStaged } from './staged-plan.ts'
 import type { Run } from '../state/memory.ts'
@@ -14,7 +15,7 @@ export function advanceRun(context: RolloutContext, run: Run): Run {
   const { progress } = rulesOf(context)
   if (progress === 'by-reports') return stepIntermittent(context, run)
   const step = progress === 'by-node' ? stepSmall : stepStaged
-  let current = run
+  let current = noteDepartures(context, run)
   for (let i = 0; i < stepsMax; i++) {
     const next = step(context, current)
     if (next === current) return current

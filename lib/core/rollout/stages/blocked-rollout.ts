@@ -18,6 +18,7 @@ import { describeMirrorWait, skipsAtMirror } from '../progress/mirror-only.ts'
 import { reportedMs } from '../state/accepted-failures.ts'
 import { describeAwaitedNodes, namedNodes, type AwaitedNodes } from '../state/node-names.ts'
 import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from '../progress/presence.ts'
+import { membersAtLimit } from '../progress/exposure.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import {
   finalReportsAwaited,
@@ -84,6 +85,11 @@ export function yieldsTo(
   if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (followsPeerAhead(context, run, queued)) return true
+  const isOut = (node: Reporter): boolean =>
+    isGone(livenessOf(context, run, node)) ||
+    context.wakeup.reached(node.receivedMs + reportDueMs(context, checkpoint.success))
+  const exposed = membersAtLimit(context, run)
+  if (exposed.length > 0 && exposed.every(isOut)) return true
   if (rules.progress === 'by-node')
     return run.phase === 'hold' || (isSmallPlanIdle(context, run) && knowsReports(context, run))
   if (run.phase === 'filling') return cannotFill(context, run) && knowsReports(context, run)

@@ -20,6 +20,7 @@ import {
   type Canary,
   type IntermittentProgress
 } from '../outcome/intermittent-progress.ts'
+import { completeRun } from '../outcome/proof.ts'
 import { wasBroken } from '../state/broken-reporters.ts'
 import { applySuspension } from './suspension.ts'
 import { holdRemedy } from './open-hold.ts'
@@ -42,7 +43,8 @@ export function stepIntermittent(context: RolloutContext, before: Run): Run {
   const { phase, stage, changesMs } = intermittentProgress(input, facts)
   for (const atMs of changesMs) wakeup.reached(atMs)
   if (phase === run.phase && stage.stage === run.stage) return run
-  return { ...run, phase, stage: stage.stage, startMs: isWaiting ? input.nowMs : run.startMs }
+  const next = { ...run, stage: stage.stage, startMs: isWaiting ? input.nowMs : run.startMs }
+  return phase === 'completed' ? completeRun(context, next) : { ...next, phase }
 }
 
 /** Whether this node may install the release now, and the explanation for `why`. */

@@ -10,6 +10,8 @@ import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
 import { immediateTimes } from '../plan/immediate-plan.ts'
 import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
+import { completeRun } from '../outcome/proof.ts'
+import { isAccepted } from '../progress/exposed-members.ts'
 import { resourceHolders, resourceReasons } from '../progress/resource-hold.ts'
 import { nodeNames } from '../state/node-names.ts'
 import { updateQueue, hasMissedTurn } from './small-plan-queue.ts'
@@ -163,14 +165,15 @@ function stepActive(context: RolloutContext, run: Run): Run {
   if (mustHalt(context, run, progress)) return beginHalt(context, run)
   const hasFailed = hasBlockingFailure(context, progress)
   const isHeld = resourceHolders(context).length > 0
-  if (!hasFailed && !isHeld && isCompleted(context, run, progress))
-    return { ...run, phase: 'completed' }
+  if (!hasFailed && !isHeld && hasEnded(context, run, progress)) return completeRun(context, run)
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
   const { toleratesFailures, reportsCanStall } = rulesOf(context)
   const mayRecover = toleratesFailures && progress.inFlight.length > 0
   if (hasFailed && !mayRecover && reportsCanStall)
     return withSmall({ ...run, phase: 'stalled' }, { nextMs: null })
-  const silent = progress.silent.length + lostCanaries(context, run).length
+  const silent = [...progress.silent, ...lostCanaries(context, run)].filter(
+    (node) => !isAccepted(context, node)
+  ).length
   const isSilent = silent > (run.small.doubled ? progress.members : 1)
   const isBlocked = isSilent || hasFailed || isHeld
   if (run.suspension || isBlocked || hasHaltEvidence(context, run, progress)) {
@@ -182,7 +185,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
         : withSmall({ ...run, phase: 'hold', heldSinceMs: since }, { nextMs: null })
     if (since === null || isHeld || silent < 2) return onHold
     if (!wakeup.reached(since + 4 * checkpointMs(context, checkpoint.success))) return onHold
-    // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
+    // Without failures, go on one node at a time, as far as the switch rule allows. Otherwise stall.
     if (progress.tries > 0 && !reportsCanStall) return onHold
     return progress.tries === 0
       ? withSmall({ ...onHold, phase: 'filling', heldSinceMs: null }, { doubled: true })
@@ -268,7 +271,7 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
 }
 
 /** Complete when all required members succeeded and the last one has reached the closing checkpoint. */
-function isCompleted(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
+function hasEnded(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
   const { input, facts, wakeup } = context
   const { good, inFlight, retrying, required, silent } = progress
   if (good.length === 0 || inFlight.length + retrying.length > 0) return false

@@ -11,6 +11,7 @@ import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
 import type { PlannedStage } from '../../evidence/stage-plan.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import { completeRun } from '../outcome/proof.ts'
 import { awaitsAnalyses } from '../progress/own-analysis.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
 import { stallBakes } from '../plan/defaults.ts'
@@ -26,6 +27,7 @@ import {
   departedNodes,
   stageCounts
 } from '../progress/presence.ts'
+import { membersAtLimit } from '../progress/exposure.ts'
 import { mayEndBakeEarly } from '../progress/pace.ts'
 import { resourceHolders } from '../progress/resource-hold.ts'
 import { hasBrokenCanaries } from '../state/broken-reporters.ts'
@@ -145,7 +147,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   const isOver = facts.rollout.rules.skipsBakes && hasImmediateSucceeded(context, next)
-  if (isOver && evidenceToHold(context, next).length === 0) return { ...next, phase: 'completed' }
+  if (isOver && evidenceToHold(context, next).length === 0) return completeRun(context, next)
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
 
@@ -173,6 +175,8 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const planned = stageAt(context, run.stage)
   if (planned === undefined || run.staged.awaitsBroken === true) return followMajority(context, run)
+  // A stage that the switch rule keeps from filling must neither bake nor be skipped.
+  if (membersAtLimit(context, run).length > 0) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
   const canaries = counts?.canaries ?? 0
@@ -303,7 +307,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking
-    if (stageAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
+    if (stageAt(context, run.stage + 1) === undefined) return completeRun(context, baking)
     // The nodes that have widened with too few reports bake twice, and sign no stage to follow.
     const followsSmallSample = !rulesOf(context).hasVerdicts && reliesOnLaterStages(context, run)
     const widened = startStage(baking, run.stage + 1, input.nowMs)

@@ -21,6 +21,7 @@ import {
 import { failureText } from '../state/failure-text.ts'
 import { nodeNames } from '../state/node-names.ts'
 import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from '../progress/presence.ts'
+import { exposureReasons, membersAtLimit } from '../progress/exposure.ts'
 import { resourceReasons } from '../progress/resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
@@ -68,6 +69,8 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
     return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, checkpoint.success))
       ? rise
       : null
+  const exposed = membersAtLimit(context, run)
+  if (overdueReason(context, exposed) !== null) return exposureReasons(context, run).join()
   const reason =
     progress === 'by-node' ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason

@@ -59,6 +59,7 @@ const enrolment = json.object<OwnEnrolment>({
   seq: ['seq', json.number],
   mark: ['mark', json.optional(json.oneOf(...analysisMarks))],
   isFinished: ['over', json.boolean],
+  isOutOfTurn: ['outOfTurn', json.optional(json.oneOf(true))],
   restarts: ['restarts', json.optional(json.oneOf(true))],
   sinceMs: ['sinceMs', json.optional(json.number)],
   reserve: ['reserve', json.optional(json.boolean)],
@@ -106,7 +107,8 @@ const storedRun = json.object<StoredRun>({
   doubled: ['doubled', json.boolean],
   reservesActive: ['calledUp', json.optional(json.boolean)],
   failedMs: ['failedMs', json.nullable(json.number)],
-  failedTries: ['failedTries', json.number]
+  failedTries: ['failedTries', json.number],
+  departed: ['departed', json.optional(json.array(json.string))]
 })
 
 function fromStored(stored: StoredRun): Run {

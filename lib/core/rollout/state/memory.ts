@@ -43,6 +43,8 @@ export interface OwnEnrolment {
   readonly mark?: AnalysisMark | undefined
   /** No further outcomes follow, for example after a failure or after leaving the arm. */
   readonly isFinished: boolean
+  /** The node has upgraded outside the order, and enrolled when no other was left to take a turn. */
+  readonly isOutOfTurn?: true
   /** The node is a baseline node that restarts first. */
   readonly restarts?: true
   /** The start of its age: that restart, or when a canary found no record of its upgrade. */
@@ -91,6 +93,8 @@ export interface Run {
   /** Time of the failed attempt that awaits its single retry. */
   readonly failedMs: number | null
   readonly failedTries: number
+  /** The canaries that have shut down in good order without a finding, by hex key. */
+  readonly departed?: readonly string[]
   readonly small: SmallPlanState
   readonly staged: StagedPlanState
 }

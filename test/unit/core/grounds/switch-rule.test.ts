@@ -22,7 +22,8 @@ const installs = combinations<Install>({
   group: ['needs-repair', 'harmed', null],
   awaits: ['place', 'solo-canary', 'delay', null],
   node: ['member', 'tried', 'broken', 'follower'],
-  rollout: standings.map((standing) => () => standing)
+  rollout: standings.map((standing) => () => standing),
+  exposure: [() => null, ...[3, 4].map((members) => () => ({ members, stageSize: 3 }))]
 })
 const waysBack = combinations<WayBack>({
   to: ['previous', 'left'],
@@ -34,6 +35,14 @@ const hasGround = (next: Install | WayBack): boolean => findGround(next).ground 
 const allowed = installs.filter(hasGround)
 const unproven = allowed.filter(({ to, outcome }) => to === 'newer' && outcome === 'undecided')
 const unasked = unproven.filter(({ isCommanded }) => !isCommanded)
+
+/** The grounds on which a member starts an unproven release while so many others have yet to pass it. */
+function groundsAt(members: number): string[] {
+  const starts = unproven.filter(
+    (next) => next.node === 'member' && next.exposure()?.members === members
+  )
+  return [...new Set(starts.map((next) => String(findGround(next).ground)))].toSorted()
+}
 
 test('no stopped release is installed, and no older one that has not completed', (t) => {
   t.absent(allowed.some(({ outcome }) => outcome === 'stopped'))
@@ -50,6 +59,11 @@ test('a blocked rollout reaches only nodes that have tried the release, or whose
   const blocked = unasked.filter(({ rollout }) => rollout() !== 'open')
   t.ok(blocked.length > 0)
   t.ok(blocked.every(({ node, rollout }) => node === 'tried' || rollout() === 'needs-result'))
+})
+
+test('beyond a stage and one replacement, an unproven release reaches no further member', (t) => {
+  t.alike(groundsAt(3), ['command', 'evidence', 'repair', 'turn'])
+  t.alike(groundsAt(4), ['command', 'repair'])
 })
 
 test('a command outranks the order and the reports', (t) => {
@@ -70,7 +84,7 @@ test('the specification lists exactly the grounds that the rule returns', (t) =>
   returned.delete(null)
   t.alike([...returned].map(String).toSorted(), grounds.toSorted())
   const spec = readFileSync(join(repoRoot, 'spec/rollout.md'), 'utf8')
-  const [section = ''] = /^## The switch rule\n[^]*?^## /m.exec(spec) ?? []
+  const [section = ''] = /^## The switch rule\n[^]*?^#/m.exec(spec) ?? []
   const listed = [...section.matchAll(/^\| `([a-z-]+)`/gm)].map(([, name]) => name)
   t.alike(listed, [...grounds])
 })

@@ -196,7 +196,10 @@ test('S112 the first silent node is skipped, the second holds', (t) => {
   fleet.run(4 * SECOND)
   t.is(fleet.running(release), before, 'no upgrades during the hold')
   fleet.run(3 * MINUTE)
-  t.ok(fleet.running(release) > before, 'without failures it continues one node at a time')
+  t.is(fleet.running(release), before, 'no timer lets a third node start')
+  fleet.control(release, { action: 'widen', stage: 1 })
+  fleet.run(3 * MINUTE)
+  t.ok(fleet.running(release) > before, 'after a widen it continues one node at a time')
 })
 
 test('three nodes upgrade one at a time', (t) => {

@@ -1,0 +1,70 @@
+/** Finds the members that have started a release and not passed it. The switch rule limits them. */
+import { MINUTE } from '../../base/units.ts'
+import { rulesOf } from '../../evidence/modes.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { isWidenedToAll } from '../../trust/queries/release-permission.ts'
+import { hasPassed } from '../outcome/proof.ts'
+import { acceptanceMs, dateOf } from '../state/accepted-failures.ts'
+import { livenessOf } from '../state/liveness.ts'
+import type { Run } from '../state/memory.ts'
+import { canariesOf, type RolloutContext } from './context.ts'
+
+/** Members that enrol within this time of each other took their turns together. */
+export const togetherMs = MINUTE
+
+/** Anyone could block an open network by silence, and an intermittent plan has places instead. */
+function limitsExposure(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { holdsExpire, progress, admitsEveryNode, provesFirstNode } = rulesOf(context)
+  if (holdsExpire || progress === 'by-reports' || facts.isRollback) return false
+  // Of the immediate plans, only a hotfix has files that have run nowhere.
+  return !admitsEveryNode || (provesFirstNode && !isWidenedToAll(input.trustState, facts.id))
+}
+
+/** No time ends the count. The pool drops the reports of revoked members, and all at a resume. */
+export function exposedMembers(context: RolloutContext, run: Run): readonly Reporter[] {
+  if (!limitsExposure(context)) return []
+  const canaries = canariesOf(context)
+  const provenMs = Math.max(...canaries.filter(hasPassed).map(({ receivedMs }) => receivedMs))
+  return canaries.filter(
+    (node) =>
+      !hasPassed(node) &&
+      // A member that has withdrawn cannot enrol again, so only its presence shows that it has begun.
+      (!isWithdrawn(node) || runsRelease(context, node)) &&
+      run.departed?.includes(node.hex) !== true &&
+      !isAccepted(context, node) &&
+      // In a queue, the pass of a replacement ends that step.
+      !(context.facts.rollout.rules.turnBy === 'queue' && node.receivedMs + togetherMs < provenMs)
+  )
+}
+
+/** Whether the signers have widened the rollout since the member began. */
+export function isAccepted({ input, facts }: RolloutContext, { reports }: Reporter): boolean {
+  if (facts.widenTo === 0) return false
+  return reports.some((report) => dateOf(report, input.trustState.network) < acceptanceMs(facts))
+}
+
+/**
+ * Notes the canaries that have shut down in good order without a finding, because a presence record
+ * is kept for only a day. One that was not running the release may have gone back from it.
+ */
+export function noteDepartures(context: RolloutContext, run: Run): Run {
+  const before = run.departed ?? []
+  const { presence } = context.input.pool
+  const hasLeft = (node: Reporter): boolean =>
+    presence.get(node.hex)?.state === 'left' && livenessOf(context, run, node) === 'left'
+  const hasFinding = (node: Reporter): boolean =>
+    node.live.tries > 0 || markOf(node.live) === 'held' || !runsRelease(context, node)
+  const kept = before.filter((hex) => presence.get(hex)?.subject !== context.facts.rollout.subject)
+  const added = exposedMembers(context, run).filter((node) => hasLeft(node) && !hasFinding(node))
+  if (kept.length === before.length && added.length === 0) return run
+  return { ...run, departed: [...kept, ...added.map(({ hex }) => hex)] }
+}
+
+export function runsRelease(
+  { input, facts }: RolloutContext,
+  { hex }: { readonly hex: string }
+): boolean {
+  return facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
+}

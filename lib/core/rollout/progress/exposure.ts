@@ -1,0 +1,104 @@
+/** Compares the members that an unproven release has reached with the size of their stage. */
+import { equal, toHex } from '../../base/bytes.ts'
+import { reportSeq } from '../../evidence/reports/checkpoints.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { isAtLimit, type Exposure } from '../../grounds/switch-rule.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { hasPassed } from '../outcome/proof.ts'
+import { reportedMs } from '../state/accepted-failures.ts'
+import { wasBroken } from '../state/broken-reporters.ts'
+import type { Run } from '../state/memory.ts'
+import { nodeNames } from '../state/node-names.ts'
+import { findBrokenNodes } from './broken-nodes.ts'
+import { canariesOf, isActive, type RolloutContext } from './context.ts'
+import { exposedMembers, runsRelease, togetherMs } from './exposed-members.ts'
+import { smallPlanProgress } from './small-plan-progress.ts'
+
+/** What this member would add to if it started the release in `stage`. Null if no limit applies. */
+export function exposureOf(context: RolloutContext, run: Run, stage: number): Exposure | null {
+  const { input, facts } = context
+  const { nodeKey } = input.self
+  const own = canariesOf(context).find(({ key }) => equal(key, nodeKey))
+  const ahead = exposedMembers(context, run).filter((node) => !isBehind(context, node, own))
+  if (ahead.length === 0) return null
+  // Staying on a broken release is no safer.
+  const running = input.node.running && toHex(input.node.running)
+  if (running && findBrokenNodes(input, facts)({ hex: toHex(nodeKey), running })) return null
+  const { members, stageSize } = unpassedStage(context, run, ahead, stage)
+  return { members: members.length, stageSize }
+}
+
+/** The members that keep any further one from starting the release, or none. */
+export function membersAtLimit(context: RolloutContext, run: Run): readonly Reporter[] {
+  const exposed = isActive(run) ? exposedMembers(context, run) : []
+  if (exposed.length === 0) return []
+  if (context.facts.rollout.rules.turnBy === 'queue') {
+    // The queue would wait for a canary that is under way in any case.
+    const { waiting, inFlight, retrying } = smallPlanProgress(context, run)
+    if (waiting.length === 0 || inFlight.length + retrying.length > 0) return []
+  }
+  const { members, stageSize } = unpassedStage(context, run, exposed, run.stage)
+  return isAtLimit({ members: members.length, stageSize }) ? members : []
+}
+
+/** The limit with its remedies, or no reason. */
+export function exposureReasons(context: RolloutContext, run: Run): readonly string[] {
+  const { input, facts } = context
+  const members = membersAtLimit(context, run)
+  if (members.length === 0) return []
+  const name = toShortZ32(facts.id)
+  const { rules, stagePlan } = facts.rollout
+  const target = rules.hasStages
+    ? ` --to ${Math.min(stagePlan.list.length, Math.max(2, run.stage))}`
+    : ''
+  return [
+    [
+      `no further node starts it until it has passed on one of ${nodeNames(input, members)}`,
+      `to roll back, run: ota-publish abort ${name}`,
+      ...(facts.paused ? [] : [`to go on without them, run: ota-publish widen ${name}${target}`])
+    ].join('; ')
+  ]
+}
+
+/** Of members that have enrolled together and not begun, the earlier one keeps its place. */
+function isBehind(context: RolloutContext, node: Reporter, own: Reporter | undefined): boolean {
+  if (own === undefined || node === own) return node === own
+  if (node.live.seq !== reportSeq.enrolment || runsRelease(context, node)) return false
+  const { network } = context.input.trustState
+  const laterMs = reportedMs(node, network) - reportedMs(own, network)
+  return laterMs === 0 ? node.hex > own.hex : laterMs > 0 && laterMs < togetherMs
+}
+
+interface Stage {
+  readonly members: readonly Reporter[]
+  readonly stageSize: number
+}
+
+/**
+ * The first stage that has yet to pass, as a member of `stage` finds it. In a queue that is the
+ * current step. The draw decides a stage's size, so all of its own members may start.
+ */
+function unpassedStage(
+  context: RolloutContext,
+  run: Run,
+  exposed: readonly Reporter[],
+  stage: number
+): Stage {
+  const { rollout, widenTo } = context.facts
+  if (rollout.rules.turnBy === 'queue')
+    return { members: exposed, stageSize: smallPlanProgress(context, run).stepSize }
+  const isHealthy = (node: Reporter): boolean => !wasBroken(rollout, node)
+  const passed = canariesOf(context).filter(hasPassed)
+  // A hotfix has one node go first, and then all others.
+  if (rollout.rules.turnBy === 'half')
+    return { members: exposed, stageSize: passed.length > 0 ? Infinity : 1 }
+  const [healthy, passes] = [exposed.filter(isHealthy), passed.filter(isHealthy)]
+  const last = Math.max(0, ...passes.map((node) => node.stage))
+  const countIn = (nodes: readonly Reporter[]): number =>
+    nodes.filter((node) => node.stage === last).length
+  const hasLastPassed = countIn(passes) >= countIn(healthy)
+  const members = healthy.filter((node) => node.stage >= last + Number(hasLastPassed))
+  const first = Math.max(widenTo, Math.min(...members.map((node) => node.stage)))
+  const size = members.filter((node) => node.stage <= first).length
+  return { members, stageSize: stage <= first ? Infinity : size }
+}
