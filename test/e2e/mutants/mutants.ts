@@ -165,7 +165,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'no-guard': {
     description: 'by default, any number of members stop at once',
-    edits: [[`${guard}/stop-guard.js`, 'size < defaultMembersMin', 'true']],
+    edits: [[`${guard}/stop-guard.js`, '!hasDefaultLimit(size)', 'true']],
     suits: ({ cluster }) => cluster?.maxUnavailable === null,
     needsCluster: true
   },
