@@ -18,6 +18,8 @@ export type {
   FailureCause,
   FetchOptions,
   Freshness,
+  Incompatibility,
+  Notices,
   OwnStore,
   OwnSwarm,
   PeerInfo,

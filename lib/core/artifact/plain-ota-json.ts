@@ -9,7 +9,7 @@ import {
   blankComments,
   expandShortForm,
   withoutEditorForms,
-  withPublishedProgress
+  withPublishedKeys
 } from '../records/ota-json/editor-forms.ts'
 import { parseJson } from '../records/ota-json/strict-json.ts'
 
@@ -24,7 +24,7 @@ export function plainOtaJson(bytes: Bytes): Bytes {
   const plain = expandedOtaJson(bytes) ?? withoutEditorForms(text)
   // Whoever decodes the file reports the error, with a position in the user's text.
   if (orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null) return bytes
-  const published = withPublishedProgress(plain)
+  const published = withPublishedKeys(plain)
   return published === text ? bytes : fromText(published)
 }
 

@@ -1,10 +1,19 @@
-/** Rules for quarantining a release on this node and for lifting the quarantine. */
+/** Rules for quarantining a release, on a node or in the library, and for lifting the quarantine. */
 import { backoffMs } from '../base/backoff.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
 import { isLasting, type Reason } from './failure-reasons.ts'
 import type { Quarantine, CutoverState } from './state.ts'
+
+type Quarantines = Pick<CutoverState, 'quarantine'>
+
+interface Failure extends Pick<Quarantine, 'release' | 'why' | 'code'> {
+  /** Its rollout had completed before it failed here. */
+  readonly isCompleted: boolean
+  /** A node has no app yet. */
+  readonly isFirstInstall?: boolean
+}
 
 /** Automatic retry delays for `host` failures. After the last, the operator must act. */
 const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
@@ -45,10 +54,20 @@ export function quarantineLine(
   const existing = find(state, release, cause.why)
   // Repeated announcements must not grow the journal.
   if (existing?.active === true) return null
-  const tries = (existing?.tries ?? 0) + 1
-  const delayMs = retryDelayMs(state, { release, ...cause, tries }, isCompleted)
+  const facts = {
+    isCompleted: isCompleted || state.lastGood === release,
+    isFirstInstall: state.pointer === null
+  }
+  return failureLine({ release, ...cause, ...facts }, existing?.tries ?? 0, nowMs)
+}
+
+/** Counts a failure, and says when the release is tried again by itself. */
+export function failureLine(failure: Failure, earlierTries: number, nowMs: number): QuarantineLine {
+  const { release, why, code } = failure
+  const tries = earlierTries + 1
+  const delayMs = retryDelayMs(failure, tries)
   const next = delayMs === undefined ? null : nowMs + delayMs
-  return { tag: 'quarantine', release, ...cause, tries, next, by: null, active: true }
+  return { tag: 'quarantine', release, why, code, tries, next, by: null, active: true }
 }
 
 /** Whether an earlier attempt has failed without a sign of an outage. */
@@ -72,16 +91,14 @@ export function firstFailureLine(release: ReleaseName, code: Reason): Quarantine
 
 /** The time until the release is tried again by itself, if it is. */
 function retryDelayMs(
-  { pointer, lastGood }: CutoverState,
-  { release, why, code, tries }: Pick<Quarantine, 'release' | 'why' | 'code' | 'tries'>,
-  isCompleted: boolean
+  { why, code, isCompleted, isFirstInstall = false }: Failure,
+  tries: number
 ): number | undefined {
   if (why === 'fleet' || code === 'operator') return undefined
-  if (pointer === null && !isLasting(code)) return backoffMs(tries, firstInstallBackoff)
+  if (isFirstInstall && !isLasting(code)) return backoffMs(tries, firstInstallBackoff)
   if (why === 'own') {
     // A completion that preceded the failure grants its one retry only after a delay.
-    const isLate = isCompleted || lastGood === release
-    return isLate && tries < ownTriesMax ? hostRetriesMs[tries - 1] : undefined
+    return isCompleted && tries < ownTriesMax ? hostRetriesMs[tries - 1] : undefined
   }
   // Space and permissions are checked before downloading, so a daily retry is cheap.
   return hostRetriesMs[tries - 1] ?? (code === 'disk' || code === 'denied' ? DAY : undefined)
@@ -97,7 +114,7 @@ export function firstInstallFailure({ pointer, quarantine }: CutoverState): Quar
 }
 
 /** Quarantines whose next try is due. */
-export function retriesDue(state: CutoverState, nowMs: number): readonly UnquarantineLine[] {
+export function retriesDue(state: Quarantines, nowMs: number): readonly UnquarantineLine[] {
   return state.quarantine
     .filter(({ active, nextMs }) => active && nextMs !== null && nextMs <= nowMs)
     .map(({ release, why }) => ({ tag: 'unquarantine', release, why, by: 'retry' }))
@@ -118,7 +135,7 @@ export function lifted(
  * the fleet completes the release, or when the plan asks a failed node to try again.
  */
 export function liftedOnce(
-  state: CutoverState,
+  state: Quarantines,
   release: ReleaseName,
   by: 'completed' | 'plan'
 ): readonly UnquarantineLine[] {
@@ -142,7 +159,7 @@ export function liftedByClear(
  * operator's own rollback stays.
  */
 export function liftedByResume(
-  state: CutoverState,
+  state: Quarantines,
   release: ReleaseName
 ): readonly UnquarantineLine[] {
   return state.quarantine
@@ -193,7 +210,7 @@ export function applyQuarantine(
 }
 
 function find(
-  state: CutoverState,
+  state: Quarantines,
   release: ReleaseName,
   why: QuarantineReason
 ): Quarantine | undefined {

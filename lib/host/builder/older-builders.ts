@@ -5,7 +5,11 @@ import { otaJsonBytesMax, userFileBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeLossy } from '../../core/base/user-text.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
-import { blankScheduleTabs } from '../../core/records/ota-json/editor-forms.ts'
+import {
+  blankScheduleTabs,
+  installerSince,
+  progressSince
+} from '../../core/records/ota-json/editor-forms.ts'
 
 export async function hasShortOtaJson(disk: Disk, folder: string): Promise<boolean> {
   const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
@@ -18,10 +22,13 @@ export async function hasScheduleTabs(disk: Disk, folder: string): Promise<boole
   return blankScheduleTabs(text) !== text
 }
 
-export async function declaresProgress(disk: Disk, folder: string): Promise<boolean> {
+/** The first version that publishes every key of the `ota.json` under the same name, or null. */
+export async function renamedKeysSince(disk: Disk, folder: string): Promise<string | null> {
   const bytes = await disk.read(`${folder}/ota.json`, otaJsonBytesMax)
-  if (bytes === null || plainOtaJson(bytes) === bytes) return false
-  return decodeOtaJson(bytes).metrics?.read.some(({ progress }) => progress !== undefined) === true
+  if (bytes === null || plainOtaJson(bytes) === bytes) return null
+  const { metrics, requires } = decodeOtaJson(bytes)
+  if (requires.installer !== undefined) return installerSince
+  return metrics?.read.some(({ progress }) => progress !== undefined) ? progressSince : null
 }
 
 /** Returns a path that nodes before 0.4.0 would not normalise as `manifest` does, or null. */

@@ -8,12 +8,15 @@ import type { PeerView } from '../../net/gossip/options.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { EventStream } from './event-stream.ts'
 import { toReleaseInfo } from './release-info.ts'
-import type { Freshness, PeerInfo } from './subscribe-types.ts'
+import { findIncompatibility, type Host } from './notices.ts'
+import type { Freshness, Notices, PeerInfo } from './subscribe-types.ts'
 
 interface DecisionContext {
   readonly nowMs: number
   /** The z32 id of the previous release. */
   readonly previous: string | null
+  readonly host: Host
+  readonly notices: () => Notices
 }
 
 /** Emits `release`, `turn` and `halted` events from rollout decisions, without duplicates. */
@@ -39,7 +42,10 @@ export class DecisionEvents {
     for (const known of admitted.toReversed()) {
       const hex = toHex(known.id)
       const release = toReleaseInfo(known, this.#platform)
-      if (this.#isNew(`release ${hex}`)) this.#events.emit({ tag: 'release', release })
+      if (this.#isNew(`release ${hex}`)) {
+        const incompatible = findIncompatibility(known, context.host)
+        this.#events.emit({ tag: 'release', release, ...(incompatible && { incompatible }) })
+      }
       const isHalted = halted.some((id) => equal(id, known.id))
       if (isHalted && this.#isNew(`halted ${hex}`)) {
         this.#events.emit({ tag: 'halted', release, undo: false, back: null })
@@ -53,7 +59,9 @@ export class DecisionEvents {
     if (act.tag === 'upgrade' && !this.#turns.has(hex)) {
       this.#turns.add(hex)
       this.unusedTurns.add(release.id)
-      this.#events.emit({ tag: 'turn', release, first: act.first, ground: act.ground })
+      const { first, ground } = act
+      const { required } = context.notices()
+      this.#events.emit({ tag: 'turn', release, first, ground, ...(required && { required }) })
     }
     // Rollbacks are staggered so that the fleet does not restart all at once.
     if (act.tag === 'rollback' && act.atMs <= context.nowMs && this.#isNew(`rollback ${hex}`))

@@ -15,10 +15,10 @@ import type { Decision } from '../../core/rollout/state/decision.ts'
 import type { DecideInput } from '../../core/rollout/state/input.ts'
 import type { Components } from './components.ts'
 import type { FailureNote } from './failure-notes.ts'
+import type { Decided } from './lost-turn.ts'
 import type { FailureCause, SubscribeOptions } from './subscribe-types.ts'
 import { statusReason } from '../../core/records/status-reason.ts'
 
-type Decided = { readonly input: DecideInput; readonly decision: Decision }
 type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus' | 'shareFailures'>
 
 const causeTexts: Readonly<Record<FailureCause, string>> = {
@@ -131,7 +131,7 @@ function buildReport({ input, decision }: Decided): Omit<StatusReport, 'name' | 
     channel: input.self.channel,
     running: input.node.running,
     target: decision.about,
-    ...reportedState(input.node, decision),
+    ...reportedState(input, decision),
     rollout: release && { release, phase },
     rates: null,
     ...regressionFault(input.node, release ?? decision.about)
@@ -149,16 +149,17 @@ function regressionFault(
   return { faults: { regression: { state, attempt, finding: '' } } }
 }
 
-function reportedState(
-  { running, quarantine, upgrade }: DecideInput['node'],
-  decision: Decision
-): ReportedState {
+function reportedState({ node, self }: DecideInput, decision: Decision): ReportedState {
+  const { running, quarantine, upgrade } = node
   const { about, act } = decision
   if (act.tag === 'rollback') {
     return { state: 'rolling-back', reason: statusReason(act.why, `the release was ${act.why}`) }
   }
   if (about === null) return { state: running === null ? 'waiting' : 'running', reason: null }
   if (running !== null && equal(running, about)) return { state: 'running', reason: null }
+  const unfit = self.operatorPolicy?.unfit.find(({ release }) => equal(release, about))
+  if (unfit !== undefined && !decision.halted.some((id) => equal(id, about)))
+    return { state: 'waiting', reason: statusReason('requirements', unfit.text) }
   if (!quarantine.some(({ release, why }) => why !== 'fleet' && equal(release, about))) {
     return waitingState(decision.conditions, running !== null)
   }

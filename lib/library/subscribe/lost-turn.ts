@@ -26,7 +26,14 @@ export function findObstacle({ input, decision }: Decided, release: string): str
   const id = fromZ32(release)
   const lost = findLostGround({ ...input, memory: decision.memory }, id)
   if (lost !== null || decision.about === null || !equal(decision.about, id)) return lost
-  const blocking: ConditionId[] = ['floor', 'pause', 'brake', 'attestations', 'equal']
+  const blocking: ConditionId[] = [
+    'floor',
+    'pause',
+    'brake',
+    'attestations',
+    'equal',
+    'requirements'
+  ]
   // Such a rollout counts its places, and cannot wait for a download to be used.
   if (input.pool.rollout(toHex(id))?.rules.claimsPlace === true) blocking.push('place', 'gate')
   const unmet = decision.conditions.find(

@@ -37,6 +37,7 @@ export function openSubscription(io: SubscriptionIo, options: SubscribeOptions):
     releases: () => node.releases(),
     peers: () => node.peers(),
     params: () => node.params(),
+    notices: () => node.notices(),
     freshness: () => node.freshness(),
     async fetch(release, folder, { reuse, signal: given } = {}) {
       const signal = given === undefined ? closing.signal : AbortSignal.any([given, closing.signal])

@@ -1,4 +1,6 @@
 /** The names of the options of `subscribe`, so that an unknown one gets a warning. */
+import { OtaError } from '../../core/base/errors.ts'
+import { isAtLeast } from '../../core/base/parse.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 
 const names: Readonly<Record<keyof SubscribeOptions, null>> = {
@@ -7,6 +9,7 @@ const names: Readonly<Record<keyof SubscribeOptions, null>> = {
   channel: null,
   allowDowngrade: null,
   platform: null,
+  installer: null,
   running: null,
   invite: null,
   slot: null,
@@ -36,5 +39,12 @@ export function warnOfUnknownOptions(options: object, known: readonly string[]):
     process.emitWarning(`Upswell ignores the unknown option "${name}"`, {
       code: 'UPSWELL_UNKNOWN_OPTION'
     })
+  }
+}
+
+/** Throws `USAGE` unless it is absent or a version. */
+export function checkInstaller(installer: unknown): void {
+  if (installer !== undefined && !(typeof installer === 'string' && isAtLeast(installer, '0'))) {
+    throw new OtaError('USAGE', 'the option "installer" must be a version such as "2.0.0"')
   }
 }

@@ -6,6 +6,8 @@ import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
 import { emptyMemory, type RolloutMemory } from '../../core/rollout/state/memory.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
 import type { FailureNote } from './failure-notes.ts'
+import type { Requirements } from '../../core/records/ota-json/requirements.ts'
+import type { Quarantine } from '../../core/cutover/state.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import type { Receipts } from './report-receipts.ts'
 import * as json from '../../core/records/json-format.ts'
@@ -20,6 +22,11 @@ export interface Trial extends Omit<OwnUpgrade, 'release'> {
   readonly release: string
 }
 
+export interface OwnFailure extends Pick<Quarantine, 'release' | 'tries' | 'nextMs' | 'active'> {
+  /** The resume number of the rollout in which it failed. */
+  readonly resume: number
+}
+
 /** The subscription state that survives restarts. */
 export interface SubscriptionState {
   /** The z32 ids of the running and previous releases. */
@@ -27,8 +34,12 @@ export interface SubscriptionState {
   readonly previous: string | null
   /** The result of the app's latest upgrade; null before the first. */
   readonly trial: Trial | null
-  /** The z32 ids of releases that failed here, newest last. They get no further `turn` event. */
+  /** The z32 ids of releases that failed here, newest last. They get no `turn` event for now. */
   readonly failed: readonly string[]
+  /** The failures behind `failed`, and those that have been lifted. */
+  readonly quarantine?: readonly OwnFailure[] | undefined
+  /** `requires` of the latest releases that were downloaded and could not run here. */
+  readonly requirements?: Readonly<Record<string, Requirements>> | undefined
   /** Parameters of the most recently fetched releases. */
   readonly params: ParamsByRelease
   /** Active and upcoming eras. */
@@ -68,12 +79,31 @@ const noteFormat = json.object<FailureNote>({
   message: ['message', json.optional(json.string)]
 })
 
+const failureFormat = json.struct({
+  release: json.id,
+  tries: json.count,
+  nextMs: json.nullable(json.number),
+  active: json.boolean,
+  resume: json.count
+})
+
+const [word, words] = [json.optional(json.string), json.optional(json.array(json.string))]
+const requirementsFormat = json.struct({
+  os: words,
+  arch: words,
+  node: word,
+  daemon: word,
+  installer: word
+})
+
 const fileFormat = json.object<SubscriptionState>(
   {
     running: ['running', json.nullable(json.id)],
     previous: ['previous', json.nullable(json.id)],
     trial: ['trial', json.withDefault(json.nullable(ownUpgradeFormat), null)],
     failed: ['failed', json.withDefault(json.array(json.id), [])],
+    quarantine: ['quarantine', json.optional(json.array(failureFormat))],
+    requirements: ['requirements', json.optional(json.record(requirementsFormat))],
     params: ['params', json.withDefault(json.record(json.string), {})],
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
     rollout: ['rollout', rolloutMemoryFormat],

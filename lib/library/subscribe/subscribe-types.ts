@@ -17,14 +17,34 @@ export interface ReleaseInfo {
   readonly bytes: number | null
 }
 
+/** A requirement of a release that this installation does not meet. */
+export interface Incompatibility {
+  readonly release: ReleaseInfo
+  /** The key of `requires` in the release's `ota.json`. `daemon` is the version of Upswell. */
+  readonly requirement: 'installer' | 'daemon' | 'node' | 'os' | 'arch'
+  readonly needs: string
+  /** Empty if the launcher states no version. */
+  readonly has: string
+}
+
+/** What a program may want to tell its user. Upswell does not act on it. */
+export interface Notices {
+  /** The running version is below a floor, or the update is a hotfix or a rollback. */
+  readonly required?: 'floor' | 'hotfix' | 'rollback'
+  /** The newest release cannot run here. */
+  readonly incompatible?: Incompatibility
+}
+
 /** A release met its signature threshold. Wait for `turn` before installing it. */
 interface ReleaseEvent {
   readonly tag: 'release'
   readonly release: ReleaseInfo
+  /** Set if it cannot run here, and so gets no `turn`. */
+  readonly incompatible?: Incompatibility
 }
 
 /** The rollout has reached this node, which may now install the release. */
-interface TurnEvent {
+interface TurnEvent extends Pick<Notices, 'required'> {
   readonly tag: 'turn'
   readonly release: ReleaseInfo
   /** No release is running yet, so this first install bypasses the rollout plan. */
@@ -191,6 +211,8 @@ interface AddedToSubscription {
    * after an upgrade, `halted` asks the app to go back. Throws `USAGE` for an invalid name.
    */
   metric(name: string, value: number): void
+  /** Whether an update is required, or cannot run here, as of the last decision. */
+  notices(): Notices
 }
 
 /** A subscription that has every member, unlike a test double. */
@@ -237,7 +259,9 @@ export interface Subscription
    * already hold an unmodified release, which is replaced. An interrupted download resumes.
    * Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
    * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`. If the validation command of a
-   * data release fails, it reports the release as failed and rejects with `HEALTH_FAILED`. After
+   * data release fails, it reports the release as failed and rejects with `HEALTH_FAILED`. A
+   * fetch that follows a `turn` rejects with `HALTED` or `HELD` if the rollout has stopped meanwhile,
+   * and with `NOT_ELIGIBLE` if this machine lacks a requirement. After
    * an abort or `close`, a pending call rejects with the abort reason (by default an `AbortError`).
    */
   fetch(release: string, folder: string, options?: FetchOptions): Promise<void>
@@ -246,8 +270,8 @@ export interface Subscription
   /** The id last passed to `running`, even before a restart; null if none. */
   runs(): string | null
   /**
-   * Reports that a release failed. It gets no further `turn`, except for the single retry in a
-   * small fleet. If it was running, the app is assumed to be back on the previous release. A
+   * Reports that a release failed. It gets one more `turn` in a small fleet or once its rollout has
+   * completed, and others after a resume. If it was running, the app is assumed to be back on the previous release. A
    * member's failure is published, and enough failures halt the rollout. The signers can read
    * `message` if failures are shared; see `shareFailures`.
    */
@@ -288,6 +312,8 @@ export interface SubscribeOptions {
   readonly allowDowngrade?: boolean
   /** Default: the current platform, such as `linux-x64`. */
   readonly platform?: string
+  /** The version of the program's installer, such as `2.0.0`, for `requires.installer`. */
+  readonly installer?: string
   /** The running release, used only if none has been recorded. */
   readonly running?: string
   /**

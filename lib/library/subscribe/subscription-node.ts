@@ -1,10 +1,11 @@
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { DecideInput, EraFacts } from '../../core/rollout/state/input.ts'
+import type { Run } from '../../core/rollout/state/memory.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
@@ -42,10 +43,15 @@ import type {
   EraInfo,
   FailureCause,
   Freshness,
+  Notices,
   PeerInfo,
   ReleaseInfo,
   SubscribeOptions
 } from './subscribe-types.ts'
+import { CoalescingTimer } from './coalescing-timer.ts'
+import { findNotices, type Host, type Installed } from './notices.ts'
+import { afterRetries, withFailure } from './own-failures.ts'
+import { hostFacts, operatorPolicyOf, requireCompatible } from './own-requirements.ts'
 import { withNote } from './failure-notes.ts'
 import { validateData } from './validate-data.ts'
 import type { SubscriptionState, SubscriptionStateFile } from './state-file.ts'
@@ -57,7 +63,6 @@ const debounceMs = 200
 const maxIntervalMs = MINUTE
 /** Delay before `turn` is emitted again after a failed fetch. */
 const fetchRetryMs = MINUTE
-const maxFailedReleases = 8
 
 /**
  * The node behind a subscription. It replicates statements and evidence and makes the same rollout
@@ -70,6 +75,7 @@ export class SubscriptionNode extends Resource {
   nowMs = (): number => this.#io.clock.wallMs()
   readonly #options: SubscribeOptions
   readonly #platform: string
+  readonly #facts: Host['facts']
   readonly #events: EventStream
   readonly #firstInstall = new FirstInstallCheck()
   readonly #sources = new FirstInstallSources()
@@ -91,6 +97,7 @@ export class SubscriptionNode extends Resource {
     this.#io = { ...io, clock: new BoundedClock(io.clock) }
     this.#options = options
     this.#platform = deps.platform
+    this.#facts = hostFacts(deps.platform, options.installer)
     this.#events = deps.events
     this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
     this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
@@ -164,6 +171,20 @@ export class SubscriptionNode extends Resource {
     return parseStoredParams(state?.params[state.running ?? ''])
   }
 
+  /** By default, they are about the running release. */
+  notices(installed?: Installed): Notices {
+    const latest = this.#latest
+    if (latest === null) return {}
+    const running = this.runs()
+    const id = running === null ? null : fromZ32(running)
+    return findNotices(latest, this.#host, installed ?? { id })
+  }
+
+  get #host(): Host {
+    const downloaded = this.#components?.memory.value.requirements ?? {}
+    return { platform: this.#platform, facts: this.#facts, downloaded }
+  }
+
   /** Suspends or resumes all network activity. */
   async setSuspended(isSuspended: boolean): Promise<void> {
     const { gossip } = this.components
@@ -227,6 +248,8 @@ export class SubscriptionNode extends Resource {
       // A release that has been in use passed before, and a rollback must not fail.
       const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
       const check = { release, artifact, signal: options.signal }
+      if (followsTurn && !isKnownGood)
+        await requireCompatible(this.#io.disk, tree, { known, host: this.#host, memory })
       if (!isKnownGood) await validateData(this.#io.disk, tree, check, this.#options)
       options.signal?.throwIfAborted()
       if (followsTurn && this.#driver?.installsAtOnce === true) this.#requireTurn(name)
@@ -294,6 +317,7 @@ export class SubscriptionNode extends Resource {
     const clockSkewMs = gossip.clockSkewMs()
     const isSettled = gossip.settled(0)
     const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
+    this.#liftQuarantines(nowMs)
     const base = this.#input(nowMs, eras.facts)
     const input = this.#driver?.prepareInput(base) ?? base
     const { decision, published } = participant.step(input)
@@ -306,7 +330,8 @@ export class SubscriptionNode extends Resource {
     this.#peerEvents.update(gossip.peers())
     search.update(nowMs)
     const { previous } = memory.value
-    this.#decisionEvents.update(decision, this.#admitted(), { nowMs, previous })
+    const context = { nowMs, previous, host: this.#host, notices: () => this.notices() }
+    this.#decisionEvents.update(decision, this.#admitted(), context)
     const { act } = decision
     if (act.tag === 'fetch') {
       // The app fetches on `turn`, so treat the release as already staged.
@@ -317,6 +342,16 @@ export class SubscriptionNode extends Resource {
     const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
     this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
     return { input, decision, published }
+  }
+
+  #liftQuarantines(nowMs: number): void {
+    const { authority, memory } = this.components
+    const lifted = afterRetries(memory.value, {
+      nowMs,
+      isCompleted: (release) => hasCompleted(memory.value, release),
+      resumeOf: (release) => resumeNumber(authority.trustState, fromZ32(release))
+    })
+    if (lifted !== null) memory.set(lifted)
   }
 
   #warnOfMissingReporters(isLacking: boolean): void {
@@ -354,6 +389,7 @@ export class SubscriptionNode extends Resource {
         pinned: null,
         skipped: [],
         applied: [],
+        operatorPolicy: operatorPolicyOf(this.#admitted(), this.#host),
         allowsDowngrade: this.#options.allowDowngrade === true,
         absentFor: absentFor(rollout, nowMs),
         eras
@@ -401,35 +437,6 @@ export interface SubscriptionDriver extends RecordedMetrics, Seeding {
 
 export interface Reconciled extends Decided {
   readonly published: Promise<number>
-}
-
-/** A timer that fires once, at the earliest of the times requested. */
-class CoalescingTimer {
-  readonly #clock: Clock
-  readonly #callback: () => void
-  #cancel: (() => void) | null = null
-  #atMs = 0
-
-  constructor(clock: Clock, callback: () => void) {
-    this.#clock = clock
-    this.#callback = callback
-  }
-
-  /** Fires after `delayMs`, unless already scheduled to fire sooner. */
-  schedule(delayMs: number): void {
-    const atMs = this.#clock.steadyMs() + delayMs
-    if (this.#cancel !== null && this.#atMs <= atMs) return
-    this.#cancel?.()
-    this.#atMs = atMs
-    this.#cancel = this.#clock.after(delayMs, () => {
-      this.#cancel = null
-      this.#callback()
-    })
-  }
-
-  close(): void {
-    this.#cancel?.()
-  }
 }
 
 /**
@@ -513,6 +520,14 @@ interface TrialContext {
 
 type Change = Partial<SubscriptionState>
 
+function runOf({ rollout }: SubscriptionState, release: string): Run | undefined {
+  return rollout.runs[toHex(fromZ32(release))]
+}
+
+function hasCompleted(state: SubscriptionState, release: string): boolean {
+  return runOf(state, release)?.phase === 'completed'
+}
+
 /** Records that `release` is running. A first install is not a trial, since it has no baseline. */
 export function afterRunning(
   before: SubscriptionState,
@@ -537,11 +552,13 @@ export function afterFailed(
   { release, cause }: { readonly release: string; readonly cause: FailureCause },
   context: TrialContext
 ): Change {
-  const { running, previous, trial, failed } = before
+  const { running, previous, trial } = before
   const existing = trial?.release === release ? trial : null
-  const names = [...failed.filter((name) => name !== release), release].slice(-maxFailedReleases)
+  // The updater reports a failure at its next check, by which time the signers may have resumed.
+  const resume = runOf(before, release)?.resume ?? context.resume
+  const failure = { release, resume, isCompleted: hasCompleted(before, release) }
   return {
-    failed: names,
+    ...withFailure(before, failure, context.nowMs),
     trial: {
       release,
       resume: existing?.resume ?? context.resume,

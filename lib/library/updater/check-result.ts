@@ -1,9 +1,9 @@
-import { equal, toHex } from '../../core/base/bytes.ts'
+import { equal } from '../../core/base/bytes.ts'
 import type { Condition } from '../../core/rollout/state/decision.ts'
-import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
-import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
+import { newerReleases } from '../subscribe/notices.ts'
 import { toReleaseInfo } from '../subscribe/release-info.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
 import type { CheckResult } from './types.ts'
@@ -27,20 +27,13 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
   const { act, about, halted } = decision
   const running = node.running && findHeldRelease(trustState, node.running)
   const admitted = admittedReleases(trustState, self.channel)
-  const newer = admitted.filter(
-    ({ body }) => running === null || compareToInstalled(body, running.body) > 0
-  )
   // An older release replaces a stopped one if no previous version is left.
   const due = act.tag === 'upgrade' ? admitted.find(({ id }) => equal(id, act.release)) : undefined
   if (due !== undefined) {
     const release = toReleaseInfo(due, self.platform)
     return { status: 'available', release, reason: 'the release may be installed now' }
   }
-  const excluded = new Set([...halted, ...node.quarantine.map(({ release }) => release)].map(toHex))
-  const pending = newer.filter(
-    ({ id, body }) =>
-      !excluded.has(toHex(id)) && selectArtifact(body.artifacts, self.platform).artifact !== null
-  )
+  const { newer, pending } = newerReleases({ input, decision }, node.running)
   const evaluated = pending.find(({ id }) => about !== null && equal(id, about))
   const awaited = evaluated ?? pending[0]
   if (awaited === undefined) {
@@ -56,10 +49,13 @@ export function toCheckResult({ input, decision }: Reconciled): CheckResult {
   const unmet = evaluated && obstacle && plainReason(obstacle)
   const isFollower = input.pool.memberOf(self.nodeKey) === null && decision.view.small
   const isUnplaced = obstacle?.id === 'place'
-  const reason = lacksReporters(input, decision)
-    ? noReportersText
-    : isFollower && isUnplaced
-      ? 'installations without an invite wait until the members have completed the rollout'
-      : (unmet ?? 'an earlier rollout has not ended')
+  const unfit = self.operatorPolicy?.unfit.find(({ release }) => equal(release, awaited.id))
+  const reason = unfit
+    ? `the release ${unfit.text}`
+    : lacksReporters(input, decision)
+      ? noReportersText
+      : isFollower && isUnplaced
+        ? 'installations without an invite wait until the members have completed the rollout'
+        : (unmet ?? 'an earlier rollout has not ended')
   return { status: 'not-your-turn', release: toReleaseInfo(awaited, self.platform), reason }
 }

@@ -2,10 +2,16 @@
 export { isOtaError, OtaError } from '../../core/base/errors.ts'
 export { check, openUpdater } from './open.ts'
 export { userFolder } from './user-folder.ts'
-export type { FailureCause, ReleaseInfo } from '../subscribe/subscribe-types.ts'
+export type {
+  FailureCause,
+  Incompatibility,
+  Notices,
+  ReleaseInfo
+} from '../subscribe/subscribe-types.ts'
 export type {
   CheckOptions,
   CheckResult,
+  NoticeEvent,
   UpdateOptions,
   Updater,
   UpdaterEvent,

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { equal, toHex } from '../../core/base/bytes.ts'
+import { isAtLeast } from '../../core/base/parse.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { Resource } from '../../core/base/resource.ts'
@@ -39,10 +40,12 @@ import {
   afterFailure,
   afterRollback,
   lastConfirmed,
+  noticeSubject,
+  stateFormat,
   type UpdaterState,
   type Failure
 } from './state.ts'
-import type { CheckResult } from './types.ts'
+import type { CheckOptions, CheckResult } from './types.ts'
 import type { OnlineSession, SessionDeps } from './io.ts'
 import { coresOf } from '../../core/records/authority/platforms.ts'
 import { peerAgreement } from '../../net/replica/network.ts'
@@ -111,7 +114,7 @@ export class Session extends Resource implements OnlineSession {
       },
       prepareInput: (input: DecideInput) => this.#prepareInput(input)
     }
-    const nodeOptions = { ...options, folder: store.path('network') }
+    const nodeOptions = { ...options, folder: store.path('network'), ...installerOf(options) }
     const nodeDeps = { platform: this.#platform, events, driver }
     this.#node = this.own(new SubscriptionNode(io, nodeOptions, nodeDeps))
   }
@@ -150,7 +153,7 @@ export class Session extends Resource implements OnlineSession {
     const isDue =
       this.#isDecisionDue ||
       (this.#metrics.isObserving && (await spooledWindows(this.#deps.store)).length > 0)
-    if (!isDue && this.#decidedFor === JSON.stringify(state)) return this.#result
+    if (!isDue && this.#decidedFor === json.stringify(stateFormat, state)) return this.#result
     const agreement = agreementOf(this.#node.components)
     if (agreement.includes(true) && this.#result.status === 'offline') {
       return await this.check(signal)
@@ -177,6 +180,10 @@ export class Session extends Resource implements OnlineSession {
         const staged = { id, label, channel, confirmedMs: null, notes: notes || undefined }
         return { ...state, staged }
       })
+    } catch (error) {
+      // The next decision leaves the release out, and says why.
+      if (!isOtaError(error, 'NOT_ELIGIBLE') || !('requirement' in error.facts)) throw error
+      await this.#share(await this.#decide())
     } finally {
       lock.close()
     }
@@ -196,10 +203,21 @@ export class Session extends Resource implements OnlineSession {
       if (result.release !== null && result.release.id === state.current?.id) {
         result = { status: 'up-to-date', release: null, reason: 'the release awaits confirmation' }
       }
+      const id = state.current?.id ?? null
+      const label = state.current?.label ?? this.#deps.options.version
+      const notices = this.#node.notices({
+        id: id === null ? reconciled.input.node.running : fromZ32(id),
+        label
+      })
+      result = { ...result, ...notices }
       await reconciled.published
-      return state
+      const subject = noticeSubject(id, this.#deps.options)
+      return {
+        ...state,
+        notices: Object.keys(notices).length > 0 ? { subject, ...notices } : undefined
+      }
     })
-    this.#decidedFor = JSON.stringify(decided)
+    this.#decidedFor = json.stringify(stateFormat, decided)
     return result
   }
 
@@ -326,6 +344,12 @@ export class Session extends Resource implements OnlineSession {
     this.#result = result
     return result
   }
+}
+
+/** The installer has the version that it bundles, unless the launcher says otherwise. */
+function installerOf({ installer, version }: CheckOptions): Pick<CheckOptions, 'installer'> {
+  const label = version?.replace(/^v/i, '') ?? ''
+  return installer === undefined && isAtLeast(label, '0') ? { installer: label } : {}
 }
 
 /** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */

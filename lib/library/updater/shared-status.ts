@@ -22,15 +22,26 @@ const releaseFormat = json.object<ReleaseInfo>({
   bytes: ['bytes', json.nullable(json.count)]
 })
 
-export const statusFormat = json.converted<Pick<CheckResult, keyof CheckResult>, CheckResult>(
-  json.object({
-    status: ['status', json.oneOf('up-to-date', 'available', 'not-your-turn', 'offline')],
-    release: ['release', json.nullable(releaseFormat)],
-    reason: ['reason', json.string]
-  }),
-  ({ status, release, reason }) => {
-    if (status === 'up-to-date' || status === 'offline') return { status, release: null, reason }
-    return release === null ? offline : { status, release, reason }
+const requirement = json.oneOf('installer', 'daemon', 'node', 'os', 'arch')
+export const noticeFields = {
+  required: json.optional(json.oneOf('floor', 'hotfix', 'rollback')),
+  incompatible: json.optional(
+    json.struct({ release: releaseFormat, requirement, needs: json.string, has: json.string })
+  )
+}
+
+const storedStatus = json.struct({
+  status: json.oneOf('up-to-date', 'available', 'not-your-turn', 'offline'),
+  release: json.nullable(releaseFormat),
+  reason: json.string,
+  ...noticeFields
+})
+
+export const statusFormat = json.converted<json.Infer<typeof storedStatus>, CheckResult>(
+  storedStatus,
+  ({ status, release, ...rest }) => {
+    if (status === 'up-to-date' || status === 'offline') return { status, release: null, ...rest }
+    return release === null ? offline : { status, release, ...rest }
   },
   (result) => result
 )

@@ -2,7 +2,9 @@
 import * as json from '../../core/records/json-format.ts'
 import { isLowerVersion, isOlderRelease } from '../../core/base/version-order.ts'
 import { findGround } from '../../core/grounds/switch-rule.ts'
-import type { FailureCause, SubscribeOptions } from '../subscribe/subscribe-types.ts'
+import type { FailureCause, Notices, SubscribeOptions } from '../subscribe/subscribe-types.ts'
+import { noticeFields } from './shared-status.ts'
+import type { CheckOptions } from './types.ts'
 
 export interface StoredVersion {
   readonly id: string
@@ -64,6 +66,8 @@ export interface UpdaterState {
   readonly starts: number
   /** The last runs of `current` that ended badly, and the crashes among them. Absent for none. */
   readonly streak?: json.Infer<typeof streakFormat> | undefined
+  /** What the last check had to tell, and about which version and installer. */
+  readonly notices?: (Notices & { readonly subject: string }) | undefined
   /** The label of the bundled version at the last start, which tells when an installer has run. */
   readonly bundled?: string | undefined
   /** Oldest first. */
@@ -115,6 +119,7 @@ export const stateFormat = json.object<UpdaterState>(
     staged: ['staged', version],
     starts: ['starts', json.count],
     streak: ['streak', json.optional(streakFormat)],
+    notices: ['notices', json.optional(json.struct({ subject: json.string, ...noticeFields }))],
     bundled: ['bundled', json.optional(json.string)],
     failures: ['failures', json.array(failureFormat)],
     rollback: ['rollback', json.nullable(rollbackFormat)]
@@ -134,6 +139,11 @@ export function lastConfirmed({ current, previous }: UpdaterState): StoredVersio
 
 export function isOnTrial({ current }: UpdaterState): boolean {
   return current?.confirmedMs === null
+}
+
+/** Notices are outdated after a switch of versions, and after a new installer. */
+export function noticeSubject(id: string | null, options: CheckOptions): string {
+  return JSON.stringify([id, options.version, options.installer])
 }
 
 /** Switches to the staged version, if any, and counts the start of a trial. */

@@ -1,6 +1,8 @@
 /** Public types of `upswell/updater`. */
+import type { AddedMembers } from '../../core/base/compatible-types.ts'
 import type {
   FailureCause,
+  Notices,
   ReleaseInfo,
   SubscribeOptions,
   SubscriptionEventOf
@@ -18,16 +20,18 @@ export interface Version {
 }
 
 /** `reason` is a sentence for display. */
-export type CheckResult =
-  | { readonly status: 'up-to-date' | 'offline'; readonly release: null; readonly reason: string }
-  | {
-      readonly status: 'available' | 'not-your-turn'
-      readonly release: ReleaseInfo
-      readonly reason: string
-    }
+export type CheckResult = Notices &
+  (
+    | { readonly status: 'up-to-date' | 'offline'; readonly release: null; readonly reason: string }
+    | {
+        readonly status: 'available' | 'not-your-turn'
+        readonly release: ReleaseInfo
+        readonly reason: string
+      }
+  )
 
 export interface CheckOptions extends SubscribeOptions {
-  /** The label of the release that the program was installed from; an alternative to `running`. */
+  /** The label of the release that the program was installed from; an alternative to `running`, and the default of `installer`. */
   readonly version?: string
   /** How long to wait for peers. Default: 10 seconds. */
   readonly timeoutMs?: number
@@ -56,12 +60,27 @@ export interface UpdateOptions {
 
 export type UpdaterEvent =
   /** A restart or `apply()` would switch to `version`. */
-  | { readonly tag: 'update'; readonly version: Version; readonly rollback: boolean }
+  | {
+      readonly tag: 'update'
+      readonly version: Version
+      readonly rollback: boolean
+      readonly required?: Notices['required']
+    }
   | SubscriptionEventOf<'progress'>
   /** A download, a validation or background work failed. The app is unaffected. */
   | { readonly tag: 'error'; readonly error: Error }
 
-export interface Updater {
+/** The result of `notices()` has changed. A new listener also gets the notices that exist. */
+export interface NoticeEvent extends Notices {
+  readonly tag: 'notice'
+}
+
+interface AddedToUpdater {
+  /** Whether an update is required, or cannot run here, as of the last check. Works offline. */
+  notices(): Notices
+}
+
+export interface Updater extends AddedMembers<AddedToUpdater> {
   /** The version this process should run. Only `apply` changes it. */
   readonly current: Version
   /** The version that a restart or `apply` would switch to, or null. */
@@ -87,9 +106,9 @@ export interface Updater {
   /** Like `check`, but also downloads an available release, which then becomes `next`. */
   update(options?: UpdateOptions): Promise<CheckResult>
   /** Adds a listener. Returns a function that removes it. */
-  on<T extends UpdaterEvent['tag']>(
+  on<T extends (UpdaterEvent | NoticeEvent)['tag']>(
     tag: T,
-    listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
+    listener: (event: Extract<UpdaterEvent | NoticeEvent, { readonly tag: T }>) => void
   ): () => void
   /** Leaves the network and releases the version's folder. Idempotent. */
   close(): Promise<void>

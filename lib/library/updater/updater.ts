@@ -12,7 +12,7 @@ import { nullIfMissing } from '../../host/system/disk.ts'
 import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { failureMessage } from '../subscribe/failure-notes.ts'
-import type { FailureCause } from '../subscribe/subscribe-types.ts'
+import type { FailureCause, Notices } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
 import type { UpdaterIo } from './io.ts'
 import { MetricRecorder } from './metric-recorder.ts'
@@ -28,11 +28,13 @@ import {
   isFailing,
   lastConfirmed,
   needsRepair,
+  noticeSubject,
   type StoredVersion,
   type UpdaterState
 } from './state.ts'
 import type {
   CheckResult,
+  NoticeEvent,
   UpdateOptions,
   Updater,
   UpdaterEvent,
@@ -41,6 +43,8 @@ import type {
 } from './types.ts'
 import { uniqueName } from './unique-name.ts'
 import type { VersionStore } from './version-store.ts'
+
+type Event = UpdaterEvent | NoticeEvent
 
 const pollMs = SECOND
 /** Longer than the minute that a join string without a checkpoint needs. */
@@ -54,11 +58,12 @@ export class AppUpdater implements Updater {
   readonly #coordinator: Coordinator
   readonly #metrics: MetricRecorder
   readonly #run: RunWatch
-  readonly #events = new EventStream<UpdaterEvent>()
+  readonly #events = new EventStream<Event>()
   readonly #closed = new AbortController()
   readonly #errorListeners = new Set<unknown>()
   #current: Version | null = null
   #next: Version | null = null
+  #notices: Notices = {}
   /** The path of the version in the last `update` event. */
   #announced: string | null = null
   #rollbackTime = { atMs: 0, steadyMs: 0 }
@@ -139,6 +144,7 @@ export class AppUpdater implements Updater {
     if (version === null) throw problem
     this.#current = version
     this.#wasConfirmed = true
+    if (known !== null) this.#updateNotices(known)
     const { code, facts } = problem
     const text = `updates are not possible: ${problem.message}`
     const error = new OtaError(code, text, { cause: problem, facts })
@@ -156,6 +162,10 @@ export class AppUpdater implements Updater {
 
   get next(): Version | null {
     return this.#next
+  }
+
+  notices(): Notices {
+    return this.#notices
   }
 
   url(file: string): string {
@@ -215,9 +225,9 @@ export class AppUpdater implements Updater {
     return await this.#ask('update', options)
   }
 
-  on<T extends UpdaterEvent['tag']>(
+  on<T extends Event['tag']>(
     tag: T,
-    listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
+    listener: (event: Extract<Event, { readonly tag: T }>) => void
   ): () => void {
     const remove = this.#events.on(tag, (event) => {
       const result: unknown = listener(event)
@@ -228,6 +238,11 @@ export class AppUpdater implements Updater {
       const error = this.#startError
       this.#startError = null
       if (error !== null) queueMicrotask(() => this.#events.emit({ tag: 'error', error }))
+    }
+    if (tag === 'notice') {
+      queueMicrotask(() => {
+        if (Object.keys(this.#notices).length > 0) this.#emit({ tag: 'notice', ...this.#notices })
+      })
     }
     // An update may have been staged while the app was starting.
     if (tag === 'update') this.#announced = null
@@ -265,7 +280,7 @@ export class AppUpdater implements Updater {
     try {
       const result = await this.#coordinator[method](options)
       await this.#refresh()
-      return result
+      return { ...result, ...this.#notices }
     } catch (error) {
       if (!isFolderProblem(error)) throw error
       this.#report(error)
@@ -326,6 +341,7 @@ export class AppUpdater implements Updater {
     this.#wasConfirmed = selected?.confirmedMs !== null
     this.#next = null
     this.#announced = null
+    this.#updateNotices(after)
     return true
   }
 
@@ -375,12 +391,27 @@ export class AppUpdater implements Updater {
     const target = state.staged ?? state.current
     const version = this.#isCurrent(target) ? null : this.#toVersion(target)
     this.#next = version
+    this.#updateNotices(state)
     if (version === null) this.#announced = null
     if (version === null || version.path === this.#announced) return
     const rollback = state.staged === null && state.rollback?.from === this.current.id
     if (rollback && !this.#isRollbackDue(state.rollback?.atMs ?? 0)) return
     this.#announced = version.path
-    this.#emit({ tag: 'update', version, rollback })
+    const { required } = this.#notices
+    this.#emit({ tag: 'update', version, rollback, ...(required && { required }) })
+  }
+
+  /** The stored notices are about the shared version, which this instance may have yet to switch to. */
+  #updateNotices({ current, notices, rollback }: UpdaterState): void {
+    const { subject, ...stored } = notices ?? {}
+    const { id } = this.current
+    let known: Notices = subject === noticeSubject(id, this.#options) ? stored : {}
+    if (!this.#isCurrent(current)) known = { ...this.#notices, ...known }
+    const isRolledBack = id !== null && rollback?.from === id && !this.#isCurrent(current)
+    if (isRolledBack) known = { ...known, required: 'rollback' }
+    if (JSON.stringify(known) === JSON.stringify(this.#notices)) return
+    this.#notices = known
+    this.#emit({ tag: 'notice', ...known })
   }
 
   #isCurrent(stored: StoredVersion | null): boolean {
@@ -405,7 +436,7 @@ export class AppUpdater implements Updater {
     this.#report(error)
   }
 
-  #emit(event: UpdaterEvent): void {
+  #emit(event: Event): void {
     if (event.tag === 'error') {
       const text = event.error.message
       const isHandled = this.#errorListeners.size > 0 || this.#options.log !== undefined

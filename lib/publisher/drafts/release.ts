@@ -11,6 +11,7 @@ import {
 } from '../../core/records/authority/pace-extension.ts'
 import type { Policy } from '../../core/records/authority/policy.ts'
 import type { Release, Source } from '../../core/records/authority/release.ts'
+import { requirementsExtension } from '../../core/records/authority/requirements-extension.ts'
 import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -107,7 +108,8 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     ext: [
       ...inServiceExtension(proposal.inService),
       ...reportersExtension(proposal.reporters),
-      ...sharedDataFormat(otaJsons)
+      ...sharedDataFormat(otaJsons),
+      ...programRequirements(otaJsons)
     ]
   }
   return createDraft(trustState.network, { tag: 'release', release })
@@ -239,6 +241,12 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
   const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
   return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
+}
+
+/** Nodes read `ota.json` itself, so a release that only they would run states nothing. */
+function programRequirements(all: readonly OtaJson[]): Release['ext'] {
+  const isForPrograms = all.some((ota) => isDataRelease(ota) || 'installer' in ota.requires)
+  return isForPrograms ? requirementsExtension(all.map(({ requires }) => requires)) : []
 }
 
 /** Empty if the packs number their data differently: each node then goes by its own `ota.json`. */

@@ -22,13 +22,13 @@ import { thisPlatform } from '../../../publisher/pack/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
 import type { Manifest } from '../../../core/artifact/manifest.ts'
 import { needsUpswell } from '../../../core/base/package-version.ts'
-import { progressSince, shortFormSince } from '../../../core/records/ota-json/editor-forms.ts'
+import { shortFormSince } from '../../../core/records/ota-json/editor-forms.ts'
 import { cronRulesSince } from '../../../core/records/ota-json/schedule.ts'
 import {
-  declaresProgress,
   findNormalisedPath,
   hasScheduleTabs,
-  hasShortOtaJson
+  hasShortOtaJson,
+  renamedKeysSince
 } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/pack/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../output/pack.ts'
@@ -213,12 +213,12 @@ async function warnOfOlderBuilders(
 ): Promise<void> {
   const isShort = await hasShortOtaJson(disk, folder)
   const hasTabs = await hasScheduleTabs(disk, folder)
-  const hasProgress = await declaresProgress(disk, folder)
+  const keysSince = await renamedKeysSince(disk, folder)
   const path = isShort || hasTabs ? 'ota.json' : await findNormalisedPath(disk, folder, manifest)
   if (path === null) return
   const needs = needsUpswell(
     `because of ${escapeText(path)}, building this source`,
-    hasProgress ? progressSince : hasTabs ? cronRulesSince : isShort ? shortFormSince : '0.4.0'
+    keysSince ?? (hasTabs ? cronRulesSince : isShort ? shortFormSince : '0.4.0')
   )
   out.warn(`${needs}: an older node that gets another tree keeps its current release`)
 }

@@ -18,6 +18,7 @@ import { processLines } from '../output/processes.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 import { majorityWarnings } from '../../../publisher/members/majority-warnings.ts'
+import { heldBackLines } from '../../../publisher/fleet/held-back.ts'
 import { withoutFollowers } from '../../../publisher/fleet/followers.ts'
 
 type Row = readonly [string, string]
@@ -46,6 +47,7 @@ export function statusLines(fleet: FleetSnapshot): readonly string[] {
   const rows = fleet.rollouts.flatMap((rollout) => [
     ...channelRows(fleet, rollout),
     ...runningRows(fleet, rollout),
+    ...heldBackLines(fleet, rollout).map((text): Row => ['held back', escapeText(text)]),
     ...followerLines(rollout).map((text, index): Row => [index === 0 ? 'followers' : '', text])
   ])
   if (rows.length === 0) rows.push(['in service', 'nothing; run: ota-publish release DIR'])

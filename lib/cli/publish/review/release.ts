@@ -17,6 +17,11 @@ import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { isPrivate, privacyTag } from '../../../core/records/authority/privacy.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
 import { dataFormatTag } from '../../../core/records/authority/data-format.ts'
+import {
+  requirementsOf,
+  requirementsTag
+} from '../../../core/records/authority/requirements-extension.ts'
+import { installerSince } from '../../../core/records/ota-json/editor-forms.ts'
 import { reportersTag } from '../../../core/records/authority/reporters-extension.ts'
 import type { Difference, FileChanges, FileLine } from '../../../core/artifact/diff.ts'
 import { withoutDefaults } from '../../../publisher/review/default-changes.ts'
@@ -60,9 +65,17 @@ export function releaseLines(
     ...(isPrivate(release) ? [detail('private', 'encrypted for signers and enrolled nodes')] : []),
     ...planRows(review),
     ...approvalRows(out, review),
+    ...installerRows(review),
     ...orderWarnings(out, review).map(warning),
     ...continuityWarnings(out, review).map(warning),
-    ...extLines(release.ext, privacyTag, inServiceTag, reportersTag, dataFormatTag).map(warning),
+    ...extLines(
+      release.ext,
+      privacyTag,
+      inServiceTag,
+      reportersTag,
+      dataFormatTag,
+      requirementsTag
+    ).map(warning),
     ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]
@@ -322,6 +335,20 @@ function stateRows({ state, migrate }: OtaJson, isLong: boolean): readonly Row[]
   else if (isLong) parts.push('no migration program')
   if (state.class === 'external' && parts.length === 0) return []
   return [main('state', [state.class, ...parts].join(', '))]
+}
+
+/** A co-signer may have only the statement, and packs that differ have it only in `ota.json`. */
+function installerRows({ release, artifacts }: ReleaseReview): readonly Row[] {
+  const stated = [requirementsOf(release), ...artifacts.map(({ otaJson }) => otaJson?.requires)]
+  const versions = [...new Set(stated.map((one) => one?.installer ?? ''))].filter(Boolean)
+  if (versions.length === 0) return []
+  const least = escapeText(versions.join(' or '))
+  return [
+    main('installer', `${least} or newer; other installations keep their version`),
+    warning(
+      `libraries before ${installerSince} ignore requires.installer, and install the release; to hold them back too, set requires.daemon to ${installerSince}`
+    )
+  ]
 }
 
 /** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */

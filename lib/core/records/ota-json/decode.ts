@@ -8,6 +8,7 @@ import {
   readStart,
   type CommandScope
 } from './commands.ts'
+import { publishedInstallerKey } from './editor-forms.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { commandsWithPlaceholders } from './hook-commands.ts'
 import { readImage } from './image-section.ts'
@@ -31,6 +32,7 @@ import { checkDataFields, readValidate, withDataDefaults } from './data-release.
 import { destinationPattern } from './destination.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
+const installerKeys = ['installer', publishedInstallerKey] as const
 const DAY_S = 86_400
 const keys = [
   '$schema',
@@ -137,8 +139,11 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
 }
 
 function readRequires(field: Field): OtaJson['requires'] {
-  const get = orEmpty(field).object('daemon', 'os', 'arch', 'node')
+  const get = orEmpty(field).object('daemon', 'os', 'arch', 'node', ...installerKeys)
+  const [installer, second] = installerKeys.map(get).filter((one) => one.or(false, () => true))
+  second?.fail('cannot be combined with "installer"', 'remove this key')
   return {
+    ...(installer && { installer: installer.text(32, versionPattern) }),
     daemon: get('daemon').or('', (value) => value.text(32, versionPattern)),
     os: get('os').or([], readIdentifiers),
     arch: get('arch').or([], readIdentifiers),

@@ -1,6 +1,6 @@
 /**
  * The forms of `ota.json` that people write and nodes never see: comments, trailing commas,
- * `$schema`, tabs in a schedule, the key `progress`, and the short form of a web app.
+ * `$schema`, tabs in a schedule, the keys `progress` and `installer`, and the short form of a web app.
  */
 import { Field } from './field.ts'
 import type { Json } from './strict-json.ts'
@@ -44,11 +44,14 @@ export function withoutEditorForms(text: string): string {
 export const publishedProgressKey = 'x-upswell-progress'
 /** The first version that can pack `progress`. */
 export const progressSince = '0.32.0'
+export const publishedInstallerKey = 'x-upswell-installer'
+/** The first version that knows `requires.installer`. */
+export const installerSince = '0.33.0'
 
 const keysAndBrackets = new RegExp(String.raw`(${string})(\s*:)?|[[\]{}]`, 'g')
 
-/** Renames each `metrics.read.NAME.progress` in a valid file without comments, and changes nothing else. */
-export function withPublishedProgress(text: string): string {
+/** Renames `metrics.read.NAME.progress` and `requires.installer` in a valid file without comments. */
+export function withPublishedKeys(text: string): string {
   /** The latest key at each depth. */
   const path: unknown[] = []
   return text.replaceAll(keysAndBrackets, (token, key?: string, colon?: string) => {
@@ -57,6 +60,8 @@ export function withPublishedProgress(text: string): string {
     if (key === undefined || colon === undefined) return token
     path.splice(-1, 1, JSON.parse(key))
     const [section, list, name, field, deeper] = path
+    const isInstaller = section === 'requires' && list === 'installer' && name === undefined
+    if (isInstaller) return `"${publishedInstallerKey}"${colon}`
     const isReading = section === 'metrics' && list === 'read' && !String(name).startsWith('x-')
     const isProgress = isReading && field === 'progress' && deeper === undefined
     return isProgress ? `"${publishedProgressKey}"${colon}` : token

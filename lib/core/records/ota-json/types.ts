@@ -216,6 +216,8 @@ export interface OtaJson {
     readonly arch: readonly string[]
     /** Such as ">=20"; "" for any. */
     readonly node: string
+    /** Minimum version of the launcher of a program that updates itself. */
+    readonly installer?: string
   }
   /** Empty for a data release, and for an image that runs its own command. */
   readonly start: Argv

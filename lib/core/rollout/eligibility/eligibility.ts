@@ -1,8 +1,8 @@
 /** The conditions that depend only on the release and this machine. */
-import { isAtLeast } from '../../base/parse.ts'
 import { dataFormatOf, preventsReturn } from '../../records/authority/data-format.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { findUnmet } from '../../records/ota-json/requirements.ts'
 import { compareToInstalled } from '../../trust/state/release-order.ts'
 import type { RolloutContext } from '../progress/context.ts'
 import type { ConditionResults } from '../state/decision.ts'
@@ -20,7 +20,7 @@ export function eligibilityConditions(context: RolloutContext): ConditionResults
   const offer = selectArtifact(artifacts, self.platform)
   const hasTree = result(offer.artifact !== null, offer.text)
   const { requires, selector } = policy.targeting
-  const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
+  const isNewEnough = findUnmet(requires, { daemon: self.daemon ?? '' }) === null
   const supportsProtocol =
     requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
   const unfit =

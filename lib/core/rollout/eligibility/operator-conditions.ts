@@ -17,7 +17,7 @@ import { missedBarrier } from './upgrade-path.ts'
 import { describeApprovalNeed, missingApproval } from './version-step.ts'
 import { result, type CheckOutcome } from '../state/check-outcome.ts'
 
-const defaultOperatorPolicy: OperatorPolicy = {
+export const defaultOperatorPolicy: OperatorPolicy = {
   windows: [],
   zone: () => 0,
   urgentWaits: false,

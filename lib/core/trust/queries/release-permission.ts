@@ -63,7 +63,7 @@ interface FloorInForce {
 }
 
 /** Floors of a channel that name a release held here, highest first. */
-function floors(trustState: TrustState, channel: string): readonly FloorInForce[] {
+export function floors(trustState: TrustState, channel: string): readonly FloorInForce[] {
   const found: FloorInForce[] = []
   const add = (by: Bytes, trustVersion: number, release: KnownRelease | null): void => {
     if (release?.body.channel === channel) found.push({ by, trustVersion, release })

@@ -2,11 +2,11 @@
 import { join } from 'node:path'
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
-import { isAtLeast } from '../../../core/base/parse.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { DAY } from '../../../core/base/units.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
+import { describeNeed, findUnmet } from '../../../core/records/ota-json/requirements.ts'
 import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
@@ -130,7 +130,8 @@ export interface Candidate {
 
 /** Throws `NOT_ELIGIBLE` if this node cannot or may not run the release. */
 export function checkEligibility(ota: OtaJson, local: LocalApp, facts: HostFacts): void {
-  checkRequirements(ota, facts)
+  const unmet = findUnmet(ota.requires, facts)
+  if (unmet !== null) refuse(describeNeed(unmet), unmet.has)
   if (local.migrations === 'refuse' && ota.migrate !== null) {
     refuse('to migrate state', 'an operator who refuses it')
   }
@@ -308,16 +309,6 @@ export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
   const text = toText(bytes)
   json.rejectNewer(text, `"${path}"`)
   return json.parse(runSpecFormat, text, `"${path}"`)
-}
-
-function checkRequirements(ota: OtaJson, facts: HostFacts): void {
-  const { os, arch, node, daemon } = ota.requires
-  if (os.length > 0 && !os.includes(facts.platform)) refuse(os.join(' or '), facts.platform)
-  if (arch.length > 0 && !arch.includes(facts.arch)) refuse(arch.join(' or '), facts.arch)
-  if (node !== '' && !isAtLeast(facts.node, node)) refuse(`node ${node}`, facts.node)
-  if (daemon !== '' && !isAtLeast(facts.daemon, daemon)) {
-    refuse(`daemon ${daemon}`, facts.daemon)
-  }
 }
 
 function refuse(need: string, have: string): never {

@@ -181,6 +181,7 @@ export const subscriptionMembers: Table<Exclude<keyof Subscription, symbol>> = {
   peers: observes,
   eras: observes,
   freshness: observes,
+  notices: observes,
   runs: observes,
   count: by('era'),
   vote: by('program votes'),
@@ -197,6 +198,7 @@ export const updaterMembers: Table<keyof Updater> = {
   current: observes,
   next: observes,
   url: observes,
+  notices: observes,
   on: observes,
   confirm: updaters('isHelp'),
   fail: updaters('updater.fail('),
@@ -241,6 +243,7 @@ export const libraryOptions: Table<keyof UpdaterOptions> = {
   log: because('It only receives events.'),
   version: updaters('reinstall'),
   bundled: updaters('reinstall'),
+  installer: updaters('reinstall'),
   background: updaters('launchers'),
   timeoutMs: updaters('isOnline'),
   intervalMs: inFile('histories/updaters/audience.ts', '#timeIn')

@@ -8,6 +8,8 @@ import { inServiceExtension } from '../../../../lib/core/records/authority/in-se
 import { withImmediate } from '../../../../lib/core/records/authority/pace-extension.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../../lib/core/records/authority/release.ts'
+import { requirementsExtension } from '../../../../lib/core/records/authority/requirements-extension.ts'
+import type { Requirements } from '../../../../lib/core/records/ota-json/requirements.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { outcomesToName } from '../../../../lib/core/rollout/outcome/in-service.ts'
 import { channelReleases } from '../../../../lib/core/rollout/state/release-facts.ts'
@@ -36,14 +38,21 @@ export interface Version {
   readonly id: Bytes
   readonly label: string
   readonly quality: Quality
+  readonly requires: Requirements
   isAborted: boolean
+}
+
+interface ReleaseFields extends Partial<Release> {
+  readonly requires?: Requirements
+  /** Only the tree has the requirements, as from an earlier publisher. */
+  readonly isUnstated?: boolean
 }
 
 export class Hub {
   readonly clock = new SimClock(statements.testNowMs)
   readonly versions: Version[] = []
-  /** The content of each release's only file, by hex digest. */
-  readonly trees = new Map<string, string>()
+  /** The files of each release, by hex digest. */
+  readonly trees = new Map<string, Readonly<Record<string, string>>>()
   readonly join: string
   readonly invite: string | undefined
   authority!: Authority
@@ -85,11 +94,15 @@ export class Hub {
     this.#evidence = await EvidenceStore.open(this.#disk, noop, options)
   }
 
-  async release(quality: Quality, policy: Policy, fields: Partial<Release> = {}): Promise<Version> {
+  async release(quality: Quality, policy: Policy, options: ReleaseFields = {}): Promise<Version> {
+    const { requires = {}, isUnstated = false, ...fields } = options
     const seq = this.versions.length + 1
     const label = `1.0.${seq}`
     const { id } = this.#network
-    const ext = inServiceExtension(outcomesToName(this.#knowledge, 'stable'))
+    const ext = [
+      ...inServiceExtension(outcomesToName(this.#knowledge, 'stable')),
+      ...requirementsExtension(isUnstated ? [] : [requires])
+    ]
     const base = statements.makeRelease(id, {
       seq,
       label,
@@ -99,14 +112,28 @@ export class Hub {
       ...fields
     })
     const files = new MemoryDisk()
-    await files.create('tree/main.mjs', fromText(label), 0o444)
+    const otaJson = JSON.stringify({ ota: 1, name: 'app', requires })
+    const hasRequirements = Object.keys(requires).length > 0
+    const texts = { 'main.mjs': label, ...(hasRequirements && { 'ota.json': otaJson }) }
+    for (const [name, text] of Object.entries(texts))
+      await files.create(`tree/${name}`, fromText(text), 0o444)
     const digest = treeDigest(encodeManifest(await scanTree(files, 'tree'), 'any'))
-    this.trees.set(toHex(digest), label)
-    const tree = { platform: 'any', treeDigest: digest, bytes: label.length }
+    this.trees.set(toHex(digest), texts)
+    const tree = {
+      platform: 'any',
+      treeDigest: digest,
+      bytes: Object.values(texts).join('').length
+    }
     const artifacts = base.artifacts.map((artifact) => ({ ...artifact, ...tree }))
     const statement = statements.signRelease(id, { ...base, artifacts })
     await this.#admit(statement)
-    const version = { id: statements.idOfStatement(statement), label, quality, isAborted: false }
+    const version = {
+      id: statements.idOfStatement(statement),
+      label,
+      quality,
+      requires,
+      isAborted: false
+    }
     this.versions.push(version)
     return version
   }

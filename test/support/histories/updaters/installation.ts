@@ -4,7 +4,8 @@ import { SECOND } from '../../../../lib/core/base/units.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { updateOnce } from '../../../../lib/library/updater/detached.ts'
 import type { ProcessEnd } from '../../../../lib/library/updater/io.ts'
-import type { UpdaterOptions } from '../../../../lib/library/updater/types.ts'
+import type { Notices } from '../../../../lib/library/subscribe/subscribe-types.ts'
+import type { CheckResult, UpdaterOptions } from '../../../../lib/library/updater/types.ts'
 import { AppUpdater } from '../../../../lib/library/updater/updater.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { MemoryDisk } from '../../core/memory-disk.ts'
@@ -22,6 +23,8 @@ export interface RunFaults {
   readonly isHelp?: boolean
   /** A further method that the app calls. */
   readonly call?: 'check' | 'apply' | 'fail' | undefined
+  /** A signal ends the run. The app may handle it and exit with an error; a shutdown sends none. */
+  readonly quit?: { readonly isEarly: boolean; readonly by: 'signal' | 'handler' | 'shutdown' }
 }
 
 export class Installation implements Machine {
@@ -30,8 +33,16 @@ export class Installation implements Machine {
   readonly random: SeededRandom
   /** The version of every start, oldest first. */
   readonly started: Version[] = []
+  /** The version of every installer that has run. */
+  readonly installers = ['1.0.1']
   isOnline = true
   isFull = false
+  bootedMs = 0
+  /** Whether the last start waited for the network, and whether a quit ended that run. */
+  lastRun = { hasWaited: false, hasQuit: false }
+  /** The last result of `update`, and the notices at the last start. */
+  result: CheckResult | null = null
+  notices: Notices = {}
   /** The operations that a run records in the metric `errors`. */
   readings = 20
   #options: UpdaterOptions
@@ -56,12 +67,14 @@ export class Installation implements Machine {
 
   /** Replaces the launcher and the version that it bundles. */
   reinstall({ label }: Version): void {
+    this.installers.push(label)
     this.#options = { ...this.#options, version: label }
   }
 
   /** One start of the program, and the detached checks that follow it. */
   async run(faults: RunFaults = {}): Promise<void> {
     const app = new SimulatedProcess(this)
+    this.lastRun = { hasWaited: false, hasQuit: false }
     app.changesLeft = faults.app ?? Infinity
     await this.#drive(app, this.#launch(app, faults))
     for (const options of app.detached) {
@@ -71,30 +84,42 @@ export class Installation implements Machine {
     }
   }
 
-  async #launch(process: SimulatedProcess, { isHelp = false, call }: RunFaults): Promise<void> {
+  async #launch(process: SimulatedProcess, faults: RunFaults): Promise<void> {
+    const { isHelp = false, call, quit } = faults
     const { background } = this.#options
     const updater = new AppUpdater(process.io, process.store, { ...this.#options, log() {} })
     await updater.open()
+    this.lastRun.hasWaited = process.hasGoneOnline
+    this.notices = updater.notices()
     const version = this.hub.versions.find(({ label }) => label === updater.current.label)!
     this.started.push(version)
     const { quality } = version
     const exit = (end: ProcessEnd): void => process.exit(end)
     if (quality === 'throws at start') return exit('crash')
     if (isHelp) return exit('ok')
+    if (quit?.isEarly === true) return this.#quit(process, quit.by)
     await updater.confirm()
     if (quality === 'throws after confirm') return exit('crash')
     if (quality === 'exits after confirm') return exit('error')
     if (quality === 'dies after confirm') return process.kill()
+    if (quit !== undefined) return this.#quit(process, quit.by)
     const rate = quality === 'errors' ? 0.5 : 0.01
     for (let i = 0; i < this.readings; i++)
       updater.metric('errors', this.random.next() < rate ? 1 : 0)
     if (background === true) await sleep(process.io.clock, 3 * SECOND)
     if (call === 'check') await updater.check()
     if (call === 'fail') await updater.fail('health').catch(this.#expectFullDisk)
-    if (background === false) await updater.update()
+    if (background === false) this.result = await updater.update()
     if (call === 'apply') await updater.apply().catch(this.#expectFullDisk)
     if (background !== 'detached') await updater.close()
     return exit('ok')
+  }
+
+  #quit(process: SimulatedProcess, by: NonNullable<RunFaults['quit']>['by']): void {
+    this.lastRun.hasQuit = by !== 'shutdown'
+    if (by !== 'shutdown') return process.signal(by === 'handler' ? 'error' : undefined)
+    this.bootedMs = this.hub.clock.wallMs() + 1
+    process.kill()
   }
 
   /** `fail` and `apply` reject if they cannot write, so that a program does not go on as if they had. */

@@ -42,6 +42,7 @@ export class SimulatedProcess {
   /** The options of the detached checks that it has started. */
   readonly detached: UpdaterOptions[] = []
   isAlive = true
+  hasGoneOnline = false
   /** It is killed instead of making this many further changes to its disk. */
   changesLeft = Infinity
   readonly #machine: Machine
@@ -84,7 +85,10 @@ export class SimulatedProcess {
       },
       bootedMs: () => machine.bootedMs ?? 0,
       link: async () => {},
-      openSession: (deps) => Session.open(deps, node),
+      openSession: (deps) => {
+        this.hasGoneOnline = true
+        return Session.open(deps, node)
+      },
       updateDetached: (options) => void this.detached.push(options)
     }
   }
@@ -153,11 +157,8 @@ export class SimulatedProcess {
         if (!isConnected()) throw new OtaError('NO_PEERS', 'no peer has the release')
         await machine.hub.duringDownload()
         await this.#disk.makeFolder(into)
-        await this.#disk.create(
-          `${into}/main.mjs`,
-          fromText(machine.hub.trees.get(toHex(treeDigest))!),
-          0o444
-        )
+        for (const [name, text] of Object.entries(machine.hub.trees.get(toHex(treeDigest))!))
+          await this.#disk.create(`${into}/${name}`, fromText(text), 0o444)
       }
     }
     const gossip = gossipWithHub(machine.hub, replica, isConnected)

@@ -65,6 +65,16 @@ test('only a reading that can keep rising is declared as progress', async (t) =>
     await t.exception(() => decodeOtaJson(withReadings(`"h": {${reading}}`)), error)
 })
 
+test('requires.installer is published under a key that older versions ignore', async (t) => {
+  const keys = ['"installer"', '"x-upswell-installer"', '"installer": "1", "x-upswell-installer"']
+  const [plain, renamed, both] = keys.map((key) =>
+    fromText(`{${fields}, "requires": {${key}: "2.1"}, "x-other": {"installer": 1}}`)
+  )
+  t.is(toText(plainOtaJson(plain!)), toText(renamed!))
+  t.is(decodeOtaJson(renamed!).requires.installer, '2.1')
+  await t.exception(() => decodeOtaJson(both!), /cannot be combined/)
+})
+
 test('a file without them keeps its bytes, and so its digest', (t) => {
   for (const text of [`{${fields}}`, `\ufeff{ \r\n\r\n${fields}}  `]) {
     const bytes = fromText(text)

@@ -65,6 +65,19 @@ test('followers without an era are counted, apart from members and those that ha
   t.is(support(rows.slice(0, 8), { sample: true, total: 7_001 })?.lacking, 2_000)
 })
 
+test('status counts the installations that lack a requirement, also while they are off', (t) => {
+  const reason = statusReason('requirements', 'needs installer 2.0\u001B[2J')
+  const held = { kind: 'library', state: 'waiting', target: 'two', reason } as const
+  const text = statusOf([
+    ...followers(3, held),
+    ...followers(2, { ...held, state: 'offline', lastState: 'waiting' }),
+    ...followers(1, { ...held, target: 'an earlier release' }),
+    ...followers(1, { ...held, reason: statusReason('place', 'not its turn') })
+  ])
+  t.ok(/^held back +5 installations: 2\.0\.0 needs installer 2\.0/m.test(text), text)
+  t.absent(text.includes('\u001B'))
+})
+
 test('made-up versions do not lengthen the line', (t) => {
   const rows = Array.from({ length: 50 }, (_, i) => followers(1, { version: `v${i}` })).flat()
   t.ok(statusOf(rows).includes('1 on v3, 46 on other versions'))

@@ -1,0 +1,94 @@
+/** Finds the releases that a program cannot run, and the reasons why it should update. Pure. */
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { isOlderRelease } from '../../core/base/version-order.ts'
+import { isHotfix } from '../../core/records/authority/pace-extension.ts'
+import { requirementsOf } from '../../core/records/authority/requirements-extension.ts'
+import {
+  findUnmet,
+  type RequirementFacts,
+  type Requirements
+} from '../../core/records/ota-json/requirements.ts'
+import { selectArtifact } from '../../core/rollout/eligibility/select-artifact.ts'
+import { isRollbackRelease, rolledBackBy } from '../../core/rollout/plan/rollback-release.ts'
+import { floors, refusals } from '../../core/trust/queries/release-permission.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, compareToInstalled } from '../../core/trust/state/release-order.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { Decided } from './lost-turn.ts'
+import { toReleaseInfo } from './release-info.ts'
+import type { Incompatibility, Notices } from './subscribe-types.ts'
+
+export interface Host {
+  readonly platform: string
+  readonly facts: RequirementFacts
+  /** `requires` of downloaded releases, by z32 id. A statement may not repeat all of it. */
+  readonly downloaded: Readonly<Record<string, Requirements>>
+}
+
+/** The version that notices are about. It may have only a label, if an installer has shipped it. */
+export interface Installed {
+  readonly id: Bytes | null
+  readonly label?: string | undefined
+}
+
+export function findIncompatibility(known: KnownRelease, host: Host): Incompatibility | undefined {
+  const { daemon } = known.body.policy.targeting.requires
+  const stated = host.downloaded[toZ32(known.id)] ?? requirementsOf(known.body)
+  const unmet = findUnmet({ ...stated, ...(daemon !== '' && { daemon }) }, host.facts)
+  return unmet === null ? undefined : { release: toReleaseInfo(known, host.platform), ...unmet }
+}
+
+/** The releases after `running`, newest first, and those of them that may still be installed. */
+export function newerReleases(
+  { input: { trustState, self, node }, decision }: Decided,
+  running: Bytes | null
+): Record<'newer' | 'pending', readonly KnownRelease[]> {
+  const installed = running && findHeldRelease(trustState, running)
+  const newer = admittedReleases(trustState, self.channel).filter(
+    ({ body }) => installed === null || compareToInstalled(body, installed.body) > 0
+  )
+  const excluded = [...decision.halted, ...node.quarantine.map(({ release }) => release)].map(toHex)
+  const pending = newer.filter(
+    ({ id, body }) =>
+      !excluded.includes(toHex(id)) &&
+      selectArtifact(body.artifacts, self.platform).artifact !== null
+  )
+  return { newer, pending }
+}
+
+export function findNotices(decided: Decided, host: Host, installed: Installed): Notices {
+  const { pending } = newerReleases(decided, installed.id)
+  const incompatible = pending[0] && findIncompatibility(pending[0], host)
+  const required = whyRequired(decided, pending, installed)
+  return { ...(required && { required }), ...(incompatible && { incompatible }) }
+}
+
+function whyRequired(
+  { input: { trustState, self }, decision: { act } }: Decided,
+  pending: readonly KnownRelease[],
+  { id, label }: Installed
+): Notices['required'] {
+  // A first install is no update.
+  if (id === null && label === undefined) return undefined
+  const isBelowFloor =
+    id !== null && findHeldRelease(trustState, id) !== null
+      ? refusals(trustState, id).floor !== null
+      : floors(trustState, self.channel).some(({ release: { body } }) =>
+          isOlderRelease({ label: label ?? '', channel: self.channel }, body.label)
+        )
+  if (isBelowFloor) return 'floor'
+  if (act.tag === 'rollback' || (act.tag === 'upgrade' && act.ground === 'restore'))
+    return 'rollback'
+  // A later release contains a hotfix that the program has missed, unless that was rolled back.
+  const undone = pending.flatMap((known) => rolledBackBy(trustState, known) ?? []).map(toHex)
+  const urgent = pending.find((known, index) =>
+    isHotfix(known.body.policy)
+      ? !undone.includes(toHex(known.id))
+      : isRollbackRelease(trustState, known) &&
+        (index === 0 ||
+          (act.tag === 'upgrade' && equal(act.release, known.id)) ||
+          (id !== null && undone.includes(toHex(id))))
+  )
+  return urgent && (isHotfix(urgent.body.policy) ? 'hotfix' : 'rollback')
+}

@@ -1,0 +1,23 @@
+/** Counts the programs with the library that lack a requirement of a release. */
+import { pluralize } from '../../core/base/format-text.ts'
+import { followerScale } from './followers.ts'
+import { asLastReported, sampleScale } from './rollout-state.ts'
+import type { NodeList, RolloutSummary } from './types.ts'
+
+/** One line for each requirement of the channel's newest release, or of the one in service. */
+export function heldBackLines(list: NodeList, rollout: RolloutSummary): readonly string[] {
+  const releases = [rollout, ...(rollout.inService ? [rollout.inService] : [])]
+  const counts = new Map<string, number>()
+  const [perFollower, perMember] = [followerScale(list), sampleScale(list)]
+  for (const { kind, state, target, reason, follower } of list.nodes.map(asLastReported)) {
+    const known = releases.find(({ release }) => release === target)
+    const isHeld = kind === 'library' && state === 'waiting' && reason?.code === 'requirements'
+    if (!isHeld || known === undefined) continue
+    const cause = `${known.label} ${reason.text}`
+    counts.set(cause, (counts.get(cause) ?? 0) + (follower ? perFollower : perMember))
+  }
+  const about = list.sample ? 'about ' : ''
+  return [...counts].map(
+    ([cause, count]) => `${about}${pluralize(Math.round(count), 'installation')}: ${cause}`
+  )
+}
