@@ -2,15 +2,16 @@
  * A random history of updaters that run briefly and are killed at any point. The rules use none of
  * the rollout code: an installation always starts, goes back only from a version that is bad, was
  * stopped or that its own faults have failed, and after the last fault reaches the release in
- * service.
+ * service. It never starts a release whose requirement it lacks, and no start waits after a quit.
  */
 import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
+import { isLowerVersion } from '../../../../lib/core/base/version-order.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { withFixes } from '../../../../lib/core/rollout/plan/presets.ts'
 import { withoutStages } from '../../../../lib/core/rollout/plan/immediate-plan.ts'
 import { Audience } from './audience.ts'
 import type { Quality, Version } from './hub.ts'
-import type { Installation, RunFaults } from './installation.ts'
+import { Installation, type RunFaults } from './installation.ts'
 
 const qualities: readonly Quality[] = [
   'good',
@@ -33,10 +34,13 @@ export interface UpdaterResult {
 /** Above this seed, apps also call the updater's other methods. Lower seeds keep their histories. */
 export const lastPlainSeed = 10_000
 
+/** Above this seed, users quit and releases have requirements. Half of these histories have no kills. */
+export const lastSeedWithoutQuits = 20_000
+
 export async function playUpdaters(seed: number): Promise<UpdaterResult> {
   const size = 1 + Math.floor(new SeededRandom(seed).next() * 6)
   const audience = await Audience.create({ seed, size, isOpen: seed % 2 === 0 })
-  const history = new UpdaterHistory(audience, seed > lastPlainSeed)
+  const history = new UpdaterHistory(audience, seed)
   try {
     await history.play()
     return { violation: null, trace: history.trace }
@@ -52,12 +56,22 @@ class UpdaterHistory {
   readonly #wasKilled = new Set<Installation>()
   #hasFaults = true
 
-  readonly #hasCalls: boolean
+  /** The versions whose starts were interrupted before `confirm`, once for each start. */
+  readonly #interrupted = new Map<Installation, readonly Version[]>()
+  /** The installations whose last run a signal has ended, on a disk with room. */
+  readonly #hasQuit = new Set<Installation>()
+  #faults: RunFaults = {}
 
-  constructor(audience: Audience, hasCalls: boolean) {
-    this.#hasCalls = hasCalls
+  readonly #hasCalls: boolean
+  readonly #hasQuits: boolean
+  readonly #hasKills: boolean
+
+  constructor(audience: Audience, seed: number) {
+    this.#hasCalls = seed > lastPlainSeed
+    this.#hasQuits = seed > lastSeedWithoutQuits
+    this.#hasKills = !this.#hasQuits || seed % 4 < 2
     this.#audience = audience
-    audience.faultsOf = (installation) => this.#drawFaults(installation)
+    audience.faultsOf = (installation) => (this.#faults = this.#drawFaults(installation))
     audience.afterRun = (installation) => this.#checkRun(installation)
   }
 
@@ -68,6 +82,7 @@ class UpdaterHistory {
       await audience.pass(random.next() * 36 * HOUR)
       await this.#step()
     }
+    if (!this.#hasKills) await this.#failCompletedRelease()
     this.#log('faults stop')
     this.#hasFaults = false
     hub.isOnline = true
@@ -80,6 +95,24 @@ class UpdaterHistory {
     const isDone = (): boolean => installations.every(({ runs }) => runs === last)
     await audience.pass(convergenceMs, isDone)
     if (!isDone()) throw new Error(`${last.label} has not reached all: ${hub.phaseOf(last)}`)
+  }
+
+  /** A good release fails once on an installation, which must still end up with it. */
+  async #failCompletedRelease(): Promise<void> {
+    const audience = this.#audience
+    const { hub, installations } = audience
+    const unlucky = new Installation(hub, 4_095, installations.length, false)
+    this.#hasFaults = false
+    hub.isOnline = true
+    const fields = { supersedes: hub.versions.at(-1)!.id }
+    const version = await hub.release('good', withoutStages(audience.plan), fields)
+    await audience.pass(convergenceMs, () => hub.phaseOf(version) === 'completed')
+    for (let runs = 0; runs < 12; runs++) {
+      const hasFailed = unlucky.started.includes(version)
+      await unlucky.run(hasFailed || runs === 0 ? {} : { call: 'fail' })
+      await audience.pass(HOUR)
+    }
+    if (unlucky.runs !== version) throw new Error(`${version.label} was not tried again`)
   }
 
   async #step(): Promise<void> {
@@ -97,23 +130,45 @@ class UpdaterHistory {
       abort: () => isFirst || newest.isAborted || hub.abort(newest),
       installer: () => this.#pick(installations).reinstall(this.#pick(hub.versions)),
       'seeder restarts': () => hub.boot(),
-      'seeder stops or returns': () => (hub.isOnline = !hub.isOnline)
+      'seeder stops or returns': () => (hub.isOnline = !hub.isOnline),
+      ...(this.#hasQuits && {
+        'needs an installer': () => this.#releaseWith({ installer: newest.label }),
+        'needs a runtime': () => this.#releaseWith({ node: '>=99' }),
+        resume: () => isFirst || newest.isAborted || hub.resume(newest)
+      })
     }
     const [name, step] = this.#pick(Object.entries(steps))
     this.#log(name)
     await step()
   }
 
+  async #releaseWith(requires: Version['requires']): Promise<void> {
+    const { hub, plan, random } = this.#audience
+    const version = await hub.release('good', plan, { requires, isUnstated: random.next() < 0.5 })
+    if (random.next() < 0.5) await hub.widen(version, 'all')
+  }
+
   #drawFaults(installation: Installation): RunFaults {
     const { random } = this.#audience
     const happens = (chance: number): boolean => this.#hasFaults && random.next() < chance
     // Early changes are the few that a start makes, and later ones belong to a check.
-    const killAt = (): number => (happens(0.1) ? Math.floor(random.next() ** 2 * 50) : Infinity)
+    const killAt = (): number =>
+      this.#hasKills && happens(0.1) ? Math.floor(random.next() ** 2 * 50) : Infinity
     installation.isOnline = !happens(0.1)
     installation.isFull = happens(0.05)
     const faults = { app: killAt(), check: killAt(), isHelp: happens(0.1) }
     if (faults.app < Infinity) this.#wasKilled.add(installation)
-    if (!this.#hasCalls || !happens(0.3)) return faults
+    if (this.#hasQuits && happens(0.5)) {
+      const isEarly = happens(0.5)
+      const by = this.#pick([
+        'signal',
+        'signal',
+        'handler',
+        isEarly ? 'shutdown' : 'signal'
+      ] as const)
+      return { ...faults, quit: { isEarly, by } }
+    }
+    if (!this.#hasCalls || !this.#hasKills || !happens(0.3)) return faults
     const call = this.#pick(['check', 'check', 'apply', 'apply', 'fail'] as const)
     if (call === 'fail') this.#wasKilled.add(installation)
     return { ...faults, call }
@@ -125,13 +180,34 @@ class UpdaterHistory {
     const { isOnline, isFull } = installation
     const notes = `${isOnline ? '' : ', offline'}${isFull ? ', full' : ''}`
     this.#log(`${installations.indexOf(installation)} runs ${now?.label}${notes}`)
+    this.#checkStart(installation)
     if (before === undefined || now === undefined) return
     if (hub.versions.indexOf(now) >= hub.versions.indexOf(before)) return
     if (!this.#mayLeave(installation, before))
       throw new Error(`it went back from ${before.label} to ${now.label} without a cause`)
   }
 
+  #checkStart(installation: Installation): void {
+    const { runs, installers, lastRun, isFull } = installation
+    if (lastRun.hasWaited && this.#hasQuit.has(installation))
+      throw new Error('it waited for the network after a quit')
+    this.#hasQuit[lastRun.hasQuit && !isFull ? 'add' : 'delete'](installation)
+    if (runs === undefined) return
+    const { quit, isHelp } = this.#faults
+    if (quit?.isEarly === true && isHelp !== true)
+      this.#interrupted.set(installation, [...(this.#interrupted.get(installation) ?? []), runs])
+    const { node, installer: least } = runs.requires
+    // An older installer does not remove what was installed.
+    const isTooOld = least !== undefined && installers.every((had) => isLowerVersion(had, least))
+    if ((node !== undefined || isTooOld) && !installers.includes(runs.label))
+      throw new Error(`it started ${runs.label}, whose requirement it lacks`)
+  }
+
   #mayLeave(installation: Installation, version: Version): boolean {
+    const isWornOut = (one: Installation): boolean =>
+      (this.#interrupted.get(one) ?? []).filter((other) => other === version).length >= 3
+    const { hub, installations } = this.#audience
+    if (isWornOut(installation) || (!hub.pool.isOpen && installations.some(isWornOut))) return true
     if (version.quality !== 'good' || version.isAborted || installation.isFull) return true
     // The kills of other members can halt a release.
     return (
