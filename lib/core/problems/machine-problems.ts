@@ -64,16 +64,16 @@ function otherInstance(subject: Subject, fault: PartFault): Finding {
   // The release chooses the name, so only a plain word may become part of a command.
   const { listener: name = '' } = fault
   const listener = /^[a-z0-9][a-z0-9.-]*$/.test(name) ? name : 'NAME'
-  const purpose = "to name the app's own port, repeat setup or run with --listen"
+  const purpose = "if both should run, name the app's own port: repeat setup or run with --listen"
   return {
     kind: 'parts',
     severity: 'warning',
     release: null,
-    text: `${describePart(fault)}; it keeps the app running, and vouches for no release`,
+    text: `${describePart(fault)}; it keeps the app running, but vouches for no release, and starts no workers if the handover is exclusive`,
     figure: null,
     remedies: [
-      onNode(subject, purpose, { kind: 'node-listen', listener }),
-      onNode(subject, 'to see which program has the port', { kind: 'list-ports' })
+      onNode(subject, 'to stop the other copy, find its process', { kind: 'list-ports' }),
+      onNode(subject, purpose, { kind: 'node-listen', listener })
     ]
   }
 }

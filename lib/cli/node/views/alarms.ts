@@ -53,7 +53,7 @@ export function describeAlarm(
   node?: OtherReleases & Partial<Pick<StatusView, 'faults' | 'wayBack' | 'app' | 'analysis'>>
 ): string {
   if (code === 'HEALTH_FAILED' && probeFault(node?.faults?.parts) !== undefined)
-    return "the app's health is unknown: another instance answers its probes; see --listen"
+    return "the app's health is unknown: another instance answers its probes; stop that copy, or see --listen"
   if (code === 'TAKE_BACK_FAILED' && node !== undefined && hasOnlyOneRelease(node))
     return `${noPreviousText}: wait for the signers to release a fix, or correct the machine or its settings`
   if (code === 'HEALTH_FAILED' && node?.app?.health === 'well' && isWorse(node.analysis))

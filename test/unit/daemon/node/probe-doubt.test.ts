@@ -2,6 +2,8 @@
 import test from 'brittle'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
 import { withdrawal } from '../../../../lib/core/evidence/reports/reporter.ts'
+import { partsFault } from '../../../../lib/core/problems/machine-problems.ts'
+import type { Subject } from '../../../../lib/core/problems/remedies.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { withProbeDoubt } from '../../../../lib/daemon/node/probe-doubt.ts'
 import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
@@ -48,4 +50,12 @@ test('its own crashes and other faults are left as they are', (t) => {
     isUnprobed: true
   })
   t.is(withProbeDoubt(null, [{ part: 'tcp', number: 1, code: 'EADDRINUSE' }]), null)
+})
+
+test('the first hint is to stop the other copy, and the second to name another port', (t) => {
+  const parts = [{ part: 'probe', number: 5001, code: 'EADDRINUSE', listener: 'api' }]
+  const subject = { node: { faults: { parts } }, isLocal: true } as unknown as Subject
+  const [first, second] = (partsFault(subject)?.remedies ?? []).map((one) => JSON.stringify(one))
+  t.ok(first?.includes('to stop the other copy'), first)
+  t.ok(second?.includes('--listen'), second)
 })
