@@ -1,5 +1,4 @@
 /** Tells a line that only says that a script has failed from one that names a cause. */
-// oxlint-disable messages/no-matching -- It reads the output of an app's release command.
 import { parseLogLine, valuesOf } from './log-record.ts'
 
 const oneOf = (words: string): string => `(?:${words.trim().replaceAll(/\s+/g, '|')})`
@@ -44,9 +43,11 @@ const causeKey = /^(?:err(?:or)?|exception|cause|reason)$/i
 const clauseEnd = /[:;,.!](?:\s|$)|\s[-–—]+\s|[()]|\b(?:because|due to)\b/i
 
 export function isClosingLine(line: string): boolean {
+  // oxlint-disable-next-line messages/no-matching -- The release command has printed it.
   if (wrappers.some((pattern) => pattern.test(line))) return true
   if (specificException.test(line)) return false
   const { message, fields } = parseLogLine(line)
+  // oxlint-disable-next-line messages/no-matching -- The release command has printed it.
   const clauses = [message, ...valuesOf(fields, causeKey).map((cause) => JSON.stringify(cause))]
     .join(': ')
     .replaceAll(decoration, '')

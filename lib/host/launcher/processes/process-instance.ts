@@ -3,7 +3,7 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { defaultBackoff, isCleanExit } from '../../../core/cutover/restart-backoff.ts'
 import type { ProcessExit, ProcessView, StopCause } from '../types.ts'
-import { recheckMs } from './other-copy.ts'
+import { recheckMs } from '../port-owner.ts'
 import { logNote, runProcess, type ProcessHost, type RunOptions } from './process-run.ts'
 
 /** This many crashes in a row make a process failing, until it has run for `recoveryMs`. */

@@ -7,11 +7,10 @@ import { openAppNetwork } from '../app-network.ts'
 import type { Confinement } from '../confinement.ts'
 import type { KillListener } from '../kill-log.ts'
 import { ErrorOutput, type OutputCounters } from '../measure/error-output.ts'
-import { OutputTail } from '../output-log.ts'
+import { OutputTail, PrefixedLines } from '../output-log.ts'
 import { removePidFile, writePidFile } from '../pid-files.ts'
 import { closeOutput, startProcess, type Started } from '../start-process.ts'
 import type { ProcessExit, ProcessOrder } from '../types.ts'
-import { PrefixedLines } from './prefixed-lines.ts'
 import { followCommand } from './running-command.ts'
 
 /** What workers and scheduled jobs need from the launcher. */
