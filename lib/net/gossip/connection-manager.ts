@@ -19,6 +19,7 @@ import { Peer } from './peer.ts'
 import { sampleItems } from '../../core/base/collections.ts'
 import { BanList } from './admission/ban-list.ts'
 import {
+  guestTurnMs,
   hasRoomForMember,
   hasRoomForNonMember,
   originOf,
@@ -93,7 +94,7 @@ export class ConnectionManager {
   readonly #context: GossipContext
   readonly #options: ConnectionOptions
   readonly #events: ConnectionEvents
-  readonly #peers = new Map<string, { readonly peer: Peer; readonly stream: Connection }>()
+  readonly #peers = new Map<string, { peer: Peer; stream: Connection; sinceMs: number }>()
   /** Streams that were given to replication. They can outlive their gossip channel. */
   readonly #replicating = new Map<Connection, Peer>()
   /** Inbound peers that found no room unless they prove a membership, with their origins. */
@@ -349,7 +350,7 @@ export class ConnectionManager {
   #admit(stream: Connection, peer: Peer): void {
     this.#waiting.delete(peer)
     this.#peers.get(toHex(peer.key))?.peer.destroy()
-    this.#peers.set(toHex(peer.key), { peer, stream })
+    this.#peers.set(toHex(peer.key), { peer, stream, sinceMs: this.#context.clock.steadyMs() })
   }
 
   #wait(peer: Peer): void {
@@ -430,9 +431,26 @@ export class ConnectionManager {
     const isOpenToAll = this.#context.authority.access() === 'any'
     if (!isOpenToAll) return this.#disconnect(peer, BYE.members, HOUR / SECOND)
     // The peers that took the places may have proven their memberships since.
-    if (!this.#hasRoomForNonMember(peer)) return this.#refuse(peer, retryAfterS.nonMember)
+    if (!this.#hasRoomForNonMember(peer) && !this.#makeRoomFor(peer))
+      return this.#refuse(peer, retryAfterS.nonMember)
     this.#admit(stream, peer)
     this.#markReady(stream, peer)
+  }
+
+  /** A peer on an app's swarm never leaves by itself, and another may need this node's files. */
+  #makeRoomFor(peer: Peer): boolean {
+    const { guest, inboundMax } = this.#options
+    if (guest || !peer.hasRole(HELLO_ROLE.sharesSwarm)) return false
+    const others = this.#othersThan(peer)
+    const oldest = others.find(
+      (other) => !other.outbound && other.member === null && other.hasRole(HELLO_ROLE.sharesSwarm)
+    )
+    const sinceMs = oldest && this.#peers.get(toHex(oldest.key))?.sinceMs
+    if (!oldest || this.#context.clock.steadyMs() < (sinceMs ?? 0) + guestTurnMs) return false
+    const rest = others.filter((other) => other !== oldest)
+    if (!hasRoomForNonMember(rest, peer.host, inboundMax)) return false
+    this.#disconnect(oldest, BYE.full, retryAfterS.nonMember)
+    return true
   }
 
   /** Without a common version only the gossip channel closes; replication continues. */

@@ -204,6 +204,11 @@ export class LoopbackPublisher {
     return answer.sealed && openFailures(node, answer.sealed, boxPairOf(person(1)))
   }
 
+  /** Goes offline for good. */
+  async leave(): Promise<void> {
+    await this.#gossip.close()
+  }
+
   async abort(release: Bytes): Promise<void> {
     const { id } = this.network
     const head = headUnder(1, id, this.#nowMs + 60_000)

@@ -2,6 +2,10 @@
 import ipaddr from 'ipaddr.js'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { membersInMax, peersPerMemberMax, peersPerSubnetMax } from '../../../core/base/limits.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+
+/** After this time, a full node gives the place of a peer on an app's swarm to another such peer. */
+export const guestTurnMs = 5 * MINUTE
 
 export interface ConnectedPeer {
   readonly outbound: boolean

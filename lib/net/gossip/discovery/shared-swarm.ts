@@ -1,7 +1,7 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Connection, Discovery } from 'hyperswarm'
 import { backoffMs } from '../../../core/base/backoff.ts'
-import { copy, equal, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { sampleItems } from '../../../core/base/collections.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -146,7 +146,7 @@ export class SharedSwarm implements SwarmAdapter {
     if (this.#state !== 'active' || this.#nowMs < (this.#sourceSearch?.untilMs ?? 0)) return
     this.#timers.once('source', this.#context.random.next() * spreadMs, () => {
       const hasArrived = equal(offeredTree?.() ?? network, tree)
-      if (hasArrived || !this.#room().mayDial) return
+      if (hasArrived || !this.#room().mayDialSource) return
       this.#sourceSearch = this.#lookUp([sourceTopic(network, null), sourceTopic(network, tree)])
     })
   }
@@ -191,10 +191,9 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   #room(): Room {
-    const gossiping = this.#events.gossiping()
+    const gossiping = new Set(this.#events.gossiping().map(toHex))
     return this.#share.room(
-      (name, dialledMs) =>
-        this.#nowMs < dialledMs + dialMs || gossiping.some((key) => equal(key, fromHex(name)))
+      (name, dialledMs) => this.#nowMs < dialledMs + dialMs || gossiping.has(name)
     )
   }
 

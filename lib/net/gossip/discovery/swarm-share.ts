@@ -8,7 +8,7 @@ const shareLimits = { least: 8, most: 32 }
  * Parts of the share. Peers that have just seen an announcement still arrive after it has been
  * withdrawn, so each limit leaves room for them.
  */
-const parts = { outbound: 1 / 4, inbound: 3 / 8, offering: 11 / 16, dialling: 13 / 16 }
+const parts = { outbound: 3 / 16, inbound: 5 / 16, offering: 9 / 16, dialling: 13 / 16, all: 1 }
 
 /** The connections outlive a subscription, so the next one goes on counting them. */
 const shares = new WeakMap<Hyperswarm, Map<string, SwarmShare>>()
@@ -61,12 +61,13 @@ export class SwarmShare {
     }
     const { least, most } = shareLimits
     const share = Math.min(most, Math.max(least, this.#swarm.maxPeers / 4))
-    const limit = (part: keyof typeof parts): number => Math.floor(share * parts[part])
+    const limit = (part: keyof typeof parts): number => Math.round(share * parts[part])
     const total = this.#dialled.size + this.#attracted.size
     const useful = [...this.#dialled].filter(([name, atMs]) => isUseful(name, atMs)).length
     return {
       needsPeers: useful < limit('outbound'),
       mayDial: total < limit('dialling') || this.#dialled.size < limit('outbound'),
+      mayDialSource: total < limit('all'),
       mayAnnounce: this.#attracted.size < limit('inbound') && total < limit('offering'),
       mayOffer: total < limit('offering')
     }
@@ -76,7 +77,9 @@ export class SwarmShare {
 export interface Room {
   /** Too few of the peers that Upswell has dialled gossip. */
   readonly needsPeers: boolean
+  /** Whether to dial for gossip, and for the files of a release. */
   readonly mayDial: boolean
+  readonly mayDialSource: boolean
   /** Whether to announce on the network's topics, and on the topic of a tree. */
   readonly mayAnnounce: boolean
   readonly mayOffer: boolean

@@ -2,7 +2,9 @@
 import test from 'brittle'
 import { waitingPeersMax } from '../../../../lib/core/base/limits.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import { BYE } from '../../../../lib/core/records/frames/connection.ts'
+import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import { guestTurnMs } from '../../../../lib/net/gossip/admission/inbound-limits.ts'
+import { BYE, decodeExchange } from '../../../../lib/core/records/frames/connection.ts'
 import { encodeHello, HELLO_ROLE } from '../../../../lib/core/records/frames/hello.ts'
 import { DrivenClock } from '../../../support/clocks.ts'
 import { byes, dialAsRogue, greeted, hello, type Rogue } from '../../../support/net/rogue-peer.ts'
@@ -115,3 +117,26 @@ for (const [access, reason] of [
     t.ok(why?.text.includes(reason), why?.text)
   })
 }
+
+test("peers on apps' swarms take turns at a full node, and are not passed on", async (t) => {
+  const network = makeNetwork()
+  const timers = new DrivenClock()
+  const node = await makeNode(t, network, { knows: [network.first], inboundMax: 1, timers })
+  const dial = async (roles: number): Promise<Rogue> => {
+    const greeting = encodeHello({ ...hello, roles })
+    return await dialAsRogue(t, network, { address: node.gossip.address()!, greeting })
+  }
+  const first = await dial(HELLO_ROLE.sharesSwarm)
+  await waitFor('admitted', () => node.gossip.peers().some(({ ready }) => ready))
+  const early = await dial(HELLO_ROLE.sharesSwarm)
+  await waitFor('refused', () => byes(early).length > 0)
+  const referral = early.frames.find(({ number }) => number === FRAME.exchange)!
+  t.alike(decodeExchange(referral.bytes), [])
+  await timers.advance(guestTurnMs)
+  const other = await dial(0)
+  await waitFor('refused', () => byes(other).length > 0)
+  t.alike(byes(first), [], 'a peer with a swarm of its own displaces nobody')
+  const second = await dial(HELLO_ROLE.sharesSwarm)
+  await waitFor('displaced', () => byes(first).length > 0)
+  t.alike([byes(first), byes(second)], [[BYE.full], []])
+})
